@@ -76,10 +76,10 @@ public struct ByteView: @unchecked Sendable {
     @inlinable public func prefix(_ length: Int) -> ByteView { self[0..<length] }
 
     /// Where this view begins in a view that contains it.
-    public func offset(in whole: ByteView) -> Int {
+    public func offset(in parent: ByteView) -> Int {
         // SAFETY: the addresses are subtracted, never dereferenced.
-        let offset = unsafe start - whole.start
-        precondition(offset >= 0 && offset + count <= whole.count, "the view is not a part of the other one")
+        let offset = unsafe start - parent.start
+        precondition(offset >= 0 && offset + count <= parent.count, "the view is not a part of the other one")
         return offset
     }
 
@@ -176,13 +176,13 @@ extension ByteView: Equatable, Comparable, Hashable {
         return nil
     }
 
-    /// The offset of the first occurrence of `wanted` at or after `start`. An empty pattern never matches.
-    package func find(_ wanted: ByteView, from start: Int = 0) -> Int? {
-        guard !wanted.isEmpty, count - wanted.count >= start else { return nil }
-        let first = wanted[0]
-        let last = wanted[wanted.count - 1]
-        for index in start...(count - wanted.count) where self[index] == first {
-            if self[index + wanted.count - 1] == last, dropFirst(index).starts(with: wanted) { return index }
+    /// The offset of the first occurrence of `pattern` at or after `start`. An empty pattern never matches.
+    package func find(_ pattern: ByteView, from start: Int = 0) -> Int? {
+        guard !pattern.isEmpty, count - pattern.count >= start else { return nil }
+        let first = pattern[0]
+        let last = pattern[pattern.count - 1]
+        for index in start...(count - pattern.count) where self[index] == first {
+            if self[index + pattern.count - 1] == last, dropFirst(index).starts(with: pattern) { return index }
         }
         return nil
     }

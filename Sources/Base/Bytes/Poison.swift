@@ -52,8 +52,10 @@ public enum Poison {
 
     @usableFromInline @inline(never) @unsafe
     static func overwrite(_ start: UnsafeMutableRawPointer, count: Int) {
-        let whole = unsafe word(at: start).littleEndian
-        for index in 0..<count / 8 { unsafe start.storeBytes(of: whole, toByteOffset: 8 &* index, as: UInt64.self) }
+        let patternWord = unsafe word(at: start).littleEndian
+        for index in 0..<count / 8 {
+            unsafe start.storeBytes(of: patternWord, toByteOffset: 8 &* index, as: UInt64.self)
+        }
         for offset in count / 8 * 8..<count {
             let byte = unsafe UInt8(truncatingIfNeeded: word(at: start + offset))
             unsafe start.storeBytes(of: byte, toByteOffset: offset, as: UInt8.self)

@@ -87,29 +87,31 @@ package func hex(_ number: UInt32, width: Int) -> String {
 /// overlong forms, no surrogates, nothing above U+10FFFF.
 func utf8Length(_ text: Span<UInt8>, at index: Int) -> Int {
     let length: Int
-    var low: UInt8 = 0x80
-    var high: UInt8 = 0xBF
+    var minSecondByte: UInt8 = 0x80
+    var maxSecondByte: UInt8 = 0xBF
     // The first byte determines the length. For some values, it also limits the range of the second byte.
     switch text[index] {
     case 0..<0x80: return 1
     case 0xC2...0xDF: length = 2
     case 0xE0:
         length = 3
-        low = 0xA0
+        minSecondByte = 0xA0
     case 0xED:
         length = 3
-        high = 0x9F
+        maxSecondByte = 0x9F
     case 0xE1...0xEF: length = 3
     case 0xF0:
         length = 4
-        low = 0x90
+        minSecondByte = 0x90
     case 0xF1...0xF3: length = 4
     case 0xF4:
         length = 4
-        high = 0x8F
+        maxSecondByte = 0x8F
     default: return 0
     }
-    guard text.count - index >= length, text[index + 1] >= low, text[index + 1] <= high else { return 0 }
+    guard text.count - index >= length, text[index + 1] >= minSecondByte, text[index + 1] <= maxSecondByte else {
+        return 0
+    }
     // The rest must be continuation bytes: 10xxxxxx.
     for position in 2..<max(length, 2) where text[index + position] & 0xC0 != 0x80 { return 0 }
     return length

@@ -127,8 +127,8 @@ package struct LineTranscoder: ~Copyable {
         // Split each clock into whole milliseconds and the remaining nanoseconds.
         var (wall, wallNanoseconds) = time.wall.quotientAndRemainder(dividingBy: nanosecondsPerMillisecond)
         if wallNanoseconds < 0 {
-            wall = wall - 1
-            wallNanoseconds = wallNanoseconds + nanosecondsPerMillisecond
+            wall -= 1
+            wallNanoseconds += nanosecondsPerMillisecond
         }
         let (monotonic, monotonicNanoseconds) = time.monotonic.quotientAndRemainder(
             dividingBy: UInt64(nanosecondsPerMillisecond))

@@ -118,11 +118,11 @@ package struct LineReader {
 
     /// Finds the value of a field and converts it. Returns nil and records an error if it is missing or `convert`
     /// fails.
-    private mutating func take<Value>(_ name: StaticString?, _ convert: (JSONValue) -> Value?) -> Value? {
+    private mutating func readField<Value>(_ name: StaticString?, _ convert: (JSONValue) -> Value?) -> Value? {
         guard badField == nil else { return nil }
-        let found = if let name { object["\(name)"] } else { element }
-        if found == nil, let name, Self.newerFields.contains("\(name)") { return nil }
-        guard let found, let value = convert(found) else {
+        let json = if let name { object["\(name)"] } else { element }
+        if json == nil, let name, Self.newerFields.contains("\(name)") { return nil }
+        guard let json, let value = convert(json) else {
             badField = if let name { "\(name)" } else { "element of a list" }
             return nil
         }
@@ -137,24 +137,26 @@ package struct LineReader {
 
 extension LineReader: FieldVisiting {
     package mutating func unsigned(_ name: StaticString?, _ value: inout UInt64) {
-        value = take(name) { $0.integer(UInt64.self) } ?? value
+        value = readField(name) { $0.integer(UInt64.self) } ?? value
     }
     package mutating func signed(_ name: StaticString?, _ value: inout Int64) {
-        value = take(name) { $0.integer(Int64.self) } ?? value
+        value = readField(name) { $0.integer(Int64.self) } ?? value
     }
     package mutating func identifier(_ name: StaticString?, _ value: inout UInt64) {
-        value = take(name) { $0.string.flatMap { UInt64($0, radix: 16) } } ?? value
+        value = readField(name) { $0.string.flatMap { UInt64($0, radix: 16) } } ?? value
     }
-    package mutating func bool(_ name: StaticString?, _ value: inout Bool) { value = take(name) { $0.bool } ?? value }
+    package mutating func bool(_ name: StaticString?, _ value: inout Bool) {
+        value = readField(name) { $0.bool } ?? value
+    }
     package mutating func data(_ name: StaticString?, _ value: inout TraceBytes) {
-        value = take(name) { $0.string.flatMap(unescape).map { TraceBytes($0) } } ?? value
+        value = readField(name) { $0.string.flatMap(unescape).map { TraceBytes($0) } } ?? value
     }
     package mutating func text(_ name: StaticString?, _ value: inout String) {
-        value = take(name) { $0.string } ?? value
+        value = readField(name) { $0.string } ?? value
     }
     package mutating func word<Word: TraceWord>(_ name: StaticString?, _ value: inout Word) {
-        let word: Word? = take(name) { found in
-            let text = ByteSlice(utf8: found.string ?? "")
+        let word: Word? = readField(name) { json in
+            let text = ByteSlice(utf8: json.string ?? "")
             return withExtendedLifetime(text) { Word(spelled: text.view) }
         }
         value = word ?? value
@@ -162,7 +164,7 @@ extension LineReader: FieldVisiting {
     package mutating func list<Element>(
         _ name: StaticString?, _ values: inout [Element], blank: Element, _ element: (inout Element, inout Self) -> Void
     ) {
-        guard let elements = take(name, { $0.elements }) else { return }
+        guard let elements = readField(name, { $0.elements }) else { return }
         values = Array(repeating: blank, count: elements.count)
         let outer = self.element
         for position in values.indices {
@@ -172,7 +174,7 @@ extension LineReader: FieldVisiting {
         self.element = outer
     }
     package mutating func group(_ name: StaticString?, _ body: (inout Self) -> Void) {
-        guard let inner = take(name, { $0.members == nil ? nil : $0 }) else { return }
+        guard let inner = readField(name, { $0.members == nil ? nil : $0 }) else { return }
         let outer = object
         object = inner
         body(&self)

@@ -38,9 +38,9 @@ package struct TraceLines: ~Copyable {
     package mutating func feed(_ chunk: ByteView) { buffer.append(chunk) }
 
     /// Finds events by name without parsing any JSON. For each complete line whose event starts with one of `patterns`,
-    /// calls `found` with the index of the first match. Each pattern is an `EventKind.pattern`, and may run on into the
+    /// calls `onMatch` with the index of the first match. Each pattern is an `EventKind.pattern`, and may run on into the
     /// fields: `fault-injected","fault":"pause`.
-    package static func scan(_ text: ByteView, for patterns: [ByteSlice], _ found: (Int, ByteView) -> Void) {
+    package static func scan(_ text: ByteView, for patterns: [ByteSlice], _ onMatch: (Int, ByteView) -> Void) {
         // Group the patterns by their first byte, so that each line is only compared with a few of them.
         var candidates = [[Int]](repeating: [], count: 256)
         for (index, pattern) in patterns.enumerated() { candidates[Int(pattern.view[0])].append(index) }
@@ -54,7 +54,7 @@ package struct TraceLines: ~Copyable {
             let event = line.dropFirst(offset + field.count)
             guard !event.isEmpty else { continue }
             let match = candidates[Int(event[0])].first { event.starts(with: patterns[$0].view) }
-            if let match { found(match, line) }
+            if let match { onMatch(match, line) }
         }
     }
 

@@ -69,8 +69,8 @@ package final class GRPCClientCall {
     private var stream: HTTP2Stream?
     /// Messages that were sent before there was a stream. Kept until the server responds, so that they can be sent
     /// again.
-    private var unsent = ByteBuffer()
-    /// Whether `unsent` has every message so far. Only then can the call be sent again.
+    private var bufferedRequest = ByteBuffer()
+    /// Whether `bufferedRequest` has every message so far. Only then can the call be sent again.
     private var canSendAgain = true
     private var hasFinishedSending = false
     private var deframer: GRPCDeframer
@@ -107,7 +107,7 @@ package final class GRPCClientCall {
     // MARK: Sending
 
     /// The size of the messages that wait to be sent.
-    package var outgoingBytes: Int { stream?.outgoingBytes ?? unsent.count }
+    package var outgoingBytes: Int { stream?.outgoingBytes ?? bufferedRequest.count }
 
     /// Sends a message. `write` appends it directly to the send buffer, and must not use the call.
     package func send(_ write: (inout ByteBuffer) -> Void) {
@@ -117,7 +117,7 @@ package final class GRPCClientCall {
             canSendAgain = false
             stream.send { failure = frame(write, into: &$0) }
         } else {
-            failure = frame(write, into: &unsent)
+            failure = frame(write, into: &bufferedRequest)
         }
         if let failure { end(failure, trailers: nil, reset: .cancel) }
     }
@@ -182,9 +182,9 @@ package final class GRPCClientCall {
         } catch {
             return fail(GRPCStatus(.unavailable, error.reason))
         }
-        if !unsent.isEmpty { stream?.send(unsent.view) }
-        if unsent.count > Self.maxResendBytes {
-            unsent = ByteBuffer()
+        if !bufferedRequest.isEmpty { stream?.send(bufferedRequest.view) }
+        if bufferedRequest.count > Self.maxResendBytes {
+            bufferedRequest = ByteBuffer()
             canSendAgain = false
         }
         if hasFinishedSending { stream?.finish() }
@@ -209,7 +209,7 @@ package final class GRPCClientCall {
 extension GRPCClientCall: HTTP2StreamHandler {
     /// `isEnd` is true for a response without messages ("trailers-only"), which has its status in the head.
     package func stream(_ stream: HTTP2Stream, receivedHead headers: HeaderList, isEnd: Bool) {
-        unsent = ByteBuffer()
+        bufferedRequest = ByteBuffer()
         guard !isEnded else { return }
         let status = headers[":status"]?.decimal ?? 0
         let isGRPC = headers["content-type"].map { $0.starts(with: ByteView(literal: "application/grpc")) } ?? false
@@ -237,17 +237,17 @@ extension GRPCClientCall: HTTP2StreamHandler {
         }
 
         // Move the deframer to a local variable while it runs, because the handler can call back into this object.
-        var working = GRPCDeframer(limit: 0, encoding: .identity)
-        swap(&working, &deframer)
+        var activeDeframer = GRPCDeframer(limit: 0, encoding: .identity)
+        swap(&activeDeframer, &deframer)
         do throws(GRPCStatus) {
-            try working.take(bytes) { message in
+            try activeDeframer.take(bytes) { message in
                 handler?.call(self, received: message)
                 return !isEnded
             }
         } catch {
             return end(error, trailers: nil, reset: .cancel)
         }
-        swap(&working, &deframer)
+        swap(&activeDeframer, &deframer)
         if let byteCount = deframer.expectedBytes { handler?.call(self, expects: byteCount) }
     }
 

@@ -53,7 +53,7 @@ package struct GRPCDeframer: ~Copyable {
     /// The incomplete message received so far, including its prefix.
     private var partial = ByteBuffer()
     /// The size that `partial` has to reach: first just the prefix, then the prefix and the message.
-    private var needed = prefixBytes
+    private var targetBytes = prefixBytes
 
     /// `limit` is the maximum size of a message after decompression, in bytes.
     package init(limit: Int, encoding: GRPCEncoding) {
@@ -65,7 +65,7 @@ package struct GRPCDeframer: ~Copyable {
     package var heldBytes: Int { partial.count }
 
     /// The size that this message will have. Nil until its prefix is complete.
-    var expectedBytes: Int? { partial.count >= prefixBytes ? needed - prefixBytes : nil }
+    var expectedBytes: Int? { partial.count >= prefixBytes ? targetBytes - prefixBytes : nil }
 
     /// Whether the received bytes end in the middle of a message.
     package var isMidMessage: Bool { !partial.isEmpty }
@@ -87,7 +87,7 @@ package struct GRPCDeframer: ~Copyable {
             if partial.isEmpty {
                 // The common case: the complete message is in `rest`.
                 guard rest.count >= prefixBytes else { break }
-                let length = try lengthOf(rest)
+                let length = try messageLength(rest)
                 guard rest.count - prefixBytes >= length else { break }
                 let isCompressed = rest[0] == 1
                 let message = rest[prefixBytes..<(prefixBytes + length)]
@@ -95,29 +95,31 @@ package struct GRPCDeframer: ~Copyable {
                 guard try deliver(message, isCompressed: isCompressed, body) else { return }
             } else {
                 // Continue a split message. Once its prefix is complete, we know how much more to wait for.
-                let part = rest.prefix(min(rest.count, needed - partial.count))
+                let part = rest.prefix(min(rest.count, targetBytes - partial.count))
                 partial.append(part)
                 rest = rest.dropFirst(part.count)
-                guard partial.count == needed else { return }
-                if needed == prefixBytes {
-                    needed = prefixBytes + (try lengthOf(partial.view))
-                    if needed > prefixBytes { continue }
+                guard partial.count == targetBytes else { return }
+                if targetBytes == prefixBytes {
+                    targetBytes = prefixBytes + (try messageLength(partial.view))
+                    if targetBytes > prefixBytes { continue }
                 }
-                let whole = partial.slice()
+                let framed = partial.slice()
                 partial = ByteBuffer()
-                needed = prefixBytes
-                guard try deliver(whole.view.dropFirst(prefixBytes), isCompressed: whole[0] == 1, body) else { return }
+                targetBytes = prefixBytes
+                guard try deliver(framed.view.dropFirst(prefixBytes), isCompressed: framed[0] == 1, body) else {
+                    return
+                }
             }
         }
 
         // Keep the start of an incomplete message for the next call.
         guard !rest.isEmpty else { return }
-        needed = rest.count >= prefixBytes ? prefixBytes + (try lengthOf(rest)) : prefixBytes
-        partial.reserve(min(needed, Self.maxPreallocatedBytes))
+        targetBytes = rest.count >= prefixBytes ? prefixBytes + (try messageLength(rest)) : prefixBytes
+        partial.reserve(min(targetBytes, Self.maxPreallocatedBytes))
         partial.append(rest)
     }
 
-    private func lengthOf(_ head: ByteView) throws(GRPCStatus) -> Int {
+    private func messageLength(_ head: ByteView) throws(GRPCStatus) -> Int {
         guard head[0] <= 1 else {
             throw GRPCStatus(.internal, "grpc: received unexpected payload format \(head[0])")
         }
@@ -164,7 +166,7 @@ package enum GRPCFramer {
     ) throws(GRPCStatus) -> Int {
         let start = output.count
         output.append(0)
-        let position = output.count
+        let lengthOffset = output.count
         output.append(bigEndian: UInt32(0))
         var plainLength: Int?
         if encoding == .gzip {
@@ -180,9 +182,9 @@ package enum GRPCFramer {
         } else {
             write(&output)
         }
-        let length = output.count - position - 4
+        let length = output.count - lengthOffset - 4
         do throws(GRPCStatus) {
-            output.overwrite(bigEndian: try prefixLength(length), at: position)
+            output.overwrite(bigEndian: try prefixLength(length), at: lengthOffset)
         } catch {
             output.truncate(to: start)
             throw error

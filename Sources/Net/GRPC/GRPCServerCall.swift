@@ -113,7 +113,7 @@ package final class GRPCServerCall {
 
     /// The memory that a stream's handler uses for requests that it has queued. A whole window of them can arrive after
     /// it sets `holdsMessages`, so they have to count toward the client's budget.
-    package var queuedBytes = 0 { didSet { holdRequest(requestBytes) } }
+    package var queuedBytes = 0 { didSet { chargeRequestMemory(requestBytes) } }
 
     /// Clears `holdsMessages` and allows the client to continue.
     package func releaseMessages() {
@@ -257,7 +257,7 @@ package final class GRPCServerCall {
         guard !isEnded else { return }
         isEnded = true
         if deframer.isMidMessage { deframer = GRPCDeframer(limit: 0, encoding: .identity) }
-        if requestBytes > 0 { holdRequest(0) }
+        if requestBytes > 0 { chargeRequestMemory(0) }
         if let deadlineTimer { exchange.connection.loop.deadlines?.cancel(deadlineTimer) }
         deadlineTimer = nil
         // `method.shared?` and not `if let`, which would retain the handler. The same applies in `receive`.
@@ -275,22 +275,22 @@ package final class GRPCServerCall {
 
 extension GRPCServerCall: HTTPReceiver {
     package func exchange(_ exchange: HTTPExchange, receivedBody bytes: ByteView) {
-        take(bytes)
+        receiveBody(bytes)
         // The HTTP/2 session checks the same flag right after this call, so it holds back the same bytes.
         if exchange.holdsBody { heldBytes += bytes.count }
     }
 
-    private func take(_ bytes: ByteView) {
+    private func receiveBody(_ bytes: ByteView) {
         guard !isEnded else { return }
         if let message = deframer.single(in: bytes) { return receive(message) }
         // The deframer moves to a local variable while it runs, because it calls the handler, which may end the call,
         // which resets the deframer.
-        var working = GRPCDeframer(limit: 0, encoding: .identity)
-        swap(&working, &deframer)
-        receiveMessages(in: bytes, with: &working)
+        var activeDeframer = GRPCDeframer(limit: 0, encoding: .identity)
+        swap(&activeDeframer, &deframer)
+        receiveMessages(in: bytes, with: &activeDeframer)
         guard !isEnded else { return }
-        swap(&working, &deframer)
-        if deframer.isMidMessage || !method.takesOneMessage { holdRequest(deframer.heldBytes) }
+        swap(&activeDeframer, &deframer)
+        if deframer.isMidMessage || !method.takesOneMessage { chargeRequestMemory(deframer.heldBytes) }
 
         // If the client is over its memory budget, reject the call. That's only safe while a message is incomplete,
         // because then we know it hasn't been executed.
@@ -298,7 +298,7 @@ extension GRPCServerCall: HTTPReceiver {
         if mayRefuse, exchange.isRefusedMemory() { finish(.tooManyRequests) }
     }
 
-    private func holdRequest(_ bytes: Int) {
+    private func chargeRequestMemory(_ bytes: Int) {
         requestBytes = bytes
         exchange.hold(bytes + queuedBytes, for: .requests)
     }
@@ -332,7 +332,7 @@ extension GRPCServerCall: HTTPReceiver {
             return finish(GRPCStatus(.internal, "a second message for a call that takes one"))
         }
         // The handler keeps a copy until it responds, which counts toward the client's memory budget.
-        if method.takesOneMessage, message.count > Self.smallRequestBytes { holdRequest(message.count) }
+        if method.takesOneMessage, message.count > Self.smallRequestBytes { chargeRequestMemory(message.count) }
         method.shared?.call(self, received: message)
         handler?.call(self, received: message)
     }

@@ -59,8 +59,8 @@ final class CertificateNameCheck {
         // match, so a healthy member doesn't have to wait for a dead one's name to time out.
         for name in plainNames {
             loop.resolve(.tcp(host: name, port: 0)) { result in
-                let found = (try? result.get()) ?? []
-                check.finishLookup(isMatch: found.contains { $0.host == host })
+                let addresses = (try? result.get()) ?? []
+                check.finishLookup(isMatch: addresses.contains { $0.host == host })
             }
         }
         loop.lookUp("name of \(host)", address.lookUpName) { hostName in

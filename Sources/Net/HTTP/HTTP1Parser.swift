@@ -167,20 +167,20 @@ package enum HTTP1Parser {
     }
 
     private static func fields(_ lines: inout HTTP1Lines, into list: HeaderList) throws(HTTP1Error) {
-        var lower = ByteBuffer(capacity: 64)
+        var lowercaseName = ByteBuffer(capacity: 64)
         while let line = lines.next(), !line.isEmpty {
             guard let colon = line.firstIndex(of: UInt8(ascii: ":")) else { throw .bad("a field without a colon") }
             let name = line.prefix(colon)
             guard isToken(name) else { throw .bad("a field's name is not a token") }
             let value = trimmed(line.dropFirst(colon + 1))
             guard isFieldValue(value) else { throw .bad("a field's value has control characters") }
-            lower.removeAll()
+            lowercaseName.removeAll()
             for index in 0..<name.count {
                 let byte = name[index]
                 let isUppercase = byte >= UInt8(ascii: "A") && byte <= UInt8(ascii: "Z")
-                lower.append(isUppercase ? byte | 0x20 : byte)
+                lowercaseName.append(isUppercase ? byte | 0x20 : byte)
             }
-            list.append(name: lower.view, value: value)
+            list.append(name: lowercaseName.view, value: value)
         }
     }
 
@@ -190,7 +190,7 @@ package enum HTTP1Parser {
     ) throws(HTTP1Error) {
         var length: Int?
         var isChunked = false
-        var hosts = 0
+        var hostCount = 0
         head.keepsAlive = head.version == .http11
         for field in list {
             if field.name.equals("content-length") {
@@ -204,7 +204,7 @@ package enum HTTP1Parser {
                 guard head.version == .http11 else { throw .bad("HTTP/1.0 has no Transfer-Encoding") }
                 isChunked = true
             } else if field.name.equals("host") {
-                hosts += 1
+                hostCount += 1
             } else if field.name.equals("connection") {
                 forEachToken(of: field.value) { token in
                     if token.equalsIgnoringCase("close") { head.keepsAlive = false }
@@ -217,7 +217,7 @@ package enum HTTP1Parser {
                 head.expectsContinue = true
             }
         }
-        if hosts > 1 { throw .bad("more than one Host field") }
+        if hostCount > 1 { throw .bad("more than one Host field") }
         if isChunked, length != nil { throw .bad("both Transfer-Encoding and Content-Length") }
         if isChunked {
             head.framing = .chunked
@@ -328,14 +328,14 @@ package struct ChunkDecoder {
                 remaining -= length
                 if remaining == 0 { state = .dataCR }
             } else {
-                try take(bytes[position])
+                try stepFraming(bytes[position])
                 position += 1
             }
         }
         return position
     }
 
-    private mutating func take(_ byte: UInt8) throws(HTTP1Error) {
+    private mutating func stepFraming(_ byte: UInt8) throws(HTTP1Error) {
         switch state {
         case .size: try stepSize(byte)
         case .sizeExtension:

@@ -303,7 +303,7 @@ package final class Transport {
     /// Detects HTTP on a TLS port by its first byte. TLS begins with the byte 22, HTTP with a letter. If the port is
     /// only for TLS, explains that in a plain HTTP response, because most clients would report a TLS alert only as a
     /// malformed response.
-    private func isPlainHTTP(_ bytes: ByteView) -> Bool {
+    private func handleIfPlainHTTP(_ bytes: ByteView) -> Bool {
         guard isServer, handshakeInput.isEmpty, !isStepping, control.isEmpty else { return false }
         let startsWithLetter = bytes[0] >= UInt8(ascii: "A") && bytes[0] <= UInt8(ascii: "Z")
         guard startsWithLetter, session?.state == .handshaking else { return false }
@@ -355,7 +355,7 @@ package final class Transport {
         _ output: inout ByteBuffer, limit: Int, with session: TLSSession
     ) -> Bool {
         var plaintext = scratch.outgoing.take() ?? ByteBuffer()
-        let more = handler?.transport(self, produce: &plaintext, limit: limit) ?? false
+        let hasMore = handler?.transport(self, produce: &plaintext, limit: limit) ?? false
         if session.state == .open || session.state == .closed {
             do throws(TLSError) {
                 try session.send(plaintext.view, output: &output)
@@ -364,7 +364,7 @@ package final class Transport {
                 reached(.malformed, "\(error); closed")
                 close()
             }
-            if isEnding, !more, !hasSentCloseNotify {
+            if isEnding, !hasMore, !hasSentCloseNotify {
                 hasSentCloseNotify = true
                 session.close(output: &output)
             }
@@ -372,7 +372,7 @@ package final class Transport {
         plaintext.removeAll()
         plaintext.shrink(to: TransportScratch.retainedOutgoingBytes)
         scratch.outgoing = consume plaintext
-        return more
+        return hasMore
     }
 }
 
@@ -400,7 +400,7 @@ extension Transport: SocketHandler {
         switch stage {
         case .open: decrypt(bytes, with: session)
         case .handshaking:
-            if isPlainHTTP(bytes) { return }
+            if handleIfPlainHTTP(bytes) { return }
             handshakeInput.append(bytes)
             continueHandshake()
         case .connecting, .checkingNames, .closed: break

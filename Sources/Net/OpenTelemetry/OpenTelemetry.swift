@@ -86,7 +86,7 @@ package final class SpanExporter {
     private var isFailing = false
     private var timer: Timer?
     /// Set by `close`.
-    private var closed: (() -> Void)?
+    private var onClosed: (() -> Void)?
 
     package init(_ options: Options, on loop: EventLoop) {
         self.options = options
@@ -113,8 +113,8 @@ package final class SpanExporter {
     /// Exports the remaining spans, and then calls `done`, after a second at the latest. Call it when all requests have
     /// ended.
     package func close(_ done: @escaping () -> Void) {
-        closed = done
-        let limit = Deadline { [unowned self] in closed.take()?() }
+        onClosed = done
+        let limit = Deadline { [unowned self] in onClosed.take()?() }
         loop.deadlines.arm(limit, after: Self.closeTimeout)
         requests.finishAll()
         if !isExporting { export() }
@@ -135,7 +135,7 @@ package final class SpanExporter {
         }
         guard !isExporting else { return }
         if waiting.isEmpty {
-            closed.take()?()
+            onClosed.take()?()
             return
         }
         isExporting = true
@@ -145,22 +145,22 @@ package final class SpanExporter {
         channel.unary(Self.path, timeout: Self.exportTimeout) {
             export.encode(into: &$0)
         } done: { [weak self] result, _ in
-            self?.exported(count, result, hasLost: self?.lost != lost)
+            self?.exported(count, result, hasDroppedSpans: self?.lost != lost)
         }
     }
 
-    /// Handles the result of exporting the first `count` spans. `hasLost` is set if others were dropped meanwhile.
-    private func exported(_ count: Int, _ result: Result<ByteSlice, GRPCStatus>, hasLost: Bool) {
+    /// Handles the result of exporting the first `count` spans. `hasDroppedSpans` is set if others were dropped meanwhile.
+    private func exported(_ count: Int, _ result: Result<ByteSlice, GRPCStatus>, hasDroppedSpans: Bool) {
         isExporting = false
         switch result {
         case .success:
             waiting.removeFirst(count)
-            if isFailing, !hasLost {
+            if isFailing, !hasDroppedSpans {
                 report(.working(lost: lost))
                 isFailing = false
                 lost = 0
             }
-            if closed != nil { export() }
+            if onClosed != nil { export() }
         case .failure(let status):
             // The collector may be starting or overloaded. After any other error it would reject the same spans again.
             if ![.unavailable, .deadlineExceeded, .resourceExhausted].contains(status.code) {
@@ -168,7 +168,7 @@ package final class SpanExporter {
                 lost += count
             }
             fail(status.message)
-            closed.take()?()
+            onClosed.take()?()
         }
     }
 
@@ -182,6 +182,6 @@ extension SpanExporter: TraceSink {
     package func accept(_ record: ByteView, sequence: EventSequence, from origin: TraceOrigin) {
         guard !requests.isEmpty else { return }
         let event = TraceRecord(emitted: record, from: origin).event
-        requests.note(event, sequence, of: origin.member, at: SystemClock.monotonicNanoseconds)
+        requests.handle(event, sequence, of: origin.member, at: SystemClock.monotonicNanoseconds)
     }
 }

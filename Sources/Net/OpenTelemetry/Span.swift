@@ -182,13 +182,13 @@ struct SpanExport: SpanMessage {
     private struct TimedSpan: SpanMessage {
         let span: Span
         /// Wall-clock time minus monotonic time.
-        let difference: Int64
+        let wallClockOffset: Int64
 
         func fields<Target: WireTarget & ~Copyable>(_ target: inout Target) {
             target.required(15, Status(error: span.error))
             target.repeated(9, span.attributes)
-            target.field(8, WireFixed(span.end &+ UInt64(bitPattern: difference)))
-            target.field(7, WireFixed(span.start &+ UInt64(bitPattern: difference)))
+            target.field(8, WireFixed(span.end &+ UInt64(bitPattern: wallClockOffset)))
+            target.field(7, WireFixed(span.start &+ UInt64(bitPattern: wallClockOffset)))
             target.field(6, span.kind.rawValue)
             target.field(5, span.name)
             if span.parent != 0 { target.field(4, Self.bytes(span.parent)) }
@@ -209,7 +209,7 @@ struct SpanExport: SpanMessage {
         let instance = options.instance.isEmpty ? [] : [SpanAttribute("service.instance.id", options.instance)]
         process = ResourceSpans(
             resource: Resource(attributes: [.init("service.name", options.service)] + instance),
-            scope: ScopeSpans(spans: spans.map { TimedSpan(span: $0, difference: wallDifference) }))
+            scope: ScopeSpans(spans: spans.map { TimedSpan(span: $0, wallClockOffset: wallDifference) }))
     }
 
     func fields<Target: WireTarget & ~Copyable>(_ target: inout Target) { target.required(1, process) }

@@ -42,7 +42,7 @@ struct TracedRequest {
     /// The sequence number of its `request-received` event, which later events refer to.
     var event = EventSequence.none
     /// The ID of the log entry; 0 until the request is proposed.
-    var entry: UInt64 = 0
+    var entryID: UInt64 = 0
     /// The index of the log entry, if it is known.
     var index = LogIndex.zero
     /// The batch of reads that this one belongs to.
@@ -61,7 +61,7 @@ struct TracedRequest {
         self.call = call
     }
 
-    mutating func note(_ step: Step, at time: UInt64) { if times[step] == nil { times[step] = time } }
+    mutating func record(_ step: Step, at time: UInt64) { if times[step] == nil { times[step] = time } }
 
     /// The followers that the entry was sent to.
     var followers: [MemberID] {
@@ -132,37 +132,37 @@ struct TracedRequests {
 
     // MARK: Events
 
-    mutating func note(_ event: Event, _ sequence: EventSequence, of member: MemberID, at time: UInt64) {
+    mutating func handle(_ event: Event, _ sequence: EventSequence, of member: MemberID, at time: UInt64) {
         switch event {
         case .requestReceived(let event):
             guard var request = expected.take(), request.call == event.call else { return }
             request.event = sequence
             request.member = member
-            request.note(.received, at: time)
+            request.record(.received, at: time)
             requests.append(request)
         case .requestProposed(let event):
             updateRequest(event.request) { request, history in
-                request.entry = event.id
-                request.note(.proposed, at: time)
+                request.entryID = event.id
+                request.record(.proposed, at: time)
                 Self.setIndex(event.index, of: &request, from: history)
             }
         case .readQueued(let event):
             updateRequest(event.request) { request, _ in
                 request.batch = event.batch
-                request.note(.readQueued, at: time)
+                request.record(.readQueued, at: time)
             }
         case .requestCompleted(let event): end(event.request, event.code, "", at: time)
         case .requestRejected(let event): end(event.request, event.code, event.why, at: time)
         case .requestCancelled(let event): end(event.request, Self.canceledCode, "context canceled", at: time)
         case .readIndexKnown(let event):
             for position in requests.indices where requests[position].batch == event.batch {
-                requests[position].note(.readIndexKnown, at: time)
+                requests[position].record(.readIndexKnown, at: time)
             }
         case .entryApplied(let event):
-            guard event.id != 0, let position = requests.firstIndex(where: { $0.entry == event.id }) else { return }
+            guard event.id != 0, let position = requests.firstIndex(where: { $0.entryID == event.id }) else { return }
             Self.setIndex(event.index, of: &requests[position], from: history)
-            requests[position].note(.applied, at: time)
-        default: if let (step, last) = Self.logStep(event) { note(LogStep(step: step, last: last, time: time)) }
+            requests[position].record(.applied, at: time)
+        default: if let (step, last) = Self.logStep(event) { record(LogStep(step: step, last: last, time: time)) }
         }
     }
 
@@ -180,29 +180,29 @@ struct TracedRequests {
         }
     }
 
-    private mutating func note(_ step: LogStep) {
+    private mutating func record(_ step: LogStep) {
         if history.count == Self.historyLimit { history.removeFirst(Self.historyLimit / 2) }
         history.append(step)
         for position in requests.indices.reversed() where requests[position].index != .zero {
-            Self.note(step, in: &requests[position])
+            Self.record(step, in: &requests[position])
             finishIfComplete(position)
         }
     }
 
-    private static func note(_ step: LogStep, in request: inout TracedRequest) {
-        if step.last >= request.index { request.note(step.step, at: step.time) }
+    private static func record(_ step: LogStep, in request: inout TracedRequest) {
+        if step.last >= request.index { request.record(step.step, at: step.time) }
     }
 
     /// Records the request's log index, and replays the log steps that happened before we knew it.
     private static func setIndex(_ index: LogIndex, of request: inout TracedRequest, from history: [LogStep]) {
         guard index != .zero, request.index == .zero, let start = request.times[.received] else { return }
         request.index = index
-        for step in history where step.time >= start { note(step, in: &request) }
+        for step in history where step.time >= start { record(step, in: &request) }
     }
 
     private mutating func end(_ event: EventSequence, _ code: UInt64, _ error: String, at time: UInt64) {
         updateRequest(event) { request, _ in
-            request.note(.ended, at: time)
+            request.record(.ended, at: time)
             request.code = code
             request.error = error
         }

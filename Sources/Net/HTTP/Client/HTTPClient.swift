@@ -76,8 +76,8 @@ package final class HTTPClient {
     package func connection(
         fresh: Bool = false, _ ready: @escaping (Result<HTTP1ClientConnection, SystemError>) -> Void
     ) {
-        while !fresh, let kept = pool.popLast() {
-            if kept.isReusable { return ready(.success(kept)) }
+        while !fresh, let pooled = pool.popLast() {
+            if pooled.isReusable { return ready(.success(pooled)) }
         }
         loop.resolve(endpoint) { [weak self] result in
             guard let self else { return }
@@ -86,9 +86,9 @@ package final class HTTPClient {
     }
 
     /// Each new connection tries another address first, in case one accepts connections but can't serve them.
-    private func connect(to found: [SocketAddress]) -> Result<HTTP1ClientConnection, SystemError> {
-        let first = connectionsMade % found.count
-        let addresses = Array(found[first...] + found[..<first])
+    private func connect(to resolved: [SocketAddress]) -> Result<HTTP1ClientConnection, SystemError> {
+        let first = connectionsMade % resolved.count
+        let addresses = Array(resolved[first...] + resolved[..<first])
         connectionsMade += 1
         var session: TLSSession?
         if let tls {

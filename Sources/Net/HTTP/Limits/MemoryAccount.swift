@@ -44,7 +44,9 @@ package final class MemoryAccount {
     /// A unique serial number. Newer connections have higher ones.
     package let number: Int
     /// The event bytes that their producer still counts as unread. It's only notified when a stream drains completely.
-    package var undrainedEventBytes = 0 { didSet { if undrainedEventBytes < oldValue { memory.pressure.noteDrain() } } }
+    package var undrainedEventBytes = 0 {
+        didSet { if undrainedEventBytes < oldValue { memory.pressure.recordDrain() } }
+    }
     /// Whether bytes wait for the client to read them.
     var hasOutput: () -> Bool = { false }
     var transferRate = TransferRate()
@@ -54,8 +56,8 @@ package final class MemoryAccount {
     /// Nil when the connection is closed.
     private var socket: Socket?
     /// The exchanges that wait for memory: the first one, and the others.
-    private var next: HTTPExchange?
-    private var later = Queue<HTTPExchange>()
+    private var firstWaiter: HTTPExchange?
+    private var otherWaiters = Queue<HTTPExchange>()
     /// Whether this account is in the wait queue of `memory`.
     private var isQueued = false
 
@@ -99,22 +101,24 @@ package final class MemoryAccount {
     package func closeConnection() {
         guard let socket = socket.take() else { return }
         memory.close(self)
-        next = nil
-        later = Queue()
+        firstWaiter = nil
+        otherWaiters = Queue()
         socket.close()
     }
 
     // MARK: Waiting
 
     /// Whether `bytes` can be reserved now. A reservation never overtakes an earlier one on the same connection.
-    func admits(_ bytes: Int, as use: MemoryUse) -> Bool { next == nil && memory.admits(bytes, as: use, for: self) }
+    func admits(_ bytes: Int, as use: MemoryUse) -> Bool {
+        firstWaiter == nil && memory.admits(bytes, as: use, for: self)
+    }
 
     /// The size of the first waiting reservation, or nil if there's none.
-    var wantedBytes: Int? { next?.wanted?.bytes }
+    var pendingBytes: Int? { firstWaiter?.pendingReservation?.bytes }
 
     func wait(_ exchange: HTTPExchange) {
         guard !isClosed else { return }
-        if next == nil { next = exchange } else { later.append(exchange) }
+        if firstWaiter == nil { firstWaiter = exchange } else { otherWaiters.append(exchange) }
         memory.count(.waited, self)
         if !isQueued { memory.wait(self) }
         isQueued = true
@@ -122,9 +126,11 @@ package final class MemoryAccount {
 
     /// Grants the first waiting reservation if it fits, skipping exchanges that have ended. Returns whether it did.
     func beginNext() -> Bool {
-        while let exchange = next {
-            if let (bytes, use) = exchange.wanted, !memory.admits(bytes, as: use, for: self) { return false }
-            next = later.popFirst()
+        while let exchange = firstWaiter {
+            if let (bytes, use) = exchange.pendingReservation, !memory.admits(bytes, as: use, for: self) {
+                return false
+            }
+            firstWaiter = otherWaiters.popFirst()
             if exchange.beginWaitingWork() { return true }
         }
         return false
@@ -132,7 +138,7 @@ package final class MemoryAccount {
 
     /// Called after the account was taken off the wait queue. If it returns true, the caller must put it back.
     func staysQueued() -> Bool {
-        isQueued = next != nil
+        isQueued = firstWaiter != nil
         return isQueued
     }
 }

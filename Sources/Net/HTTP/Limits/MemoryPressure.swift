@@ -61,7 +61,7 @@ struct MemoryPressure {
     fileprivate var checks = 0
 
     /// Call this when a client has read the events of a stream, which frees memory for those that wait.
-    mutating func noteDrain() { if checks > 0, first == nil { checks = 0 } }
+    mutating func recordDrain() { if checks > 0, first == nil { checks = 0 } }
 
     fileprivate mutating func promise(_ bytes: Int, to account: MemoryAccount?) {
         if account !== first { checks = 0 }
@@ -78,8 +78,8 @@ extension ClientMemory {
 
         // Step 1. We promise at most an eighth of the budget, so that one huge request can't block all the others.
         let longestWaiting = usage.lazy.map(\.account).filter(isStarved).min { $0.queuePosition < $1.queuePosition }
-        let wanted = longestWaiting?.wantedBytes ?? 0
-        pressure.promise(min(wanted, limit / 8), to: longestWaiting)
+        let neededBytes = longestWaiting?.pendingBytes ?? 0
+        pressure.promise(min(neededBytes, limit / 8), to: longestWaiting)
 
         let isNearlyFull = retainedBytes > limit - limit / 16
         guard longestWaiting != nil || eventsLackMemory || isNearlyFull else {
@@ -94,14 +94,14 @@ extension ClientMemory {
 
         // Step 3. As a last resort, close the largest connection.
         guard pressure.checks >= MemoryPressure.checksUntilForcedClose, let largest = holders.first else { return }
-        guard largest.bytes > max(wanted, Self.smallUsageBytes) else { return }
+        guard largest.bytes > max(neededBytes, Self.smallUsageBytes) else { return }
         close(underPressure: largest.account)
         serveNewestFirst()
     }
 
     /// Whether the account is waiting because of other clients, rather than its own unread responses.
     private func isStarved(_ account: MemoryAccount) -> Bool {
-        guard let bytes = account.wantedBytes else { return false }
+        guard let bytes = account.pendingBytes else { return false }
         return account.unreadBytes <= Self.smallUsageBytes && retainedBytes + bytes > reservable
     }
 

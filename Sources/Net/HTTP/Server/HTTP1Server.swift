@@ -54,10 +54,10 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     /// Whether the response consists of the head only (HTTP-N2).
     private var suppressesBody = false
     /// How many bytes of the response are missing according to its `content-length`. Nil without that field.
-    private var replyLeft: Int?
-    private var replyDone = false
+    private var responseBytesLeft: Int?
+    private var isResponseComplete = false
     /// Whether the connection is closed after the current response.
-    private var closesAfter = false
+    private var closesAfterResponse = false
     private var isEnded = false
     /// Whether the client has closed its sending side.
     private var clientEnded = false
@@ -87,7 +87,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         if input.isEmpty, exchange == nil { headBeganAt = progressAt }
         input.append(bytes)
         processInput()
-        throttle()
+        applyBackpressure()
     }
 
     /// Processes as much of the input as possible. A service may respond immediately, which calls this method again;
@@ -102,18 +102,18 @@ final class HTTP1ServerConnection: ExchangeCarrier {
             reject(error)
         }
         if input.isEmpty { input.shrink(to: 0) }
-        countBuffers()
+        chargeBuffers()
         if clientEnded, exchange == nil, !isEnded { end() }
     }
 
-    private func countBuffers() {
+    private func chargeBuffers() {
         charge[.requests] = input.capacity
         charge[.responses] = output.capacity + chunk.capacity
     }
 
     private func parseMore() throws(HTTP1Error) -> Bool {
         if exchange == nil { return try beginRequest() }
-        if replyDone, bodyIsRead { return finishExchange() }
+        if isResponseComplete, bodyIsRead { return finishExchange() }
         return try readBody()
     }
 
@@ -132,9 +132,9 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         // Reset the state left by the previous request.
         sendsChunks = false
         suppressesBody = false
-        replyLeft = nil
-        replyDone = false
-        closesAfter = !head.keepsAlive || closesAfter
+        responseBytesLeft = nil
+        isResponseComplete = false
+        closesAfterResponse = !head.keepsAlive || closesAfterResponse
         bodyLeft = 0
         chunks = nil
         abandonsBody = false
@@ -192,12 +192,12 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         progressAt = info.loop.now
         if exchange === self.exchange {
             processInput()
-            throttle()
+            applyBackpressure()
         }
     }
 
     /// Stops reading while too many bytes wait to be processed.
-    private func throttle() {
+    private func applyBackpressure() {
         guard !isEnded else { return }
         if input.count > Self.pipelineBytes || heldBytes >= Self.pipelineBytes {
             owner.transport.pauseReading()
@@ -213,10 +213,10 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         // any more if the other member has restarted.
         if exchange == nil || !bodyIsRead {
             end()
-        } else if sendsChunks, !replyDone {
+        } else if sendsChunks, !isResponseComplete {
             isEnded = true
             owner.close()
-        } else if !replyDone {
+        } else if !isResponseComplete {
             exchange?.deliverClientClosed()
         }
     }
@@ -234,9 +234,9 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         suppressesBody = exchange.method.equals("HEAD") || status == 204 || status == 304
 
         // If much of the request body may still be coming, we'll close the connection instead of reading it (HTTP-N1).
-        if !bodyIsRead, chunks != nil || bodyLeft > Self.pipelineBytes { closesAfter = true }
+        if !bodyIsRead, chunks != nil || bodyLeft > Self.pipelineBytes { closesAfterResponse = true }
         // A client that has closed its sending side still receives the responses to its pipelined requests.
-        if clientEnded, input.isEmpty { closesAfter = true }
+        if clientEnded, input.isEmpty { closesAfterResponse = true }
 
         output.append(literal: "HTTP/1.1 ")
         output.append(decimal: status)
@@ -248,7 +248,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         }
         if isSwitched {
             // The service has added a `connection` field with the name of the protocol.
-            closesAfter = true
+            closesAfterResponse = true
             output.append(literal: "\r\n")
             return owner.wantsFlush()
         }
@@ -256,13 +256,13 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         appendFramingHeaders(contentLength: length, isEnd: isEnd)
         output.append(literal: "\r\n")
         owner.wantsFlush()
-        if isEnd { completeReply() }
+        if isEnd { completeResponse() }
     }
 
     /// Decides how the response body ends and whether the connection stays open, and tells the client.
     private func appendFramingHeaders(contentLength length: Int?, isEnd: Bool) {
         if let length {
-            replyLeft = length
+            responseBytesLeft = length
         } else if isEnd, !suppressesBody {
             append(name: ByteView(literal: "content-length"), text: "0")
         } else if !suppressesBody {
@@ -270,10 +270,10 @@ final class HTTP1ServerConnection: ExchangeCarrier {
                 sendsChunks = true
                 append(name: ByteView(literal: "transfer-encoding"), text: "chunked")
             } else {
-                closesAfter = true
+                closesAfterResponse = true
             }
         }
-        if closesAfter {
+        if closesAfterResponse {
             append(name: ByteView(literal: "connection"), text: "close")
         } else if head.version == .http10 {
             append(name: ByteView(literal: "connection"), text: "keep-alive")
@@ -300,20 +300,20 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     }
 
     func send(_ exchange: HTTPExchange, _ write: (inout ByteBuffer) -> Void) {
-        guard exchange === self.exchange, !replyDone, !suppressesBody else { return }
+        guard exchange === self.exchange, !isResponseComplete, !suppressesBody else { return }
         if sendsChunks {
             write(&chunk)
         } else {
             let before = output.count
             write(&output)
-            if let left = replyLeft {
+            if let left = responseBytesLeft {
                 // The client would parse bytes beyond the announced length as the next response.
                 let allowed = min(output.count - before, left)
                 output.truncate(to: before + allowed)
-                replyLeft = left - allowed
+                responseBytesLeft = left - allowed
             }
         }
-        countBuffers()
+        chargeBuffers()
         owner.wantsFlush()
     }
 
@@ -329,7 +329,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     }
 
     func finish(_ exchange: HTTPExchange, trailers: HeaderList?) {
-        guard exchange === self.exchange, !replyDone else { return }
+        guard exchange === self.exchange, !isResponseComplete else { return }
         if sendsChunks, !suppressesBody {
             writeChunk(into: &output, limit: .max)
             chunk = ByteBuffer()
@@ -338,19 +338,19 @@ final class HTTP1ServerConnection: ExchangeCarrier {
             output.append(literal: "\r\n")
             owner.wantsFlush()
         }
-        completeReply()
+        completeResponse()
     }
 
-    private func completeReply() {
-        replyDone = true
+    private func completeResponse() {
+        isResponseComplete = true
         // The client waits for the announced length. Closing the connection is the only way to end this wait.
-        if let left = replyLeft, left > 0, !suppressesBody { closesAfter = true }
-        if !bodyIsRead, bodyLeft > Self.pipelineBytes || closesAfter || head.expectsContinue {
-            closesAfter = true
+        if let left = responseBytesLeft, left > 0, !suppressesBody { closesAfterResponse = true }
+        if !bodyIsRead, bodyLeft > Self.pipelineBytes || closesAfterResponse || head.expectsContinue {
+            closesAfterResponse = true
             abandonsBody = true
         }
         processInput()
-        throttle()
+        applyBackpressure()
     }
 
     private func finishExchange() -> Bool {
@@ -359,7 +359,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         progressAt = info.loop.now
         headBeganAt = progressAt
         done?.end(because: .noError)
-        if closesAfter {
+        if closesAfterResponse {
             end()
             return false
         }
@@ -380,7 +380,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     // MARK: Sending and closing
 
     func produce(into buffer: inout ByteBuffer, limit: Int) -> Bool {
-        defer { countBuffers() }
+        defer { chargeBuffers() }
         let part = output.view.prefix(min(output.count, limit))
         buffer.append(part)
         output.consume(part.count)
@@ -391,7 +391,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         chunk.shrink(to: Self.keptBytes)
         // Notify the service even if its response hasn't started. With pipelining, it may be waiting for an earlier
         // response to be sent.
-        if let exchange, !replyDone { exchange.deliverDrained() }
+        if let exchange, !isResponseComplete { exchange.deliverDrained() }
         return !output.isEmpty || !chunk.isEmpty
     }
 
@@ -418,7 +418,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     }
 
     func drain() {
-        closesAfter = true
+        closesAfterResponse = true
         if exchange == nil { end() }
     }
 

@@ -98,8 +98,8 @@ final class HTTP2ServerConnection {
         receivedAt = loop.now
         adjustedStreams = 0
         do throws(HTTP2Failure) {
-            let taken = try session.receive(bytes)
-            if session.isPausing { postpone(ByteSlice(copying: bytes.dropFirst(taken))) }
+            let consumedBytes = try session.receive(bytes)
+            if session.isPausing { postpone(ByteSlice(copying: bytes.dropFirst(consumedBytes))) }
         } catch {
             owner.reached(.malformed, "\(error); closed")
             session.goAway(error.code)
@@ -113,12 +113,12 @@ final class HTTP2ServerConnection {
     }
 
     func produce(into output: inout ByteBuffer, limit: Int) -> Bool {
-        let more = session.produce(into: &output, limit: limit)
+        let hasMore = session.produce(into: &output, limit: limit)
         // A small message costs a few microseconds, much more than its bytes.
         loop.count(output: Cost.frame * session.producedFrames)
         if let heldPingDue, session.sentBodyBytes >= heldPingDue { answerHeldPing() }
         if session.isOver || sentFinalGoAway && session.openStreams == 0 { owner.finish() }
-        return more
+        return hasMore
     }
 
     /// The bytes of all streams that wait to be sent.
@@ -309,7 +309,9 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
         lastPing = now
         if pingStrikes > Self.maxPingStrikes {
             let interval = policy.minimumInterval / 1_000_000
-            end(.tooManyPings, "sends a PING more often than every \(interval) ms, or without a call", "too_many_pings")
+            end(
+                .tooManyPings, "sends a PING more often than every \(interval) ms, or without a call",
+                "too_many_pings")
         }
     }
 

@@ -114,10 +114,10 @@ package final class HTTPExchange {
     /// Sets how many bytes the service is keeping for `use`. For `outputUse`, the number includes the send buffer.
     package func hold(_ bytes: Int, for use: MemoryUse) {
         held[use] = bytes
-        recount(use)
+        updateCharge(use)
     }
 
-    private func recount(_ use: MemoryUse) {
+    private func updateCharge(_ use: MemoryUse) {
         let buffer = use == outputUse ? stream?.bufferBytes ?? 0 : 0
         charge[use] = max(held[use], buffer) + (use == .requests ? overheadBytes : 0)
     }
@@ -158,7 +158,7 @@ package final class HTTPExchange {
     package func isRefusedMemory() -> Bool { connection.account.refuses() }
 
     /// The reservation that's waiting for memory, if any.
-    var wanted: (bytes: Int, use: MemoryUse)? { waitingWork.map { ($0.bytes, $0.use) } }
+    var pendingReservation: (bytes: Int, use: MemoryUse)? { waitingWork.map { ($0.bytes, $0.use) } }
 
     /// Grants the waiting reservation and starts its work. Returns false if the exchange has ended in the meantime.
     func beginWaitingWork() -> Bool {
@@ -191,7 +191,7 @@ package final class HTTPExchange {
         guard hasStarted, !isEnded, !connection.account.isClosed || isLocal else { return }
         if stream == nil { return carrier?.send(self, write) ?? () }
         stream?.send(write)
-        if stream?.bufferBytes != 0 { recount(outputUse) }
+        if stream?.bufferBytes != 0 { updateCharge(outputUse) }
     }
 
     package func send(_ bytes: ByteView) { send { $0.append(bytes) } }
@@ -250,7 +250,7 @@ package final class HTTPExchange {
 
     /// Call this when all waiting bytes of the response were sent.
     package func deliverDrained() {
-        recount(outputUse)
+        updateCharge(outputUse)
         receiver?.exchangeDrained(self)
     }
 
