@@ -26,7 +26,7 @@ from harness.prerequisites import UNSHARE, require_marks  # noqa: E402
 
 
 def pytest_configure():
-    if servers.JUDGES_TIMES and (problem := servers.unoptimized_build_error()):
+    if servers.CHECKS_TIMING and (problem := servers.unoptimized_build_error()):
         raise pytest.UsageError(problem)
     os.environ.update(
         ETCD_PROGRAMS=servers.BUILT,

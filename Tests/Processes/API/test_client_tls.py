@@ -27,7 +27,7 @@ from pathlib import Path
 import grpc
 import pytest
 
-from harness.clients.shell import ORIGINALS, PATIENT, Shell, fail_if_any, script
+from harness.clients.shell import LONG_TIMEOUTS, ORIGINALS, Shell, fail_if_any, script
 from harness.members import PATIENCE, wait_for
 from harness.servers import ETCDUTL, GRPC_OPTIONS, IDENTITY, Server, certificates, work_directory
 
@@ -119,7 +119,7 @@ class Side:
             PLACE=server.address,
             CERTS=server.certificates,
             DATA=server.directory,
-            **PATIENT,
+            **LONG_TIMEOUTS,
         )
 
     def restart(self, flags):

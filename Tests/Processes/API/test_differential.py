@@ -16,7 +16,7 @@ import pytest
 from harness.api import pb
 from harness.checkers.comparison import Coverage, Run, Side, WatchCall
 from harness.servers import IS_LONG, Server, wanted_seeds
-from harness.workloads.auth_workload import Secured
+from harness.workloads.auth_workload import AuthWorkload
 from harness.workloads.kubernetes_workload import Kubernetes
 from harness.workloads.workload import Workload
 
@@ -49,7 +49,7 @@ def test_thousands_of_random_calls_have_the_replies_of_etcd():
 
 
 def test_the_calls_of_users_with_different_permissions_have_the_replies_of_etcd():
-    compare(Secured, chosen_seeds())
+    compare(AuthWorkload, chosen_seeds())
 
 
 def test_the_calls_of_kubernetes_have_the_replies_of_etcd():

@@ -19,7 +19,7 @@ import pytest
 from harness.api import METHODS, pb
 from harness.idle import wait_idle
 from harness.members import wait_for
-from harness.servers import JUDGES_TIMES, Server
+from harness.servers import CHECKS_TIMING, Server
 
 KEY = "dGhlIHNhbXBsZSBub25jZQ=="
 TEXT, BINARY, CLOSE, PING, PONG = 1, 2, 8, 9, 10
@@ -280,7 +280,7 @@ def test_many_requests_in_one_packet_do_not_stop_other_clients(server):
             call(server, "kv/range", key=b64("a"))
             slowest = max(slowest, time.monotonic() - start)
     print(f"with 20,000 requests in the queue, a range took at most {1000 * slowest:.0f} ms")
-    assert slowest < 0.2 or not JUDGES_TIMES
+    assert slowest < 0.2 or not CHECKS_TIMING
 
 
 def test_only_allowed_origins_may_connect():

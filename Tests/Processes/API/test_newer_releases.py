@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from harness.checkers import differences
-from harness.clients.shell import PATIENT, Shell, script
+from harness.clients.shell import LONG_TIMEOUTS, Shell, script
 from harness.generated import IS_REFRESHING
 from harness.members import STEADY, Cluster, wait_for
 from harness.servers import PROGRAMS, Server
@@ -45,7 +45,7 @@ class Side:
         self.server.version = version
         self.server.start()
         programs = [Path(PROGRAMS[kind]).with_name(name) for name in ("etcd", "etcdctl", "etcdutl")]
-        self.run = Shell(programs, AT=self.server.address, ETCDCTL_ENDPOINTS=self.server.address, **PATIENT).run
+        self.run = Shell(programs, AT=self.server.address, ETCDCTL_ENDPOINTS=self.server.address, **LONG_TIMEOUTS).run
 
     def wait_for_storage_version(self):
         self.run("await sh -c 'curl -s $AT/version | grep storage.:.3'")
@@ -149,7 +149,7 @@ def test_a_learner_rejects_calls_with_the_code_of_3_6():
     wait_for_version(cluster.start(), "3.7")
     learner = cluster.add("ours", learner=True, version="3.7")
     wait_for(learner.status, "a response of the learner")
-    errors = Shell(ETCDCTL_ENDPOINTS=learner.address, **PATIENT).run("etcdctl put a 1").errors
+    errors = Shell(ETCDCTL_ENDPOINTS=learner.address, **LONG_TIMEOUTS).run("etcdctl put a 1").errors
     assert "code = FailedPrecondition desc = etcdserver: rpc not supported for learner" in errors
 
 

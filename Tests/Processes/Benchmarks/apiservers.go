@@ -1,4 +1,4 @@
-// apiservers.go: what the API servers of a Kubernetes cluster with N nodes ask of etcd. It is a load of crowd.go.
+// apiservers.go: what the API servers of a Kubernetes cluster with N nodes ask of etcd. It is a load of loadgen.go.
 //
 //	objects          size      on an ordinary day, per second
 //	N leases         0.5 KB    N/10 updates

@@ -8,7 +8,7 @@ It writes Tutorials/reference/how-fast.md, its plots and the README's table. It 
 The results are recorded in how_fast.json. Parts that you don't name keep their previous results. ETCD_NEWEST selects
 another etcd binary.
 
-    part         section     servers                              loads (crowd.go), for each point
+    part         section     servers                              loads (loadgen.go), for each point
     kubernetes   nodes       three members with TLS               the phases of large_cluster.py
     small        one         one member, 10,000 keys              puts, then linearizable gets, by 1 to 1,000 clients
                  three       three members with TLS, the same     the same, sent to all members in turn
@@ -61,9 +61,9 @@ def nodes(kind, sizes):
 
 
 def client_scaling(side, sizes):
-    side.crowd("fill", 0, sizes.keys[0], 100)
+    side.loadgen("fill", 0, sizes.keys[0], 100)
     for clients in sizes.clients:
-        costs = {load: side.crowd(load, clients, sizes.milliseconds, sizes.keys[0]) for load in ("puts", "gets")}
+        costs = {load: side.loadgen(load, clients, sizes.milliseconds, sizes.keys[0]) for load in ("puts", "gets")}
         for load, cost in costs.items():
             yield f"{load}-cpu", clients, cost.cpu_per_request
             yield f"{load}-latency", clients, cost.percentile(99)
@@ -82,13 +82,13 @@ def three(kind, sizes):
 def store(kind, sizes):
     side = Side(kind, flags=FLAGS).start()
     for before, keys in zip((0, *sizes.keys), sizes.keys):
-        yield "fill-cpu", keys, 1e6 * side.crowd("fill", before, keys, 100).cpu / (keys - before)
+        yield "fill-cpu", keys, 1e6 * side.loadgen("fill", before, keys, 100).cpu / (keys - before)
         side.server.kill()
         yield "start", keys, side.timed_start()
-        gets = side.crowd("gets", 16, sizes.milliseconds, keys)
+        gets = side.loadgen("gets", 16, sizes.milliseconds, keys)
         yield "gets-latency", keys, gets.percentile(99)
         yield "memory", keys, gets.megabytes
-        yield "pages-cpu", keys, side.crowd("pages", 2 * sizes.milliseconds, keys).cpu_per_request / 1000
+        yield "pages-cpu", keys, side.loadgen("pages", 2 * sizes.milliseconds, keys).cpu_per_request / 1000
 
 
 def network(kind, sizes):

@@ -44,7 +44,7 @@ class LargeCluster:
     def __init__(self, kind, nodes, speed=1):
         self.side = Side(kind, members=3, flags=FLAGS, tls=True).start()
         self.clients = subprocess.Popen(
-            self.side.crowd_command("kubernetes", nodes, speed),
+            self.side.loadgen_command("kubernetes", nodes, speed),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,

@@ -47,7 +47,7 @@ def measure_cluster(kind, round_trip, scenario, milliseconds):
 
     # Little's law gives the throughput without counting the time that the clients need to start.
     restore_links(cluster, round_trip)
-    cost = side.crowd("puts", scenario.clients, milliseconds, 10_000, at=[cluster.leader()])
+    cost = side.loadgen("puts", scenario.clients, milliseconds, 10_000, at=[cluster.leader()])
     yield "throughput", scenario.clients / statistics.mean(cost.times)
 
 

@@ -22,17 +22,17 @@ import pytest
 
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, wait_for
-from harness.servers import JUDGES_TIMES, at_end, work_directory
-from harness.workloads.bench import MARKS, Side, in_turn, instructions, judge, key, put, sized
+from harness.servers import CHECKS_TIMING, at_end, work_directory
+from harness.workloads.bench import MARKS, Side, check_limit, full_or_smoke, instructions, interleaved_medians, key, put
 from harness.workloads.expensive import KIND, call, everything
 
 pytestmark = [pytest.mark.prerelease, *MARKS, pytest.mark.etcd, pytest.mark.programs, pytest.mark.slow]
 
 KINDS = "real", KIND
-KEYS = sized(100_000, 1_600)
-MANY = sized(1_000_000, 10_000)
+KEYS = full_or_smoke(100_000, 1_600)
+MANY = full_or_smoke(1_000_000, 10_000)
 #: Seconds without requests before memory is measured.
-QUIET = sized(10, 0.1)
+QUIET = full_or_smoke(10, 0.1)
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def sides():
 def compare(what, figures, **limits):
     """Checks the ratio of our result to etcd's against the limits."""
     theirs, ours = figures
-    judge(
+    check_limit(
         f"{what}: etcd {theirs:,.2f}, this server {ours:,.2f}, ratio",
         ours / theirs if theirs else float("nan"),
         **limits,
@@ -65,8 +65,9 @@ def cpu_and_rate(cost):
 @pytest.mark.parametrize("serializable", [True, False], ids=["serializable", "linearizable"])
 def test_a_range_needs_an_eighth_of_the_cpu_time(sides, serializable):
     request = pb.RangeRequest(key=key(KEYS // 2), serializable=serializable)
-    cpu, rate = in_turn(
-        [side.fill(KEYS) for side in sides], lambda side: cpu_and_rate(side.h2load(request, sized(400_000, 2_000)))
+    cpu, rate = interleaved_medians(
+        [side.fill(KEYS) for side in sides],
+        lambda side: cpu_and_rate(side.h2load(request, full_or_smoke(400_000, 2_000))),
     )
     show("ranges per second", rate)
     compare("µs of CPU time", cpu, most=1 / 8)
@@ -74,8 +75,8 @@ def test_a_range_needs_an_eighth_of_the_cpu_time(sides, serializable):
 
 def test_a_put_needs_a_quarter_of_the_cpu_time(sides):
     puts = [put(number * KEYS // 16) for number in range(16)]
-    cpu, rate = in_turn(
-        [side.fill(KEYS) for side in sides], lambda side: cpu_and_rate(side.h2load(puts, sized(160_000, 1_600)))
+    cpu, rate = interleaved_medians(
+        [side.fill(KEYS) for side in sides], lambda side: cpu_and_rate(side.h2load(puts, full_or_smoke(160_000, 1_600)))
     )
     show("puts per second", rate)
     compare("µs of CPU time", cpu, most=1 / 4)
@@ -83,10 +84,10 @@ def test_a_put_needs_a_quarter_of_the_cpu_time(sides):
 
 def test_the_slowest_puts_of_100_clients_take_half_the_time(sides):
     def measure(side):
-        cost = side.h2load(put(1), sized(60_000, 1_000), connections=100, streams=1)
+        cost = side.h2load(put(1), full_or_smoke(60_000, 1_000), connections=100, streams=1)
         return cost.percentile(50), cost.percentile(99)
 
-    median, slowest = in_turn([side.fill(KEYS) for side in sides], measure)
+    median, slowest = interleaved_medians([side.fill(KEYS) for side in sides], measure)
     show("median in ms", median)
     compare("99th percentile in ms", slowest, most=1 / 2)
 
@@ -109,16 +110,16 @@ def test_a_go_client_that_waits_for_each_response_costs_little_cpu_time(sides):
 
         def measure(side):
             synced = sync_seconds(side)
-            cost = side.crowd(load, clients, connections, sized(8_000, 60) * (5 if clients > 1 else 1))
+            cost = side.loadgen(load, clients, connections, full_or_smoke(8_000, 60) * (5 if clients > 1 else 1))
             return *cpu_and_rate(cost), 1e6 * (sum(cost.times) - (sync_seconds(side) - synced)) / cost.requests
 
-        cpu, rate, beyond_sync = in_turn(sides, measure)
+        cpu, rate, beyond_sync = interleaved_medians(sides, measure)
         show(f"{load}, {clients} clients on {connections} connections: µs of CPU time", cpu)
         show("    requests per second", rate)
         if clients == 1:
             show("    µs from call to response, without the sync", beyond_sync)
         if most:
-            judge("    our µs of CPU time", cpu[1], most=most)
+            check_limit("    our µs of CPU time", cpu[1], most=most)
 
 
 @pytest.mark.compilers
@@ -131,7 +132,7 @@ def test_a_put_of_a_go_client_needs_two_writes():
     )
     at_end(tracer.kill)
     tracer.stderr.readline()
-    side.crowd("own-puts", 1, 1, 1_000)
+    side.loadgen("own-puts", 1, 1, 1_000)
     tracer.send_signal(signal.SIGINT)
     tracer.communicate()
     print(report.read_text())
@@ -151,7 +152,7 @@ def test_callgrind_counts_the_instructions_of_a_request(message):
 
 
 def test_three_members_need_a_fifth_of_the_cpu_time_and_serve_reads_as_fast_beside_writes():
-    puts, reads, writers = sized((60_000, 2_000, 1_000), (1_000, 100, 100))
+    puts, reads, writers = full_or_smoke((60_000, 2_000, 1_000), (1_000, 100, 100))
 
     def measure(side):
         shared = side.h2load(put(1), puts)
@@ -165,7 +166,9 @@ def test_three_members_need_a_fifth_of_the_cpu_time_and_serve_reads_as_fast_besi
             assert side.revision() - before >= reads, "the writers have hardly disturbed the reads"
         return shared.cpu_per_request, *cpu_and_rate(alone), alone.percentile(99), reading.percentile(99)
 
-    shared, alone, rate, slowest_put, slowest_read = in_turn([Side(kind, members=3).start() for kind in KINDS], measure)
+    shared, alone, rate, slowest_put, slowest_read = interleaved_medians(
+        [Side(kind, members=3).start() for kind in KINDS], measure
+    )
     compare("µs of CPU time per put", shared, most=1 / 5)
     compare("the same with 100 clients", alone, most=1 / 5)
     compare("    puts per second", rate, least=1.5)
@@ -188,7 +191,7 @@ def start_milliseconds(side):
     server inherits real-time priority if we're allowed to set it.
     """
     with contextlib.suppress(PermissionError):
-        if JUDGES_TIMES:
+        if CHECKS_TIMING:
             os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(20))
     try:
         seconds = side.timed_start()
@@ -209,18 +212,18 @@ def test_a_million_keys_need_half_the_memory_and_half_the_time_to_start(sides):
     compare("MB after a restart", idle_megabytes(sides), most=1 / 2)
     for side in sides:
         side.server.stop()
-    compare("ms for a start", *in_turn(sides, start_milliseconds), most=1 / 2)
+    compare("ms for a start", *interleaved_medians(sides, start_milliseconds), most=1 / 2)
 
 
 def test_a_start_on_an_empty_directory_takes_50_ms():
-    (times,) = in_turn(KINDS, lambda kind: start_milliseconds(Side(kind)), rounds=sized(9, 1))
+    (times,) = interleaved_medians(KINDS, lambda kind: start_milliseconds(Side(kind)), rounds=full_or_smoke(9, 1))
     show("ms", times)
-    judge("our ms", times[1], most=50)
+    check_limit("our ms", times[1], most=50)
 
 
 def test_an_idle_watcher_needs_a_quarter_of_the_memory(sides):
     """There are 10 connections with 10 streams each, and each watcher has its own key."""
-    per_stream = sized(100, 10)
+    per_stream = full_or_smoke(100, 10)
     requests = [
         pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"watched/%08d" % number)).SerializeToString()
         for number in range(100 * per_stream)
@@ -251,7 +254,7 @@ def test_etcdctl_runs_in_a_third_of_the_time(sides, words):
         )
         return (1000 * (time.perf_counter() - since),)
 
-    compare("ms", *in_turn(sides, measure, rounds=sized(60, 3)), most=1 / 3)
+    compare("ms", *interleaved_medians(sides, measure, rounds=full_or_smoke(60, 3)), most=1 / 3)
 
 
 # ---- Work in the background
@@ -265,20 +268,20 @@ def test_a_compaction_of_a_million_revisions_costs_a_tenth_of_the_puts(sides):
         return (side.revision() - before) / (time.monotonic() - since)
 
     def pause():
-        time.sleep(sized(5, 0.1))
+        time.sleep(full_or_smoke(5, 0.1))
 
     def measure(side):
         side.fill(MANY, lambda number: b"%08d" % (number % (MANY // 10)), b"v" * 64)
         filled = side.revision()
         with side.background_load(put(1)):
             wait_for(lambda: side.revision() > filled, "the first put")
-            time.sleep(sized(1, 0))
+            time.sleep(full_or_smoke(1, 0))
             before, during, after = (rate_during(side, work) for work in (pause, side.compact, pause))
         return (100 * (1 - during / max(1, statistics.mean([before, after]))),)
 
-    (lost,) = in_turn(sides, measure)
+    (lost,) = interleaved_medians(sides, measure)
     show("% of the puts per second that are lost", lost)
-    judge("our %", lost[1], most=10)
+    check_limit("our %", lost[1], most=10)
 
 
 def test_the_longest_request_during_a_defragmentation_takes_a_tenth_of_the_time(sides):
@@ -286,7 +289,7 @@ def test_the_longest_request_during_a_defragmentation_takes_a_tenth_of_the_time(
 
     def measure(side):
         # Each key is written twice, and the compaction deletes the first version.
-        keys = sized(1_000_000_000, 5_000_000) // 2750
+        keys = full_or_smoke(1_000_000_000, 5_000_000) // 2750
         file = Path(side.server.directory, "member/snap/db")
         side.fill(2 * keys, lambda number: key(number % keys), b"v" * 1000).compact()
         options = 10, 1, "--rps=100", "--log-file=log"
@@ -304,13 +307,13 @@ def test_the_longest_request_during_a_defragmentation_takes_a_tenth_of_the_time(
             until = time.time()
             after = file.stat().st_size
             # The log contains only requests that have ended.
-            time.sleep(sized(1, 0.2))
+            time.sleep(full_or_smoke(1, 0.2))
         meanwhile = [
             took for start, took in puts.requests() + ranges.requests() if start < until and start + took > since
         ]
         return before / 1e6, after / 1e6, 1000 * (until - since), 1000 * max(meanwhile, default=0)
 
-    before, after, duration, longest = in_turn(sides, measure, rounds=1)
+    before, after, duration, longest = interleaved_medians(sides, measure, rounds=1)
     show("ms for the defragmentation", duration)
     show("MB before", before)
     compare("MB after", after, most=1.1)
@@ -335,7 +338,7 @@ def lateness(side, leases, seconds=4):
             running.result()
     late = []
     deadline = time.monotonic() + PATIENCE
-    with side.background_load(put(1), *sized((16, 16), (1, 1, "--rps=100"))):
+    with side.background_load(put(1), *full_or_smoke((16, 16), (1, 1, "--rps=100"))):
         while ends:
             reply = side.server.ask("Range", pb.RangeRequest(**everything(b"leased/", keys_only=True)), PATIENCE)
             now = time.monotonic()
@@ -348,11 +351,11 @@ def lateness(side, leases, seconds=4):
 
 @pytest.mark.compilers
 def test_among_100000_leases_a_renewal_needs_a_quarter_of_the_cpu_time_and_500_expire_within_a_second(sides):
-    leases, renewals, expiring = sized((100_000, 400_000, 500), (1_000, 2_000, 50))
-    show("µs of CPU time per grant", [side.crowd("grants", leases).cpu_per_request for side in sides])
+    leases, renewals, expiring = full_or_smoke((100_000, 400_000, 500), (1_000, 2_000, 50))
+    show("µs of CPU time per grant", [side.loadgen("grants", leases).cpu_per_request for side in sides])
     show("MB", idle_megabytes(sides))
-    cpu, _ = in_turn(sides, lambda side: cpu_and_rate(side.crowd("renewals", renewals, leases)))
+    cpu, _ = interleaved_medians(sides, lambda side: cpu_and_rate(side.loadgen("renewals", renewals, leases)))
     compare("µs of CPU time per renewal", cpu, most=1 / 4)
     late = [lateness(side, range(leases + 1, leases + 1 + expiring)) for side in sides]
     show("seconds that the last key is late", late)
-    judge("our seconds", late[1], most=1)
+    check_limit("our seconds", late[1], most=1)

@@ -14,7 +14,7 @@ import statistics
 import pytest
 
 from harness.servers import scope
-from harness.workloads.bench import MARKS, Side, folder_on_disk, instructions, judge, put, sized
+from harness.workloads.bench import MARKS, Side, check_limit, directory_on_disk, full_or_smoke, instructions, put
 
 pytestmark = [pytest.mark.prerelease, *MARKS, pytest.mark.programs]
 
@@ -23,22 +23,22 @@ PUTS = [put(number) for number in range(16)]
 
 
 def side_for(variant):
-    side = Side("ours", flags=[f"--trace-dir={folder_on_disk()}"] if variant == "on" else [])
+    side = Side("ours", flags=[f"--trace-dir={directory_on_disk()}"] if variant == "on" else [])
     if variant == "without":
         side.server.program = os.environ["ETCD_UNTRACED"]
     return side
 
 
-def judge_rounds(rounds):
+def check_overhead(rounds):
     """Each round has two costs for each variant: that of the main thread, and that of all threads."""
 
     def percent_more(variant, than, place):
         return statistics.median(100 * (costs[variant][place] / costs[than][place] - 1) for costs in rounds)
 
-    judge("on compared with off, main thread, % more", percent_more("on", "off", 0), most=10)
-    judge("on compared with off, all threads, % more", percent_more("on", "off", 1), most=60)
+    check_limit("on compared with off, main thread, % more", percent_more("on", "off", 0), most=10)
+    check_limit("on compared with off, all threads, % more", percent_more("on", "off", 1), most=60)
     if "without" in VARIANTS:
-        judge("off compared with no trace points, % more", percent_more("off", "without", 1), most=1)
+        check_limit("off compared with no trace points, % more", percent_more("off", "without", 1), most=1)
 
 
 def test_tracing_costs_the_main_thread_at_most_a_tenth_more_cpu_time():
@@ -47,20 +47,20 @@ def test_tracing_costs_the_main_thread_at_most_a_tenth_more_cpu_time():
     several processes each.
     """
     rounds = []
-    for process in range(sized(15, 1)):
+    for process in range(full_or_smoke(15, 1)):
         with scope():
-            sides = {variant: side_for(variant).start().fill(sized(100_000, 2_000)) for variant in VARIANTS}
-            for number in range(sized(8, 2)):
+            sides = {variant: side_for(variant).start().fill(full_or_smoke(100_000, 2_000)) for variant in VARIANTS}
+            for number in range(full_or_smoke(8, 2)):
                 first = (process + number) % len(VARIANTS)
                 costs = {
-                    variant: sides[variant].h2load(PUTS, sized(32_000, 1_600))
+                    variant: sides[variant].h2load(PUTS, full_or_smoke(32_000, 1_600))
                     for variant in VARIANTS[first:] + VARIANTS[:first]
                 }
                 # The first round is a warm-up.
                 if number:
                     rounds.append({variant: (cost.main_cpu, cost.cpu) for variant, cost in costs.items()})
-    judge_rounds(rounds)
+    check_overhead(rounds)
 
 
 def test_tracing_costs_the_main_thread_at_most_a_tenth_more_instructions():
-    judge_rounds([{variant: instructions(lambda: side_for(variant), PUTS) for variant in VARIANTS}])
+    check_overhead([{variant: instructions(lambda: side_for(variant), PUTS) for variant in VARIANTS}])

@@ -27,9 +27,9 @@ import pytest
 
 from harness.api import pb
 from harness.clients.go import go
-from harness.clients.web_server import serve_folder
+from harness.clients.web_server import serve_directory
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
-from harness.servers import CHECKOUT, JUDGES_TIMES, SANITIZE, at_end, certificates, free_ports, work_directory
+from harness.servers import CHECKOUT, CHECKS_TIMING, SANITIZE, at_end, certificates, free_ports, work_directory
 from harness.servers import program as our_program
 
 # The first tests compile both products.
@@ -39,7 +39,7 @@ TOP = Path(CHECKOUT)
 EXAMPLES = TOP / "Tutorials/reference/package"
 TRIALS = TOP / "Tests/Processes/Client/trials"
 SCRATCH = TOP / ".build" / SANITIZE / "package"
-MODE = "release" if JUDGES_TIMES else "debug"
+MODE = "release" if CHECKS_TIMING else "debug"
 with_both_servers = pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=pytest.mark.etcd)])
 
 
@@ -553,7 +553,7 @@ def test_a_thousand_tasks_continue_while_three_leaders_are_killed():
 def test_docc_has_no_warnings_and_writes_every_article():
     for _ in range(2):
         run("nice", "-n2", EXAMPLES / "document", f"{work_directory()}/site")
-    site = serve_folder(f"{work_directory()}/site")
+    site = serve_directory(f"{work_directory()}/site")
     for module, article in ("EtcdClient", "firststeps"), ("EtcdClient", "services"), ("Raft", "replicating"):
         for page in "", f"{article}/":
             urllib.request.urlopen(f"{site}/{module}/documentation/{module.lower()}/{page}", timeout=PATIENCE).close()

@@ -3,7 +3,7 @@
 from harness.faults.network import Network
 from harness.members import PATIENCE, Cluster, wait_for
 from harness.servers import IS_LONG
-from harness.workloads.load import SOME
+from harness.workloads.load import REPLIES_PER_STEP
 
 #: Every member leads while at least this many entries are applied.
 ENTRIES = 50
@@ -25,7 +25,7 @@ def lead(cluster, load, member):
     def lead_long_enough():
         cluster.move_leader(member)
         first = applied()
-        load.wait_for_replies(SOME)
+        load.wait_for_replies(REPLIES_PER_STEP)
         wait_for(
             lambda: not (now := applied()) or now >= first + ENTRIES, f"{ENTRIES} entries while {member.name} leads"
         )
@@ -36,7 +36,7 @@ def lead(cluster, load, member):
 
 def crash_and_recover(load, member):
     member.kill()
-    load.wait_for_replies(SOME)
+    load.wait_for_replies(REPLIES_PER_STEP)
     member.spawn().wait_until_ready()
 
 

@@ -21,7 +21,7 @@ import grpc
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, STEADY, Cluster
 from harness.servers import PROGRAMS
-from harness.workloads.auth_workload import Secured, token
+from harness.workloads.auth_workload import AuthWorkload, token
 
 NOSPACE, CORRUPT = 1, 2
 RAISE, CLEAR = 1, 2
@@ -155,7 +155,7 @@ class Table:
     def __init__(self):
         version = subprocess.run([PROGRAMS["newest"], "--version"], capture_output=True, text=True, check=True).stdout
         self.version = tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", version).groups()))
-        self.users = Secured(0)
+        self.users = AuthWorkload(0)
         self.revision = 1
         self.cluster = Cluster(["newest", "newest", "ours"], flags=STEADY + self.users.flags)
         self.first, self.follower, self.ours = self.cluster.members

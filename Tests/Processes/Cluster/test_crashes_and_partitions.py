@@ -22,8 +22,8 @@ from harness.clients.flags import metric
 from harness.faults.network import Network
 from harness.faults.preloading import preload
 from harness.members import PATIENCE, Cluster, retry, wait_for
-from harness.servers import JUDGES_TIMES, program
-from harness.workloads.load import SOME, cluster_under_load
+from harness.servers import CHECKS_TIMING, program
+from harness.workloads.load import REPLIES_PER_STEP, cluster_under_load
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
 
@@ -39,9 +39,9 @@ def test_a_paused_leader_and_follower_continue_as_if_nothing_had_happened():
         for member in (cluster.leader(), cluster.followers()[0]):
             member.pause()
             cluster.leader()
-            load.wait_for_replies(SOME)
+            load.wait_for_replies(REPLIES_PER_STEP)
             member.resume()
-            load.wait_for_replies(SOME)
+            load.wait_for_replies(REPLIES_PER_STEP)
         wait_for(lambda: counts_late_heartbeats(cluster.leader()), "a leader that counts its late heartbeats")
         load.finish()
 
@@ -72,16 +72,16 @@ def test_partitions_lose_no_write():
             others = [member for member in cluster.members if member is not old]
             fault(old, others)
             wait_for(lambda: cluster.leader(others) is not old, f"another leader, because the old one {name}")
-            load.wait_for_replies(SOME)
+            load.wait_for_replies(REPLIES_PER_STEP)
             network.heal()
             old.wait_until_ready()
         follower, other = cluster.followers()
         network.close_links([follower], [other, cluster.leader()])
-        load.wait_for_replies(SOME)
+        load.wait_for_replies(REPLIES_PER_STEP)
         network.heal()
         follower.wait_until_ready()
         network.delay(0.03, cluster.members, cluster.members)
-        load.wait_for_replies(SOME)
+        load.wait_for_replies(REPLIES_PER_STEP)
         network.heal()
         load.finish()
 
@@ -268,7 +268,7 @@ def test_a_member_without_a_quorum_replies_like_etcd_and_recovers_when_another_r
     with cluster_under_load(OURS) as (cluster, load):
         delays = lose_quorum(cluster, load)
         load.finish()
-    if JUDGES_TIMES:
+    if CHECKS_TIMING:
         assert not delays
 
 
@@ -295,7 +295,7 @@ def lose_quorum(cluster, load):
             )
         ),
     ]
-    load.wait_for_replies(SOME)
+    load.wait_for_replies(REPLIES_PER_STEP)
     survivor, *lost = cluster.members
     lease = retry(lambda: survivor.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=100)), "a lease").ID
     # After one to two election timeouts, there is no leader. After three more, these streams are cancelled.
@@ -323,7 +323,7 @@ def lose_quorum(cluster, load):
     over_http = ["curl", "-sm", "20", "-H", "Grpc-Metadata-hasleader: true", "-d", body, f"{survivor.address}/v3/watch"]
     assert "etcdserver: no leader" in subprocess.run(over_http, capture_output=True, text=True).stdout
     lost[0].spawn()
-    load.wait_for_replies(SOME)
+    load.wait_for_replies(REPLIES_PER_STEP)
     lost[1].spawn()
     for member in lost:
         member.wait_until_ready()

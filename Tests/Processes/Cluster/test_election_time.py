@@ -12,17 +12,17 @@ import pytest
 
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, Cluster
-from harness.servers import IS_LONG, JUDGES_TIMES
+from harness.servers import CHECKS_TIMING, IS_LONG
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.benchmark, pytest.mark.etcd]
 
-KILLS = 20 if JUDGES_TIMES or IS_LONG else 2
+KILLS = 20 if CHECKS_TIMING or IS_LONG else 2
 
 
 def test_writes_continue_after_a_killed_leader_as_soon_as_with_etcd():
     ours = median_outage("ours")
     etcd = median_outage("real")
-    if JUDGES_TIMES:
+    if CHECKS_TIMING:
         assert ours <= etcd
 
 

@@ -14,8 +14,8 @@ from harness.api import pb
 from harness.faults.injection import begin, heal, request
 from harness.faults.network import Network
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
-from harness.servers import JUDGES_TIMES
-from harness.workloads.load import SOME, Load
+from harness.servers import CHECKS_TIMING
+from harness.workloads.load import REPLIES_PER_STEP, Load
 
 pytestmark = pytest.mark.slow
 
@@ -60,7 +60,7 @@ def depose_leader(cluster, load, fault, **fields):
     begin(old, fault, **fields)
     wait_for(lambda: cluster.leader(others) in others, f"another leader after {fault}")
     duration = time.monotonic() - start
-    load.wait_for_replies(SOME)
+    load.wait_for_replies(REPLIES_PER_STEP)
     return old, duration
 
 
@@ -152,7 +152,7 @@ def test_a_member_logs_which_others_are_paused(cluster, load):
     finally:
         for other in others:
             other.resume()
-    load.wait_for_replies(SOME)
+    load.wait_for_replies(REPLIES_PER_STEP)
 
 
 @pytest.mark.benchmark
@@ -160,7 +160,7 @@ def test_a_leader_whose_disk_hangs_is_replaced(cluster, load):
     old, duration = depose_leader(cluster, load, "hang-disk")
     heal(old)
     old.wait_until_ready()
-    assert duration < 2 * ELECTION_TIMEOUT + SLACK or not JUDGES_TIMES, f"the leadership moved after {duration:.1f} s"
+    assert duration < 2 * ELECTION_TIMEOUT + SLACK or not CHECKS_TIMING, f"the leadership moved after {duration:.1f} s"
 
 
 def test_a_leader_whose_sync_fails_exits_and_continues_after_a_restart(cluster, load):
@@ -186,7 +186,7 @@ def test_a_member_logs_from_which_others_the_network_separates_it():
     network.isolate(member, others)
     wait_until_log_names(member, others)
     network.heal()
-    load.wait_for_replies(SOME)
+    load.wait_for_replies(REPLIES_PER_STEP)
 
 
 @contextlib.contextmanager
@@ -208,7 +208,7 @@ def test_the_others_do_not_notice_a_follower_whose_disk_hangs():
         begin(followers[0], "hang-disk")
         start = time.monotonic()
         while time.monotonic() < start + 1.5 * STEADY_ELECTION_TIMEOUT:
-            load.wait_for_replies(SOME // 3)
+            load.wait_for_replies(REPLIES_PER_STEP // 3)
         heal(followers[0])
         followers[0].wait_until_ready()
 
@@ -230,7 +230,7 @@ def test_the_leader_stays_when_all_syncs_take_longer_than_an_election_timeout():
             ),
             "a line in a log that names the slow disk",
         )
-        load.wait_for_replies(SOME)
+        load.wait_for_replies(REPLIES_PER_STEP)
 
 
 def test_shutdown_ends_disk_faults_but_keeps_network_faults():

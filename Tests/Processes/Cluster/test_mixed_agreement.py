@@ -24,7 +24,7 @@ from mixed_verdicts import CLEAR, CORRUPT, DISAGREEMENTS, RAISE, RULES, Row, Tab
 from harness.api import pb
 from harness.members import PATIENCE, STEADY, Cluster
 from harness.servers import IS_LONG, wanted_seeds
-from harness.workloads.auth_workload import Secured, token
+from harness.workloads.auth_workload import AuthWorkload, token
 from harness.workloads.workload import LEASES, Call, operations
 
 pytestmark = pytest.mark.releases
@@ -48,7 +48,7 @@ class FreeSpace:
     """All members defragment their databases, and their alarms are cleared."""
 
 
-class Requests(Secured):
+class Requests(AuthWorkload):
     """Generates the random steps: requests, leadership transfers and member replacements."""
 
     def __init__(self, seed):

@@ -10,7 +10,7 @@ from cluster_steps import cluster_with_short_logs, crash_and_recover, fall_behin
 from harness.api import pb
 from harness.members import wait_for
 from harness.storage import snapshots
-from harness.workloads.load import SOME, Load
+from harness.workloads.load import REPLIES_PER_STEP, Load
 
 pytestmark = [pytest.mark.etcd, pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
 
@@ -28,7 +28,7 @@ def truncate(cluster, load, leader):
         with contextlib.suppress(grpc.RpcError):
             leader.ask("Put", pb.PutRequest(key=b"lost", value=load.marker()), timeout=1)
         cluster.leader(others)
-        load.wait_for_replies(SOME)
+        load.wait_for_replies(REPLIES_PER_STEP)
         cluster.network.heal()
         leader.wait_until_ready()
         # The WAL is append-only, so it has the put and, later, another entry with the same index. The member may still

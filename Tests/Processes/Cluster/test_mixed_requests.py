@@ -160,7 +160,7 @@ class SpreadRun(Run):
             found = buckets(member)
             for path in sorted(set(wanted) | set(found)):
                 if wanted.get(path) != found.get(path):
-                    self.found_one(
+                    self.record_difference(
                         f"the file of {member.name}: {path}", str(wanted.get(path))[:300], str(found.get(path))[:300]
                     )
 

@@ -19,7 +19,7 @@ import pytest
 from harness.api import pb
 from harness.members import wait_for
 from harness.servers import PROGRAMS, RELEASES, work_directory
-from harness.workloads.load import SOME, Load
+from harness.workloads.load import REPLIES_PER_STEP, Load
 from harness.workloads.versions import downgrade, has_logged, replace, set_up, wait_for_version
 
 pytestmark = [
@@ -36,7 +36,7 @@ def join(cluster, load, kind, leader):
     cluster.move_leader(leader)
     member = cluster.add(kind, learner=True, version="")
     cluster.promote(member)
-    load.wait_for_replies(SOME)
+    load.wait_for_replies(REPLIES_PER_STEP)
     cluster.remove(member)
     return member
 
@@ -50,7 +50,7 @@ def test_this_server_replaces_each_member_and_etcd_returns(version):
             for member in cluster.members:
                 replace(cluster, load, program, [member])
                 cluster.move_leader(member)
-                load.wait_for_replies(SOME)
+                load.wait_for_replies(REPLIES_PER_STEP)
                 wait_for_version(cluster, version)
         load.finish()
 

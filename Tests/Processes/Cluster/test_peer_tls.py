@@ -11,7 +11,7 @@ from cluster_steps import crash_and_recover
 from harness.clients.flags import is_accepted
 from harness.members import Cluster, wait_for
 from harness.servers import Server, certificates
-from harness.workloads.load import SOME, cluster_under_load
+from harness.workloads.load import REPLIES_PER_STEP, cluster_under_load
 
 pytestmark = pytest.mark.usefixtures("repeated_at_night")
 
@@ -50,7 +50,7 @@ def test_a_killed_leader_loses_no_write_while_clients_and_members_check_certific
     )
     with cluster_under_load(["ours"] * 3, flags=flags, credentials=credentials) as (cluster, load):
         crash_and_recover(load, cluster.leader())
-        load.wait_for_replies(SOME)
+        load.wait_for_replies(REPLIES_PER_STEP)
         load.finish()
 
 
@@ -60,7 +60,7 @@ def test_members_of_both_programs_create_their_own_certificates():
     with cluster_under_load(kinds, flags=["--peer-auto-tls"], peer_scheme="https") as (cluster, load):
         for member in cluster.members:
             cluster.move_leader(member)
-            load.wait_for_replies(SOME)
+            load.wait_for_replies(REPLIES_PER_STEP)
             assert sorted(os.listdir(f"{member.directory}/fixtures/peer")) == ["cert.pem", "key.pem"]
         load.finish()
 

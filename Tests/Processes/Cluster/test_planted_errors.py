@@ -14,7 +14,7 @@ from harness.api import pb
 from harness.checkers.history import DELETE, PUT, History, Watch, check_revisions
 from harness.faults.network import Network
 from harness.members import Cluster
-from harness.workloads.load import SOME, cluster_under_load
+from harness.workloads.load import REPLIES_PER_STEP, cluster_under_load
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
 
@@ -25,7 +25,7 @@ def test_stale_reads_are_found():
     with cluster_under_load(["real"] * 3, network=Network(), stale=True) as (cluster, load):
         isolated = cluster.followers()[0]
         cluster.network.isolate(isolated, [member for member in cluster.members if member is not isolated])
-        load.wait_for_replies(5 * SOME)
+        load.wait_for_replies(5 * REPLIES_PER_STEP)
         cluster.network.heal()
         with pytest.raises(AssertionError, match="^C3"):
             load.finish()
@@ -36,7 +36,7 @@ def test_forgotten_writes_are_found():
     """Every member's data directory is rolled back to an earlier copy."""
     with cluster_under_load(["real"] * 3) as (cluster, load):
         restart_all(cluster, lambda directory: shutil.copytree(directory, directory + ".copy"))
-        load.wait_for_replies(2 * SOME)
+        load.wait_for_replies(2 * REPLIES_PER_STEP)
         restart_all(cluster, lambda directory: (shutil.rmtree(directory), os.rename(directory + ".copy", directory)))
         with pytest.raises(AssertionError, match="^K2"):
             load.finish()

@@ -13,7 +13,7 @@ from harness.faults.network import Network
 from harness.members import PATIENCE, Cluster, retry, wait_for
 from harness.servers import ETCDCTL, ETCDUTL, program, work_directory
 from harness.storage.directories import tool
-from harness.workloads.load import SOME, Load, cluster_under_load
+from harness.workloads.load import REPLIES_PER_STEP, Load, cluster_under_load
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
 
@@ -29,7 +29,7 @@ def test_a_learner_serves_little_until_it_is_promoted_and_then_votes():
         cluster.promote(new)
         old = cluster.leader()
         old.kill()
-        load.wait_for_replies(SOME)
+        load.wait_for_replies(REPLIES_PER_STEP)
         old.spawn()
         load.finish()
 

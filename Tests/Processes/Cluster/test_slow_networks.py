@@ -21,9 +21,9 @@ from harness.faults import injection
 from harness.faults.network import MBIT, Network
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.servers import GRPC_OPTIONS, IS_LONG, Server, certificates
-from harness.workloads.bench import judge, key, put, sized
+from harness.workloads.bench import check_limit, full_or_smoke, key, put
 from harness.workloads.expensive import KIND, call, everything, fill, put_all
-from harness.workloads.load import SOME, Client, Load
+from harness.workloads.load import REPLIES_PER_STEP, Client, Load
 from harness.workloads.open_loop import median_latency, open_loop
 
 pytestmark = pytest.mark.slow
@@ -319,13 +319,13 @@ def test_a_read_takes_only_the_round_trips_that_read_index_needs():
     network, *members = start()
     network.delay(round_trip / 2, members, members)
     at_leader, at_follower = (
-        median_latency(member, "Range", pb.RangeRequest(key=b"a"), 100, sized(500, 100)) / round_trip
+        median_latency(member, "Range", pb.RangeRequest(key=b"a"), 100, full_or_smoke(500, 100)) / round_trip
         for member in members[:2]
     )
     # A faster read can't have confirmed the leadership with a quorum.
     assert at_leader >= 1 and at_follower >= 2
-    judge("round trips per read at the leader", at_leader, most=1.2)
-    judge("round trips per read at a follower", at_follower, most=2.4)
+    check_limit("round trips per read at the leader", at_leader, most=1.2)
+    check_limit("round trips per read at a follower", at_follower, most=2.4)
 
 
 class NearWriterOrFarReader(Client):
@@ -385,12 +385,12 @@ def test_reads_stay_linearizable_over_slow_asymmetric_links(kinds):
         run_on_slow_links()
         # Requests and their retries pile up, and then arrive together.
         network.delay(math.inf, [far], [leader])
-        load.wait_for_replies(SOME)
+        load.wait_for_replies(REPLIES_PER_STEP)
         run_on_slow_links()
         # The leader is deposed with reads in flight, and its answers arrive in a later term.
         network.isolate(leader, [near, far])
         cluster.leader(among=[near, far])
-        load.wait_for_replies(SOME // 3)
+        load.wait_for_replies(REPLIES_PER_STEP // 3)
     run_on_slow_links()
     network.heal()
     load.finish()

@@ -19,7 +19,7 @@ from peer_recording import Recording, varint_field
 from harness.api import pb
 from harness.members import PATIENCE, STEADY, retry, wait_for
 from harness.servers import program, work_directory
-from harness.workloads.load import SOME, Load
+from harness.workloads.load import REPLIES_PER_STEP, Load
 from harness.workloads.versions import downgrade, has_logged, replace, set_up, versions, wait_for_version
 
 pytestmark = pytest.mark.slow
@@ -115,7 +115,7 @@ def test_a_round_trip_from_3_5_to_3_7_loses_nothing():
         # The new member would stop at the entries that have raised the version.
         cluster.move_leader(cluster.members[0])
         cluster.promote(cluster.add("newest", learner=True))
-        load.wait_for_replies(SOME)
+        load.wait_for_replies(REPLIES_PER_STEP)
         load.finish()
 
 

@@ -24,7 +24,7 @@ import pytest
 
 from harness.api import METHODS, pb
 from harness.members import PATIENCE
-from harness.servers import IS_LONG, JUDGES_TIMES, Server
+from harness.servers import CHECKS_TIMING, IS_LONG, Server
 from harness.workloads.expensive import (
     anonymous_memory,
     call,
@@ -38,7 +38,7 @@ from harness.workloads.expensive import (
 
 pytestmark = pytest.mark.prerelease
 
-KEYS = 200_000 if IS_LONG or JUDGES_TIMES else 100_000
+KEYS = 200_000 if IS_LONG or CHECKS_TIMING else 100_000
 ALL = pb.RangeRequest(**everything(b"k")).SerializeToString()
 AS_JSON = {"key": "aw==", "range_end": "bA==", "limit": 40_000}
 #: How many milliseconds of CPU time the server may use for other work before it responds. (The time is read shortly
@@ -92,7 +92,7 @@ def short_requests(server, limit, summary=max):
         with repeating(request) as costs:
             yield costs
     print(f"{len(costs)} short requests; {summary.__name__} {summary(costs):.2f} ms of the server's CPU time")
-    assert not JUDGES_TIMES or summary(costs) < limit
+    assert not CHECKS_TIMING or summary(costs) < limit
 
 
 @pytest.mark.benchmark
@@ -101,7 +101,7 @@ def test_a_health_check_is_cheap_however_many_keys_there_are(filled):
         return sum(costs) / len(costs)
 
     with short_requests(filled, 1, mean):
-        time.sleep(1 if JUDGES_TIMES else 0.1)
+        time.sleep(1 if CHECKS_TIMING else 0.1)
 
 
 @pytest.mark.benchmark

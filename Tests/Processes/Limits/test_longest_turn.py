@@ -32,7 +32,7 @@ import pytest
 
 from harness.api import METHODS, pb
 from harness.clients.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, SETTINGS_TYPE, START, WINDOW_UPDATE, frame
-from harness.servers import JUDGES_TIMES, Server, at_end
+from harness.servers import CHECKS_TIMING, Server, at_end
 from harness.workloads.expensive import (
     add_bystanders,
     call,
@@ -51,7 +51,7 @@ LIMIT = 50
 FLAGS = ["--quota-backend-bytes=8000000000", "--max-txn-ops=200", "--experimental-watch-progress-notify-interval=1s"]
 LOG_SLOW_TURNS = "--experimental-warning-apply-duration=20ms"
 #: Like other timings, it's only enforced on request. Otherwise we print long turns, and the server just has to survive.
-ENFORCES_LIMIT = JUDGES_TIMES or SECONDS > 0
+ENFORCES_LIMIT = CHECKS_TIMING or SECONDS > 0
 ALL = {"key": encoded(b"k"), "range_end": encoded(b"l")}
 
 

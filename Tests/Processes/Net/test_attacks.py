@@ -15,7 +15,7 @@ import pytest
 
 from harness.clients.http2 import PREFACE, SETTINGS, START, frame, get
 from harness.members import PATIENCE, wait_for
-from harness.servers import IS_LONG, JUDGES_TIMES, SANITIZE, at_end
+from harness.servers import CHECKS_TIMING, IS_LONG, SANITIZE, at_end
 
 GET = b"GET /fixed HTTP/1.1\r\nHost: x\r\n\r\n"
 PING = frame(6, 0, 0, b"12345678")
@@ -91,7 +91,7 @@ def attack_on(server, limit=None, count=1):
             stop.set()
     growth = server.memory() - memory
     print(f"the slowest response took {longest.result() * 1000:.0f} ms; the memory has grown by {growth} KiB")
-    assert longest.result() < 2 or not JUDGES_TIMES
+    assert longest.result() < 2 or not CHECKS_TIMING
     # A sanitizer keeps freed memory for a while.
     assert growth < 100_000 or SANITIZE
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from harness.clients.http2 import START, get
-from harness.servers import IS_LONG, JUDGES_TIMES, SANITIZE, at_end, work_directory
+from harness.servers import CHECKS_TIMING, IS_LONG, SANITIZE, at_end, work_directory
 
 pytestmark = [pytest.mark.benchmark, pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer changes memory and times")]
 
@@ -26,7 +26,7 @@ def test_an_idle_connection_needs_little_memory(netserver, certificate, limit):
     at_end(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
     resource.setrlimit(resource.RLIMIT_NOFILE, (limits[1], limits[1]))
     server = netserver("--limit", "handshake=60000", certificate=certificate)
-    count = 10_000 if JUDGES_TIMES else 250 if certificate and not IS_LONG else 1000
+    count = 10_000 if CHECKS_TIMING else 250 if certificate and not IS_LONG else 1000
     if certificate:
         server.context.set_alpn_protocols(["h2"])
 
@@ -66,9 +66,9 @@ def cost(server, protocol, concurrency):
     """
     name = f"{protocol}-{'tls' if server.context else 'plain'}-c{concurrency}m{concurrency}"
     if concurrency == 1:
-        requests = 100_000 if JUDGES_TIMES else 3000
+        requests = 100_000 if CHECKS_TIMING else 3000
     else:
-        requests = 400_000 if JUDGES_TIMES else 20_000
+        requests = 400_000 if CHECKS_TIMING else 20_000
     command = ["h2load", f"-n{requests}", f"-c{concurrency}", f"-m{concurrency}", "-t1"]
     if protocol == "grpc":
         body = Path(work_directory(), "request")
@@ -87,7 +87,7 @@ def cost(server, protocol, concurrency):
             os.sched_setaffinity(int(thread.name), {processor})
     costs = []
     report = ""
-    for _ in range(5 if JUDGES_TIMES else 1):
+    for _ in range(5 if CHECKS_TIMING else 1):
         before = cpu_time(server)
         printed = subprocess.check_output(command, text=True)
         costs.append((cpu_time(server) - before) / requests)
@@ -113,11 +113,11 @@ def cost(server, protocol, concurrency):
     ],
 )
 def test_a_request_takes_little_cpu_time(netserver, protocol, certificate, concurrency, limit):
-    assert cost(netserver(certificate=certificate), protocol, concurrency) <= limit or not JUDGES_TIMES
+    assert cost(netserver(certificate=certificate), protocol, concurrency) <= limit or not CHECKS_TIMING
 
 
 @pytest.mark.programs
 def test_concurrent_requests_take_less_cpu_time_and_tls_adds_little(netserver):
     plain, encrypted = (cost(netserver(certificate=certificate), "http", 16) for certificate in (None, "server"))
-    if JUDGES_TIMES:
+    if CHECKS_TIMING:
         assert plain <= 1.6 and encrypted <= plain + 0.6

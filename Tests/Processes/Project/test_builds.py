@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.servers import CHECKOUT, FIND_PROGRAMS, IS_QUICK_BUILD, Server, work_directory
+from harness.servers import CHECKOUT, FIND_PROGRAMS, IS_DEBUG_BUILD, Server, work_directory
 
 pytestmark = pytest.mark.compilers
 
@@ -107,11 +107,11 @@ def test_scripts_prefer_the_quick_build_unless_they_need_the_optimized_one():
 @pytest.mark.both_builds
 def test_only_a_server_without_the_optimizer_says_so_when_it_starts():
     server = Server("ours").start()
-    assert ("built without the optimizer" in Path(server.log).read_text()) == IS_QUICK_BUILD
+    assert ("built without the optimizer" in Path(server.log).read_text()) == IS_DEBUG_BUILD
 
 
 @pytest.mark.debug_build
-@pytest.mark.skipif(not IS_QUICK_BUILD, reason="it needs the quick build")
+@pytest.mark.skipif(not IS_DEBUG_BUILD, reason="it needs the quick build")
 @pytest.mark.parametrize(
     "command",
     [

@@ -5,11 +5,11 @@ import subprocess
 
 import pytest
 
-from harness.servers import IS_QUICK_BUILD, program
+from harness.servers import IS_DEBUG_BUILD, program
 
 
 @pytest.mark.debug_build
-@pytest.mark.skipif(not IS_QUICK_BUILD, reason="the release build has no debug information")
+@pytest.mark.skipif(not IS_DEBUG_BUILD, reason="the release build has no debug information")
 def test_the_functions_on_the_debugging_page_have_line_numbers():
     symbols = subprocess.check_output(["nm", program("visualizer")], text=True)
     for mangled_name, file in [("4RaftAAV10grantsVote", "Safety.swift"), ("4MVCC5StoreV3put", "PutAndDelete.swift")]:

@@ -19,7 +19,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.clients.web_server import serve_folder
+from harness.clients.web_server import serve_directory
 from harness.gradescope import add_autograder, run_in_container
 from harness.prerequisites import require, swift_toolchain
 from harness.servers import BUILT, CHECKOUT, DEBIAN, work_directory
@@ -343,7 +343,7 @@ def prepare_container(origin):
 
 
 def test_a_development_container_and_its_lessons_use_the_programs_of_the_release(github):
-    prepared = prepare_container(f"{serve_folder(github.host)}/owner/repository.git")
+    prepared = prepare_container(f"{serve_directory(github.host)}/owner/repository.git")
     clone = work_directory()
     assert prepared.returncode == 0, prepared
     script = "unset ETCD_PROGRAMS; source Tutorials/scripts/begin.sh; command -v etcd"
@@ -355,7 +355,7 @@ def test_a_development_container_and_its_lessons_use_the_programs_of_the_release
 
 def test_without_a_release_a_development_container_begins_a_build():
     Path(work_directory(), "Package.swift").touch()
-    assert prepare_container(f"{serve_folder(work_directory())}/owner/another.git").returncode == 77
+    assert prepare_container(f"{serve_directory(work_directory())}/owner/another.git").returncode == 77
 
 
 def test_bash_completes_a_command_of_etcdutl(unpacked):

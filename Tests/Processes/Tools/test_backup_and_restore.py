@@ -19,7 +19,7 @@ import pytest
 from harness.servers import CHECKOUT, Server, work_directory
 from harness.storage.snapshots import (
     TOOLS,
-    Printed,
+    PrintedCommandServer,
     ask,
     check_start,
     filled,
@@ -77,7 +77,7 @@ def test_a_restore_with_a_higher_revision_hides_the_older_ones(backup_of_etcd):
     for kind in ("ours", "real"):
         data = os.path.join(folder(), "data")
         text = must("ours", "snapshot", "restore", path, "--data-dir", data, "--bump-revision=1000", "--mark-compacted")
-        server = (Printed(text) if kind == "ours" else Server(kind, data)).start()
+        server = (PrintedCommandServer(text) if kind == "ours" else Server(kind, data)).start()
         with pytest.raises(grpc.RpcError, match="has been compacted"):
             ask(server, "Range", key=b"last", revision=revision)
         ask(server, "Put", key=b"last")

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from harness.checkers import differences
-from harness.clients.shell import FORMATS, ORIGINALS, PATIENT, Shell, fail_if_any, script
+from harness.clients.shell import FORMATS, LONG_TIMEOUTS, ORIGINALS, Shell, fail_if_any, script
 from harness.servers import ETCDCTL, ETCDUTL, IS_LONG, Server, program
 
 pytestmark = [pytest.mark.etcd, pytest.mark.slow]
@@ -27,7 +27,7 @@ class Side:
         self.server = Server(
             kind, flags=["--bcrypt-cost=4", *(["--unsafe-no-fsync"] if kind == "real" else [])]
         ).start()
-        self.shell = Shell([etcdctl, ETCDUTL], ETCDCTL_API="3", ETCDCTL_ENDPOINTS=self.server.address, **PATIENT)
+        self.shell = Shell([etcdctl, ETCDUTL], ETCDCTL_API="3", ETCDCTL_ENDPOINTS=self.server.address, **LONG_TIMEOUTS)
 
     def run(self, command):
         result = self.shell.run(command)

@@ -18,7 +18,7 @@ from harness.servers import CHECKOUT, ETCDCTL, Server, program
 from harness.storage.boltfile import crc32c
 from harness.storage.snapshots import (
     TOOLS,
-    Printed,
+    PrintedCommandServer,
     State,
     ask,
     check_start,
@@ -76,7 +76,7 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
     assert f"--backup-dir {last.directory}.backup\n" in text
     for member in cluster.members:
         assert (f"--name {member.name} " if member is last else f"etcdctl member add {member.name} ") in text
-    check_start(Printed(text), state)
+    check_start(PrintedCommandServer(text), state)
 
 
 def test_recover_and_backup_ask_for_a_log_that_is_in_another_directory():

@@ -21,7 +21,7 @@ import pytest
 from harness.clients import control_plane
 from harness.members import wait_for
 from harness.servers import BUILT, CHECKOUT, KILLED_WITH_SCRIPT, at_end, free_ports, work_directory
-from harness.ui.playground import Desk, Terminal
+from harness.ui.playground import PlaygroundCLI, Terminal
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
@@ -35,9 +35,9 @@ PATIENCE = 300
 @pytest.mark.kubernetes
 def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster():
     """A Deployment scales while the leader dies. Without quorum only the cache answers, until quorum returns."""
-    desk = Desk("kubernetes")
-    desk.environment["HOME"] = tempfile.mkdtemp(dir=work_directory())
-    terminal = Terminal(desk, "--kubernetes --tls")
+    cli = PlaygroundCLI("kubernetes")
+    cli.environment["HOME"] = tempfile.mkdtemp(dir=work_directory())
+    terminal = Terminal(cli, "--kubernetes --tls")
     wait_for(
         lambda: terminal.read() or "get nodes" in terminal.output or terminal.process.poll() is not None,
         "Kubernetes",
@@ -54,12 +54,12 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
     ]:
         terminal.type(command + "\r")
         terminal.expect(text)
-    wait_for(lambda: terminal.read() or len(desk.processes()) == 2, "the end of the leader")
+    wait_for(lambda: terminal.read() or len(cli.processes()) == 2, "the end of the leader")
     wait_for(lambda: "20/20" in kubectl("get", "deployment", "web", check=False), "20 pods", PATIENCE)
     terminal.type("draw kubernetes\r")
     terminal.expect("scales Deployment web from 1 to 20")
     cached = "get", "--raw", "/api/v1/namespaces/default?resourceVersion=0"
-    desk.run("kill follower")
+    cli.run("kill follower")
     assert "Active" in kubectl(*cached), "the cache should answer without a majority"
     for command in ["get", "pods"], ["create", "namespace", "late"]:
         printed = kubectl(*command, "--request-timeout=1s", check=False)
@@ -76,8 +76,8 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
     check_statefulset(kubectl)
     terminal.type("exit\r")
     wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the prompt")
-    left = subprocess.run(["pgrep", "-af", desk.directory], capture_output=True, text=True).stdout
-    assert desk.is_clean() and not left, f"the prompt has left something behind: {left}"
+    left = subprocess.run(["pgrep", "-af", cli.directory], capture_output=True, text=True).stdout
+    assert cli.is_clean() and not left, f"the prompt has left something behind: {left}"
 
 
 # ---- Containers
@@ -201,10 +201,10 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
     threading.Thread(target=site.serve_forever, daemon=True).start()
     at_end(site.server_close)
     at_end(site.shutdown)
-    desk = Desk("download")
+    cli = PlaygroundCLI("download")
     tools = Path(tempfile.mkdtemp(dir=work_directory()))
     path = [folder for folder in os.environ["PATH"].split(":") if not os.path.exists(f"{folder}/kube-scheduler")]
-    desk.environment |= {
+    cli.environment |= {
         "ETCD_TOOLS": str(tools),
         "ETCD_KUBERNETES_DOWNLOADS": f"http://127.0.0.1:{site.server_port}",
         "PATH": ":".join(path),
@@ -212,13 +212,13 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
     }
 
     def answer(word, outcome):
-        terminal = Terminal(desk, "--kubernetes")
+        terminal = Terminal(cli, "--kubernetes")
         terminal.expect("[y/N]")
         terminal.type(word + "\r")
         terminal.expect(outcome)
         wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the playground")
 
-    assert "in a terminal to download them" in desk.run("--kubernetes", status=1), (
+    assert "in a terminal to download them" in cli.run("--kubernetes", status=1), (
         "a script should get advice instead of a question"
     )
     answer("", "nothing was downloaded")
@@ -228,6 +228,6 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
     checksums[0] = hashlib.sha256(content).hexdigest()
     # These programs do nothing, so the next step fails.
     answer("y", "Kubernetes did not start")
-    assert len(list(tools.glob("kubernetes/bin/*"))) == 5 and desk.is_clean(), (
+    assert len(list(tools.glob("kubernetes/bin/*"))) == 5 and cli.is_clean(), (
         "five programs should be installed, and no member running"
     )

@@ -16,16 +16,16 @@ import time
 import pytest
 
 from harness.members import PATIENCE, wait_for
-from harness.servers import CHECKOUT, JUDGES_TIMES
+from harness.servers import CHECKOUT, CHECKS_TIMING
 from harness.ui.ladder import time_of
-from harness.ui.playground import PLAYGROUND, Desk
+from harness.ui.playground import PLAYGROUND, PlaygroundCLI
 
 pytestmark = [pytest.mark.etcd, pytest.mark.slow]
 
 
 @pytest.fixture
-def desk():
-    return Desk()
+def cli():
+    return PlaygroundCLI()
 
 
 def seconds(text):
@@ -34,39 +34,39 @@ def seconds(text):
     return float(number) / {"s": 1, "ms": 1e3, "µs": 1e6}[unit]
 
 
-def leader(desk, line):
+def leader(cli, line):
     """The port of the leader, according to etcdctl."""
 
     def find():
-        rows = [row for row in desk.etcdctl(line, "endpoint status", seconds=5).splitlines() if ", true, " in row]
+        rows = [row for row in cli.etcdctl(line, "endpoint status", seconds=5).splitlines() if ", true, " in row]
         return len(rows) == 1 and int(re.search(r":(\d+),", rows[0]).group(1))
 
     return wait_for(find, "a leader")
 
 
-def test_each_command_has_help_and_the_tutorials_examples_work(desk):
+def test_each_command_has_help_and_the_tutorials_examples_work(cli):
     with open(os.path.join(CHECKOUT, "Tutorials/visualizer/playground.md"), encoding="utf-8") as file:
         text = file.read()
-    listing = desk.run("help").split("\n\n")[-1]
+    listing = cli.run("help").split("\n\n")[-1]
     commands = [line.split()[0] for line in listing.splitlines() if line.startswith("  ")]
     assert commands, f"found no commands in the help:\n{listing}"
     for command in commands:
-        assert "example: " in desk.run(f"help {command}"), f"`help {command}` has no example"
+        assert "example: " in cli.run(f"help {command}"), f"`help {command}` has no example"
     # The commands of the page can be pasted, with their comments.
     pasted = text[text.index("    put color blue ") :].partition("\n\n")[0] + "\n"
-    assert "acknowledged writes are there" in desk.run("", script=pasted), "the commands of the page should work"
+    assert "acknowledged writes are there" in cli.run("", script=pasted), "the commands of the page should work"
 
 
 @pytest.mark.debug_build
-def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
-    line = desk.run("start --tag class")
-    assert len(desk.processes()) == 3, "`start` should leave three processes"
-    assert desk.run("put color light blue").endswith("OK\n"), "`put` should print what etcdctl prints"
-    assert desk.etcdctl(line, "get color") == "color\nlight blue\n", "etcdctl should read what `put` has written"
+def test_a_cluster_in_the_background_survives_kills_and_restarts(cli):
+    line = cli.run("start --tag class")
+    assert len(cli.processes()) == 3, "`start` should leave three processes"
+    assert cli.run("put color light blue").endswith("OK\n"), "`put` should print what etcdctl prints"
+    assert cli.etcdctl(line, "get color") == "color\nlight blue\n", "etcdctl should read what `put` has written"
     printed = re.search(r"(.* --endpoints=.*)", line).group(1)
     output = subprocess.run(
         ["/bin/bash", "-c", printed],
-        env={**desk.environment, "PATH": "/none"},
+        env={**cli.environment, "PATH": "/none"},
         capture_output=True,
         text=True,
         check=False,
@@ -74,78 +74,78 @@ def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
     assert output == "color\nlight blue\n", (
         f"the printed command should work without our programs in the PATH: {printed}"
     )
-    desk.etcdctl(line, "put shape round")
-    assert "shape\nround\n" in desk.run("get sh*"), "`get` should read what etcdctl has written"
+    cli.etcdctl(line, "put shape round")
+    assert "shape\nround\n" in cli.run("get sh*"), "`get` should read what etcdctl has written"
 
-    before = leader(desk, line)
-    processes = desk.processes()
-    desk.run("kill leader")
-    assert len(desk.processes()) == 2, "`kill` should end one process"
-    assert "stopped" in desk.run("status"), "`status` should show the killed member"
-    assert leader(desk, line) != before, "another member should lead after the crash"
-    desk.run("start")
-    assert len(set(desk.processes()) & set(processes)) == 2, "`start` should start only the missing member"
-    processes = desk.processes()
-    desk.run("start --tag class")
-    assert desk.processes() == processes, "a second `start` should keep the processes"
-    assert "--members is for new ones" in desk.run("start --tag class --members 5", status=1), (
+    before = leader(cli, line)
+    processes = cli.processes()
+    cli.run("kill leader")
+    assert len(cli.processes()) == 2, "`kill` should end one process"
+    assert "stopped" in cli.run("status"), "`status` should show the killed member"
+    assert leader(cli, line) != before, "another member should lead after the crash"
+    cli.run("start")
+    assert len(set(cli.processes()) & set(processes)) == 2, "`start` should start only the missing member"
+    processes = cli.processes()
+    cli.run("start --tag class")
+    assert cli.processes() == processes, "a second `start` should keep the processes"
+    assert "--members is for new ones" in cli.run("start --tag class --members 5", status=1), (
         "options of an existing cluster"
     )
-    desk.run("put flag -- --verbose")
-    assert "flag\n--verbose\n" in desk.run("get flag"), "a value that looks like an option"
+    cli.run("put flag -- --verbose")
+    assert "flag\n--verbose\n" in cli.run("get flag"), "a value that looks like an option"
     for command in ("status", "draw replication"):
-        assert max(map(len, desk.run(command).splitlines())) <= 80, f"`{command}` should fit into 80 columns"
+        assert max(map(len, cli.run(command).splitlines())) <= 80, f"`{command}` should fit into 80 columns"
 
-    target = next(port for port in (1, 2, 3) if leader(desk, line) % 100 != port)
-    desk.run(f"transfer n{target}")
-    assert leader(desk, line) % 100 == target, "`transfer` should change the leader"
-    old = desk.processes("n1")
-    desk.run("restart n1")
-    assert desk.processes("n1") and desk.processes("n1") != old, "`restart` should start a new process"
-    desk.run("stop n2")
-    assert not desk.processes("n2"), "`stop` should end the member"
-    assert "no member `n9`" in desk.run("stop n9", status=1), "an unknown member"
+    target = next(port for port in (1, 2, 3) if leader(cli, line) % 100 != port)
+    cli.run(f"transfer n{target}")
+    assert leader(cli, line) % 100 == target, "`transfer` should change the leader"
+    old = cli.processes("n1")
+    cli.run("restart n1")
+    assert cli.processes("n1") and cli.processes("n1") != old, "`restart` should start a new process"
+    cli.run("stop n2")
+    assert not cli.processes("n2"), "`stop` should end the member"
+    assert "no member `n9`" in cli.run("stop n9", status=1), "an unknown member"
 
-    desk.run("stop")
-    assert not desk.processes(), "`stop` should end all members"
-    assert desk.run("start").count(f":{before}") > 0, "the ports should stay the same"
-    assert "light blue" in desk.etcdctl(line, "get color"), "the data should stay"
-    desk.run("clean --tag class")
-    assert desk.is_clean(), "`clean` should remove everything"
+    cli.run("stop")
+    assert not cli.processes(), "`stop` should end all members"
+    assert cli.run("start").count(f":{before}") > 0, "the ports should stay the same"
+    assert "light blue" in cli.etcdctl(line, "get color"), "the data should stay"
+    cli.run("clean --tag class")
+    assert cli.is_clean(), "`clean` should remove everything"
 
 
-def test_members_are_added_removed_and_started_by_hand(desk):
-    line = desk.run("start --tag group --members 1")
-    desk.run("data kubernetes")
-    assert "/registry/pods/default/web" in desk.etcdctl(line, "get --prefix /registry/pods --keys-only"), (
+def test_members_are_added_removed_and_started_by_hand(cli):
+    line = cli.run("start --tag group --members 1")
+    cli.run("data kubernetes")
+    assert "/registry/pods/default/web" in cli.etcdctl(line, "get --prefix /registry/pods --keys-only"), (
         "`data kubernetes`"
     )
-    desk.run("data config")
-    assert "postgres" in desk.run("get /config/shop/*"), "`data config`"
-    desk.run("add")
-    members = json.loads(desk.etcdctl(line, "member list -w json"))["members"]
+    cli.run("data config")
+    assert "postgres" in cli.run("get /config/shop/*"), "`data config`"
+    cli.run("add")
+    members = json.loads(cli.etcdctl(line, "member list -w json"))["members"]
     voters = sorted(member["name"] for member in members if not member.get("isLearner"))
     assert voters == ["n1", "n2"], f"`add` should add a voter, and there are {members}"
-    desk.run("remove n2")
-    assert len(json.loads(desk.etcdctl(line, "member list -w json"))["members"]) == 1, "`remove` should remove it"
-    assert not desk.processes("n2"), "a removed member should end"
-    assert "ready to serve" in desk.run("logs n1"), "`logs` should show the log"
-    command = desk.run("commands")
-    desk.run("stop")
+    cli.run("remove n2")
+    assert len(json.loads(cli.etcdctl(line, "member list -w json"))["members"]) == 1, "`remove` should remove it"
+    assert not cli.processes("n2"), "a removed member should end"
+    assert "ready to serve" in cli.run("logs n1"), "`logs` should show the log"
+    command = cli.run("commands")
+    cli.run("stop")
     # Start the member by hand, as `commands` explains.
     lines = command[command.index("/") :].replace("\\\n", " ")
-    process = desk.spawn(lines.split(), stderr=subprocess.DEVNULL)
+    process = cli.spawn(lines.split(), stderr=subprocess.DEVNULL)
     wait_for(
-        lambda: "web" in desk.etcdctl(line, "get /registry/configmaps/default/web"), "a member that was started by hand"
+        lambda: "web" in cli.etcdctl(line, "get /registry/configmaps/default/web"), "a member that was started by hand"
     )
-    assert "leader" in desk.run("status"), "`status` should see a member that was started by hand"
-    assert desk.processes() == [process.pid], "there should be one process"
-    desk.run("stop")
-    desk.run("clean")
+    assert "leader" in cli.run("status"), "`status` should see a member that was started by hand"
+    assert cli.processes() == [process.pid], "there should be one process"
+    cli.run("stop")
+    cli.run("clean")
 
 
-def test_etcdctl_and_etcdutl_get_the_addresses_and_directories_of_the_members(desk):
-    backup = f"{desk.directory}.db"
+def test_etcdctl_and_etcdutl_get_the_addresses_and_directories_of_the_members(cli):
+    backup = f"{cli.directory}.db"
     script = f"""put color blue
         etcdctl get c --prefix
         etcdctl endpoint status --endpoints n1
@@ -154,61 +154,61 @@ def test_etcdctl_and_etcdutl_get_the_addresses_and_directories_of_the_members(de
         stop
         etcdutl db keys n1/member/snap/db key
         etcdutl defrag --data-dir=n1"""
-    output = desk.run("--tls --members 1", script=script)
+    output = cli.run("--tls --members 1", script=script)
     assert "\ncolor\nblue\n" in output and re.search(r"\nhttps://127.0.0.1:\d+, ", output), (
         f"etcdctl should reach n1:\n{output}"
     )
     assert "color" in output.split("etcdutl db keys")[1], f"etcdutl should read the database of n1:\n{output}"
-    assert "etcdctl exited with code 128" in desk.run("--members 1", script="etcdctl get", status=1), (
+    assert "etcdctl exited with code 128" in cli.run("--members 1", script="etcdctl get", status=1), (
         "a failure should be noticed"
     )
 
 
-def test_etcdctl_notices_each_fault_and_heal_ends_it(desk):
-    line = desk.run("start --tag broken --tls")
+def test_etcdctl_notices_each_fault_and_heal_ends_it(cli):
+    line = cli.run("start --tag broken --tls")
     for command in ["isolate leader", "pause leader", "hang-disk leader"]:
-        before = leader(desk, line)
-        desk.run(command)
+        before = leader(cli, line)
+        cli.run(command)
         others = re.sub(
             r"(?<==)\S+", lambda urls: ",".join(url for url in urls.group().split(",") if str(before) not in url), line
         )
         # A leader only notices a hung disk after a write, and keeps committing for another second. A put at the end of
         # that second could fail.
-        wait_for(lambda: "OK" in desk.etcdctl(others, "put a b", seconds=2), f"the first put after `{command}`")
+        wait_for(lambda: "OK" in cli.etcdctl(others, "put a b", seconds=2), f"the first put after `{command}`")
         wait_for(
-            lambda: "true, false" in desk.etcdctl(others, "endpoint status", seconds=2),
+            lambda: "true, false" in cli.etcdctl(others, "endpoint status", seconds=2),
             f"a new leader after `{command}`",
         )
-        wait_for(lambda: "OK" in desk.etcdctl(others, "put a b", seconds=2), f"a put after `{command}`")
+        wait_for(lambda: "OK" in cli.etcdctl(others, "put a b", seconds=2), f"a put after `{command}`")
         for number in range(5):
-            assert "OK" in desk.run(f"put a {number}") and f"a\n{number}\n" in desk.run("get a"), (
+            assert "OK" in cli.run(f"put a {number}") and f"a\n{number}\n" in cli.run("get a"), (
                 f"`put` and `get` after `{command}`"
             )
-        desk.run("heal")
+        cli.run("heal")
         wait_for(
-            lambda: desk.etcdctl(line, "endpoint status", seconds=5).count("true, false") == 1,
+            lambda: cli.etcdctl(line, "endpoint status", seconds=5).count("true, false") == 1,
             f"one leader after `{command}`",
         )
-    follower = next(port for port in (1, 2, 3) if leader(desk, line) % 100 != port)
-    desk.run(f"cut n{leader(desk, line) % 100} n{follower}")
-    assert "are lost" in desk.run("status"), "`status` should list the faults"
-    desk.run("heal")
-    assert "are lost" not in desk.run("status"), "`heal` should end them"
+    follower = next(port for port in (1, 2, 3) if leader(cli, line) % 100 != port)
+    cli.run(f"cut n{leader(cli, line) % 100} n{follower}")
+    assert "are lost" in cli.run("status"), "`status` should list the faults"
+    cli.run("heal")
+    assert "are lost" not in cli.run("status"), "`heal` should end them"
     for member in (1, 2, 3):
-        desk.run(f"slow-disk n{member} 300")
+        cli.run(f"slow-disk n{member} 300")
     begin = time.monotonic()
-    assert "OK" in desk.etcdctl(line, "put a c"), "a put with slow disks"
+    assert "OK" in cli.etcdctl(line, "put a c"), "a put with slow disks"
     assert time.monotonic() - begin > 0.3, "a put should take as long as the sync of a majority"
-    desk.run("clean")
+    cli.run("clean")
 
 
-def test_an_idle_cluster_takes_little_space(desk):
+def test_an_idle_cluster_takes_little_space(cli):
     """--wal-file-bytes keeps the WAL small, and --trace-thin-idle shrinks old traces."""
-    port = re.search(r"127.0.0.1:(\d+)", desk.run("start --tag small"))[1]
-    paths = [os.path.join(folder, name) for folder, _, names in os.walk(desk.directory) for name in names]
+    port = re.search(r"127.0.0.1:(\d+)", cli.run("start --tag small"))[1]
+    paths = [os.path.join(folder, name) for folder, _, names in os.walk(cli.directory) for name in names]
     size = sum(os.stat(path).st_blocks * 512 for path in paths if not path.endswith(".ndjson"))
     assert size < 10e6, f"without traces, the cluster takes {size} bytes"
-    desk.run("put color blue")
+    cli.run("put color blue")
     # Waiting for ten minutes of heartbeats would take too long. Status requests also count as routine events.
     connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=PATIENCE)
 
@@ -216,93 +216,93 @@ def test_an_idle_cluster_takes_little_space(desk):
         for _ in range(500):
             connection.request("POST", "/v3/maintenance/status", "{}")
             connection.getresponse().read()
-        return glob.glob(f"{desk.directory}/small/trace/*-000001-000004.ndjson")
+        return glob.glob(f"{cli.directory}/small/trace/*-000001-000004.ndjson")
 
     newest = wait_for(fill, "four files of a trace", 3 * PATIENCE)[0]
     first = os.path.getsize(newest.replace("-000004.ndjson", "-000001.ndjson"))
     assert first < 1e6, f"the first file of 2 MB should be thin, but has {first} bytes"
-    assert "put color blue" in desk.run("draw write color --details"), "the write should still be drawn"
-    desk.run("clean")
+    assert "put color blue" in cli.run("draw write color --details"), "the write should still be drawn"
+    cli.run("clean")
 
 
 @pytest.mark.benchmark
-def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(desk):
-    output = desk.run(
+def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(cli):
+    output = cli.run(
         "--tls",
         script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election --details\ndraw write\ndraw read\n"
-        "draw mvcc\ndraw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n",
+        "draw mvcc\ndraw timeline\ndraw replication\ndraw election " + cli.directory + ".svg\n",
     )
     assert "acknowledged writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
     pause = seconds(re.search(r"without an acknowledged write was (.*)\.\n", output).group(1))
     picture = output[output.index("> draw election") : output.index("> draw write")]
     drawn = time_of(picture, "an entry of its own term") - time_of(picture, "crashed")
-    assert abs(pause - drawn) < 0.05 or not JUDGES_TIMES, (
+    assert abs(pause - drawn) < 0.05 or not CHECKS_TIMING, (
         f"clients could not write for {pause} s, and the picture says {drawn} s"
     )
     # A split vote, or an earlier election, changes the numbers of the terms.
     for text in ["LEADER, term", "The leader", "elected", "crash", "Votes for", "RequestVote"]:
         assert text in picture, f"the picture of the election should contain `{text}`:\n{picture}"
-    with open(desk.directory + ".svg", encoding="utf-8") as file:
+    with open(cli.directory + ".svg", encoding="utf-8") as file:
         assert "crash" in file.read(), "the SVG picture should show the crash"
-    assert desk.is_clean(), "the data should be removed at the end"
+    assert cli.is_clean(), "the data should be removed at the end"
 
 
-def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(desk):
-    desk.run("start --tag loaded --members 5")
-    load = desk.spawn([PLAYGROUND, "load", "--tag", "loaded"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
-    desk.run("put color blue")
+def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(cli):
+    cli.run("start --tag loaded --members 5")
+    load = cli.spawn([PLAYGROUND, "load", "--tag", "loaded"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+    cli.run("put color blue")
     time.sleep(2)
-    picture = desk.run("draw write color --details")
+    picture = cli.run("draw write color --details")
     assert "put color blue" in picture and "Copies on disk" not in picture, (
         f"a majority should have committed the write:\n{picture}"
     )
-    assert desk.run("draw write").startswith("`put color blue` succeeded"), (
+    assert cli.run("draw write").startswith("`put color blue` succeeded"), (
         "the writes of the load should be passed over"
     )
-    keys = desk.run("draw mvcc")
+    keys = cli.run("draw mvcc")
     assert "color" in keys and not re.search(r"load/\d", keys), f"the keys of the load should be left out:\n{keys}"
-    old = re.match(r"\w+", desk.run("isolate leader"))[0]
+    old = re.match(r"\w+", cli.run("isolate leader"))[0]
     election = rf"partitioned {old} \(the leader\).*Votes for (?!{old}).*: a majority\."
-    wait_for(lambda: re.search(election, " ".join(desk.run("draw election --details").split())), "another leader")
+    wait_for(lambda: re.search(election, " ".join(cli.run("draw election --details").split())), "another leader")
     time.sleep(2)
-    desk.run("heal")
+    cli.run("heal")
     repair = wait_for(
         lambda: re.search(
-            r"(?:caught\s+up\s+in|to\s+discard).*(At the end:.*)", desk.run("draw replication --details"), re.S
+            r"(?:caught\s+up\s+in|to\s+discard).*(At the end:.*)", cli.run("draw replication --details"), re.S
         ),
         "the repair",
     )[1]
     assert len(re.findall(r"^n\d\b.*[│┃]t(?:erm )?\d", repair, re.M)) == 5, (
         f"each member should have entries:\n{repair}"
     )
-    paused = re.match(r"\w+", desk.run("pause follower"))[0]
+    paused = re.match(r"\w+", cli.run("pause follower"))[0]
     time.sleep(3)
     wait_for(
-        lambda: f"{paused}: paused" in desk.run("draw read --details"), "a member whose pause began before the picture"
+        lambda: f"{paused}: paused" in cli.run("draw read --details"), "a member whose pause began before the picture"
     )
     load.kill()
-    desk.run("clean")
+    cli.run("clean")
 
 
-def test_slow_motion_makes_an_election_long_enough_to_watch(desk):
-    desk.run("start --tag slow --slow-motion")
-    desk.run("kill leader")
-    desk.run("put color blue")
-    duration = seconds(re.search(r"was elected (\S+ \w+) later", desk.run("draw election --details")).group(1))
+def test_slow_motion_makes_an_election_long_enough_to_watch(cli):
+    cli.run("start --tag slow --slow-motion")
+    cli.run("kill leader")
+    cli.run("put color blue")
+    duration = seconds(re.search(r"was elected (\S+ \w+) later", cli.run("draw election --details")).group(1))
     assert duration > 4, f"the election took only {duration} s"
-    desk.run("clean")
+    cli.run("clean")
 
 
-def test_a_port_that_another_program_uses_is_named(desk):
-    line = desk.run("start --tag busy --members 1")
-    desk.run("stop")
+def test_a_port_that_another_program_uses_is_named(cli):
+    line = cli.run("start --tag busy --members 1")
+    cli.run("stop")
     port = int(re.search(r"127.0.0.1:(\d+)", line).group(1))
     with socket.create_server(("127.0.0.1", port)):
-        assert f"another process is using port {port}" in desk.run("start --tag busy", status=1), (
+        assert f"another process is using port {port}" in cli.run("start --tag busy", status=1), (
             "the message should name the port"
         )
-    desk.run("start --tag busy")
-    desk.run("clean")
+    cli.run("start --tag busy")
+    cli.run("clean")
 
 
 #: Imitates a server that exits slowly: its main thread exits at the signal, but another thread keeps the port open for
@@ -318,14 +318,14 @@ ctypes.CDLL(None).pthread_exit(None)
 """
 
 
-def test_a_member_can_start_directly_after_its_end(desk):
+def test_a_member_can_start_directly_after_its_end(cli):
     """Linux clears an exiting process's command line before it closes its ports."""
-    port = re.search(r"127.0.0.1:(\d+)", desk.run("start --tag slow --members 1")).group(1)
-    desk.run("stop")
-    member = desk.spawn(
-        [sys.executable, "-c", SLOW_END, port, "--data-dir", f"{desk.directory}/slow/n1/data"], stdout=subprocess.PIPE
+    port = re.search(r"127.0.0.1:(\d+)", cli.run("start --tag slow --members 1")).group(1)
+    cli.run("stop")
+    member = cli.spawn(
+        [sys.executable, "-c", SLOW_END, port, "--data-dir", f"{cli.directory}/slow/n1/data"], stdout=subprocess.PIPE
     )
     member.stdout.readline()
-    desk.run("restart n1")
+    cli.run("restart n1")
     assert member.poll() == 0, "the old process should have ended"
-    desk.run("clean")
+    cli.run("clean")

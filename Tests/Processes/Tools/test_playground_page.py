@@ -20,9 +20,9 @@ from xml.etree import ElementTree
 import pytest
 
 from harness.members import wait_for
-from harness.servers import JUDGES_TIMES, at_end, work_directory
+from harness.servers import CHECKS_TIMING, at_end, work_directory
 from harness.ui.live_page import LiveCluster, LivePage
-from harness.ui.playground import Desk
+from harness.ui.playground import PlaygroundCLI
 
 #: Every path, with a body if it takes a POST.
 PATHS = {"/": None, "/data": None, "/output": None, "/command": "kill n1", "/diagram": "draw", "/complete": "ki"}
@@ -77,7 +77,7 @@ def test_every_path_checks_the_token_the_host_and_the_origin(live):
             assert live.request(path + "?token=TOKEN", body, **headers)[0] == 403, f"{path} accepted {headers}"
     assert live.attempt("kill n1" + " " * 300)[0] == 413, "a long body should be rejected"
     assert live.request("/command?token=TOKEN&kill%20n1")[0] == 404, "a GET shouldn't run a command"
-    assert len(live.desk.processes()) == 3 and live.output() == [], "a rejected request ran its command"
+    assert len(live.cli.processes()) == 3 and live.output() == [], "a rejected request ran its command"
 
     for path, body in {**PATHS, "/command": "help"}.items():
         for host in (f"127.0.0.1:{live.port}", "localhost:1234", "[::1]:1234"):
@@ -166,7 +166,7 @@ def test_the_page_cannot_run_programs_or_write_files(live):
         == live.request("/complete?token=TOKEN", "replay x.html")
         == (200, "")
     )
-    assert os.listdir(live.directory) == [] and len(live.desk.processes()) == 3
+    assert os.listdir(live.directory) == [] and len(live.cli.processes()) == 3
 
 
 def test_members_started_from_the_page_exit_with_the_playground(live):
@@ -175,18 +175,18 @@ def test_members_started_from_the_page_exit_with_the_playground(live):
     live.roles()
     live.process.stdin.close()
     assert live.process.wait() == 0
-    wait_for(live.desk.is_clean, "all members to exit")
+    wait_for(live.cli.is_clean, "all members to exit")
 
 
 def test_a_page_needs_a_free_port_and_a_prompt():
-    desk = Desk()
-    assert "takes no command" in desk.run("status --page", status=1)
+    cli = PlaygroundCLI()
+    assert "takes no command" in cli.run("status --page", status=1)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         for option in ("", "--page-host localhost"):
-            assert "Choose a free port" in desk.run(
+            assert "Choose a free port" in cli.run(
                 f"--members 1 {option} --page-port {taken.getsockname()[1]}", status=1
             )
-    wait_for(lambda: not desk.processes(), "the member to exit")
+    wait_for(lambda: not cli.processes(), "the member to exit")
 
 
 def on_another_machine(name, printed):
@@ -262,7 +262,7 @@ def test_a_page_host_can_be_an_ip_address(name, printed):
 
 
 def test_a_page_host_must_name_one_host():
-    desk = Desk()
+    cli = PlaygroundCLI()
     for name in (
         "",
         "0.0.0.0",
@@ -279,7 +279,7 @@ def test_a_page_host_must_name_one_host():
         "unix:x",
         "--tls",
     ):
-        assert "that you'll type in the browser" in desk.run(f"--page-host={name}", status=1), name
+        assert "that you'll type in the browser" in cli.run(f"--page-host={name}", status=1), name
 
 
 @pytest.mark.browser
@@ -369,7 +369,7 @@ def test_an_idle_page_is_steady_and_labels_earlier_entries(slow_motion, browser)
     assert not browser.texts('.cell[data-label="…"]')
     browser.expect("#told", "put new 2: (?!.*under load)")
     assert len(assert_steady(browser)) == 1, "the caption changed although nothing happened"
-    browser.keep_picture("idle")
+    browser.keep_screenshot("idle")
 
 
 @pytest.mark.browser
@@ -379,8 +379,8 @@ def test_the_page_shows_typed_and_external_requests_and_completes_their_keys(slo
     browser.expect("#output div", "› put color red\nOK")
     wait_for_entry(browser, "color=red")
 
-    endpoint = re.search(r"--listen-client-urls[ =](\S+)", slow_motion.desk.run("commands"))[1]
-    assert slow_motion.desk.etcdctl(f"--endpoints={endpoint}", "put outside <img>") == "OK\n"
+    endpoint = re.search(r"--listen-client-urls[ =](\S+)", slow_motion.cli.run("commands"))[1]
+    assert slow_motion.cli.etcdctl(f"--endpoints={endpoint}", "put outside <img>") == "OK\n"
     wait_for_entry(browser, "outside=<img>")
     browser.expect("#told", "put outside")
     browser.wait_for("""Boolean(document.querySelector('[data-episode][title*="put outside"]'))""")
@@ -442,7 +442,7 @@ def test_output_is_readable_and_never_resizes_the_stage(slow_motion, browser, wi
     }
     for line, scrolling_edges in commands.items():
         enter_and_wait(browser, line)
-        browser.keep_picture(f"output-{width}-{line.split()[0]}")
+        browser.keep_screenshot(f"output-{width}-{line.split()[0]}")
         assert bounds(browser, "#ring") == stage, f"`{line}` resized the stage"
         wait_for(
             lambda allowed=scrolling_edges: set(browser.evaluate(CLIPPED_EDGES)) <= allowed,
@@ -506,7 +506,7 @@ def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(slow_motion, b
     slow_motion.run(f"kill {follower}")
     browser.expect(role(follower), "down")
     browser.wait_for("document.getAnimations().length === 0")
-    browser.keep_picture(f"gap-{pattern}")
+    browser.keep_screenshot(f"gap-{pattern}")
 
     # From left to right, the entries (TERM/INDEX) and the gap (+COUNT) must account for every index on the member's
     # disk.
@@ -533,7 +533,7 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
             break
     browser.use_menu(old, "kill")
     browser.expect(role(old), "down")
-    assert not live.desk.processes(old) and len(live.desk.processes()) == 2
+    assert not live.cli.processes(old) and len(live.cli.processes()) == 2
     wait_for(
         lambda: (
             (new := browser.text(".member.is-leader .called"))
@@ -543,7 +543,7 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     )
     browser.wait_for(f"live.time > {browser.evaluate('live.time')} + 1000")
     assert not re.search(TRANSIENT_CAPTIONS, browser.text("#told")) and browser.texts(".strip-outage")
-    browser.keep_picture("failover")
+    browser.keep_screenshot("failover")
 
     # Rewind to the write. The strip rescales as it grows, so a click can miss.
     episode = f'[data-episode][title*="put before {attempt}"]'
@@ -554,13 +554,13 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     )
     browser.expect(role(old), "leader")
     assert browser.text("#now") == "Go live"
-    browser.keep_picture("rewound")
+    browser.keep_screenshot("rewound")
 
     downloads = work_directory()
     browser.call("Page.setDownloadBehavior", behavior="allow", downloadPath=downloads)
     browser.click("#open-diagram")
     browser.wait_for("document.querySelector('#diagram[open] img')?.naturalWidth > 0")
-    browser.keep_picture("diagram")
+    browser.keep_screenshot("diagram")
     browser.click("#download")
     file = pathlib.Path(downloads, f"episode-{number}.svg")
     wait_for(lambda: file.exists() and file.stat().st_size, "the download")
@@ -657,7 +657,7 @@ def test_each_menu_item_has_the_effect_of_its_command(slow_motion, browser):
         else:
             browser.click("#heal")
         wait_for(lambda: not slow_motion.faults(), f"`{command}` to end")
-        slow_motion.desk.run(f"{command} {name} {amount}")
+        slow_motion.cli.run(f"{command} {name} {amount}")
         assert slow_motion.faults() == faults
         slow_motion.retry("heal")
 
@@ -676,11 +676,11 @@ def test_the_page_is_steady_under_load_and_still_shows_a_write(slow_motion, brow
     start = time.monotonic()
     browser.expect(".pairs", "b=1")
     latency = time.monotonic() - start
-    browser.keep_picture("load")
+    browser.keep_screenshot("load")
     assert "a=0" in browser.text(".pairs"), "the load's keys crowded out an earlier one"
     response = len(slow_motion.request("/data?token=TOKEN")[1])
     print(f"the write appeared after {latency:.2f} s, and a poll returns {response} bytes")
-    assert response < 500_000 and (latency < 2 or not JUDGES_TIMES)
+    assert response < 500_000 and (latency < 2 or not CHECKS_TIMING)
 
 
 @pytest.mark.browser
@@ -693,11 +693,11 @@ def test_a_replay_covers_the_whole_run_and_marks_what_it_omits(live, browser, is
         live.run("load stop")
     live.retry("put last 2")
     wait_for(lambda: "last=2" in live.request("/data?token=TOKEN")[1], "the write to reach the traces")
-    assert "must end in .html" in live.desk.run("replay n1", status=1)
-    live.desk.run(f"replay {live.directory}/run.html")
+    assert "must end in .html" in live.cli.run("replay n1", status=1)
+    live.cli.run(f"replay {live.directory}/run.html")
     browser.load(f"file://{live.directory}/run.html", "Boolean(window.viewer)")
     browser.click('[data-episode][title*="put first"]')
-    browser.keep_picture("long-replay" if is_long else "replay")
+    browser.keep_screenshot("long-replay" if is_long else "replay")
     assert browser.texts(".member.is-leader") and "last" not in browser.text("#ring")
     hatches = browser.evaluate(
         "[...document.querySelectorAll('.strip-omitted')].map((band) => getComputedStyle(band).backgroundImage)"

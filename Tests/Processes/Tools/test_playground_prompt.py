@@ -12,80 +12,80 @@ import pytest
 
 from harness.members import wait_for
 from harness.servers import work_directory
-from harness.ui.playground import Desk, Terminal
+from harness.ui.playground import PlaygroundCLI, Terminal
 
 
 @pytest.fixture
-def desk(monkeypatch):
+def cli(monkeypatch):
     monkeypatch.chdir(work_directory())
-    return Desk()
+    return PlaygroundCLI()
 
 
-def test_tab_completes_keys_flags_and_endpoints(desk):
-    terminal = Terminal(desk, "--members 1")
+def test_tab_completes_keys_flags_and_endpoints(cli):
+    terminal = Terminal(cli, "--members 1")
     terminal.expect("playground> ")
     terminal.type("put color blue\r")
     terminal.expect("OK")
     # Tab finds keys in the trace, which the member writes a little later.
-    wait_for(lambda: "put color blue: revision" in desk.run("draw"), "the put in the trace")
+    wait_for(lambda: "put color blue: revision" in cli.run("draw"), "the put in the trace")
     terminal.type("get co\t--pre\t--end\tn\t\r")
     terminal.expect("get color --prefix --endpoints=n1", "color\r\nblue")
     terminal.type("get color --endpoints=\t")
     terminal.expect("--endpoints=n1", "--endpoints=leader", "--endpoints=follower")
 
 
-def test_flags_from_a_shell_are_never_stored_as_data(desk):
-    desk.run("start")
-    desk.run("put a 1 --endpoints=n2")
-    assert desk.run("get a").endswith("a\n1\n")
+def test_flags_from_a_shell_are_never_stored_as_data(cli):
+    cli.run("start")
+    cli.run("put a 1 --endpoints=n2")
+    assert cli.run("get a").endswith("a\n1\n")
     for flag in ("--endpoint=n2", "--verbose", "-x"):
-        assert "unknown flag" in desk.run(f"put typo 1 {flag}", status=1)
-    assert "typo" not in desk.run("get typo")
-    desk.run("put k -- --v")
-    assert desk.run("get k").endswith("k\n--v\n")
+        assert "unknown flag" in cli.run(f"put typo 1 {flag}", status=1)
+    assert "typo" not in cli.run("get typo")
+    cli.run("put k -- --v")
+    assert cli.run("get k").endswith("k\n--v\n")
 
-    leases = [re.search(r"lease (\w+) granted", desk.run("lease grant 600"))[1] for _ in range(2)]
-    desk.run("put session up --lease=last")
-    assert "attached keys([session])" in desk.run(f"lease timetolive {leases[-1]} --keys")
+    leases = [re.search(r"lease (\w+) granted", cli.run("lease grant 600"))[1] for _ in range(2)]
+    cli.run("put session up --lease=last")
+    assert "attached keys([session])" in cli.run(f"lease timetolive {leases[-1]} --keys")
 
-    desk.run("kill n2")
-    assert "n2 is not running" in desk.run("put a 2 --endpoints=n2", status=1)
+    cli.run("kill n2")
+    assert "n2 is not running" in cli.run("put a 2 --endpoints=n2", status=1)
 
 
-def test_healing_a_link_after_isolate_leaves_the_other_link_cut(desk):
-    output = desk.run("", script="isolate n1\nheal n1 n2\nstatus\n")
+def test_healing_a_link_after_isolate_leaves_the_other_link_cut(cli):
+    output = cli.run("", script="isolate n1\nheal n1 n2\nstatus\n")
     assert re.findall(r"(n\d): messages to and from (.*) are lost", output) == [("n1", "n3"), ("n3", "n1")], output
 
 
-def test_healing_a_member_ends_all_its_faults_and_no_others(desk):
+def test_healing_a_member_ends_all_its_faults_and_no_others(cli):
     faults = ["isolate n1", "cut n2 n3", "delay n1 50", "slow-disk n1 50", "pause n1"]
-    output = desk.run("", script="\n".join([*faults, "heal n1", "status", ""]))
+    output = cli.run("", script="\n".join([*faults, "heal n1", "status", ""]))
     status = output.split("All faults on n1 have ended.")[1]
     assert re.findall(r"(n\d): messages to and from (.*) are lost", status) == [("n2", "n3"), ("n3", "n2")], output
     assert "n1: " not in status, output
 
 
-def test_a_wiped_member_is_replaced_step_by_step(desk):
+def test_a_wiped_member_is_replaced_step_by_step(cli):
     def member_id():
-        return re.search(r"(\w+), started, n3", desk.run("member list"))[1]
+        return re.search(r"(\w+), started, n3", cli.run("member list"))[1]
 
-    desk.run("start --tag wiped")
-    desk.run("put color blue")
+    cli.run("start --tag wiped")
+    cli.run("put color blue")
     old = member_id()
-    desk.run("wipe n3")
-    assert not desk.processes("n3") and not os.path.exists(f"{desk.directory}/wiped/n3/data")
+    cli.run("wipe n3")
+    assert not cli.processes("n3") and not os.path.exists(f"{cli.directory}/wiped/n3/data")
     # The leader rejects membership changes until it has been connected to its peers for five seconds.
-    wait_for(lambda: "removed from" in desk.run("member remove n3", status=None), "the removal")
-    wait_for(lambda: "added to" in desk.run("member add n3", status=None), "the addition")
-    desk.run("start n3")
-    assert desk.run("get color --endpoints=n3").endswith("color\nblue\n")
+    wait_for(lambda: "removed from" in cli.run("member remove n3", status=None), "the removal")
+    wait_for(lambda: "added to" in cli.run("member add n3", status=None), "the addition")
+    cli.run("start n3")
+    assert cli.run("get color --endpoints=n3").endswith("color\nblue\n")
     assert member_id() != old
 
 
 @pytest.mark.prerelease
 @pytest.mark.slow
-def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(desk):
-    terminal = Terminal(desk, "--members 5")
+def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(cli):
+    terminal = Terminal(cli, "--members 5")
     terminal.expect("playground> ")
     for command, *replies in [
         ("watch /pets/*", "Watching /pets/*"),
@@ -105,19 +105,19 @@ def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(desk):
         terminal.type(command + "\r")
         terminal.expect(*replies)
         if command == "heal":
-            wait_for(lambda: desk.run("status").count(" ok ") == 5, "five healthy members")
+            wait_for(lambda: cli.run("status").count(" ok ") == 5, "five healthy members")
     terminal.type("exit\r")
-    assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the watch and the cluster"
+    assert terminal.wait() == 0 and cli.is_clean(), "`exit` should end the watch and the cluster"
 
 
 @pytest.mark.prerelease
 @pytest.mark.slow
-def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(desk):
-    one = Terminal(desk)
-    two = Terminal(desk, "--members 1")
+def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(cli):
+    one = Terminal(cli)
+    two = Terminal(cli, "--members 1")
     for terminal in (one, two):
         terminal.expect("playground> ")
-    assert len(desk.processes()) == 4, "two clusters should run at the same time"
+    assert len(cli.processes()) == 4, "two clusters should run at the same time"
     one.type("put color blue\r")
     one.expect("OK")
     two.type("del color\r")
@@ -135,14 +135,14 @@ def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(desk):
     two.expect("`exit` stops the cluster")
     two.type("exit\r")
     assert two.wait() == 0, "`exit` should end the prompt"
-    assert len(desk.processes()) == 2, "its member should end with it"
+    assert len(cli.processes()) == 2, "its member should end with it"
     one.type("load 100\r")
     one.expect("second 1")
     one.type("\x03")
     one.expect("acknowledged writes are there")
     one.type("exit\r")
     assert one.wait() == 0, "`exit` should end the prompt"
-    assert desk.is_clean(), "nothing should be left"
+    assert cli.is_clean(), "nothing should be left"
 
 
 #: Commands to type at the prompt, each with text that it must print. The test checks their effects with etcdctl.
@@ -203,13 +203,13 @@ TYPED = [
 @pytest.mark.etcd
 @pytest.mark.prerelease
 @pytest.mark.slow
-def test_each_command_works_at_the_prompt(desk):
-    listed = {line.split()[0] for line in desk.run("help").split("\n\n")[-1].splitlines() if line.startswith("  ")}
+def test_each_command_works_at_the_prompt(cli):
+    listed = {line.split()[0] for line in cli.run("help").split("\n\n")[-1].splitlines() if line.startswith("  ")}
     assert listed, "found no commands in the help"
     assert listed - {"exit"} <= {command.split()[0] for command, _ in TYPED}, (
         f"TYPED lacks some of the commands {sorted(listed)}"
     )
-    terminal = Terminal(desk)
+    terminal = Terminal(cli)
     wait_for(lambda: terminal.read() or "get color" in terminal.output, "the command for etcdctl")
     line = terminal.output
     terminal.expect("playground> ")
@@ -217,11 +217,11 @@ def test_each_command_works_at_the_prompt(desk):
         terminal.type(command + "\r")
         terminal.expect(command)
         terminal.expect(text)
-    wait_for(lambda: "n2" not in desk.etcdctl(line, "member list"), "the removal of n2, according to etcdctl")
-    assert "n4" in desk.etcdctl(line, "member list"), "etcdctl should list the added member"
-    assert desk.etcdctl(line, "get color") == "color\nblue\n", "etcdctl should read what was typed"
+    wait_for(lambda: "n2" not in cli.etcdctl(line, "member list"), "the removal of n2, according to etcdctl")
+    assert "n4" in cli.etcdctl(line, "member list"), "etcdctl should list the added member"
+    assert cli.etcdctl(line, "get color") == "color\nblue\n", "etcdctl should read what was typed"
     terminal.type("exit\r")
-    assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the prompt and remove the data"
+    assert terminal.wait() == 0 and cli.is_clean(), "`exit` should end the prompt and remove the data"
 
 
 def interrupt(terminal, command, delay):
@@ -237,31 +237,31 @@ def interrupt(terminal, command, delay):
 
 @pytest.mark.prerelease
 @pytest.mark.slow
-def test_ctrl_c_ends_only_the_running_command(desk):
-    terminal = Terminal(desk)
+def test_ctrl_c_ends_only_the_running_command(cli):
+    terminal = Terminal(cli)
     terminal.expect("playground> ")
     for number, (command, _) in enumerate(TYPED):
-        before = set(desk.processes())
+        before = set(cli.processes())
         interrupt(terminal, command, (0.01, 0.1, 0.4)[number % 3])
-        assert len(before - set(desk.processes())) <= 1, f"Ctrl-C during `{command}` should not end other members"
+        assert len(before - set(cli.processes())) <= 1, f"Ctrl-C during `{command}` should not end other members"
     terminal.type("heal\r")
     terminal.expect("All faults have ended")
     # A wiped member can't rejoin, so we finish its removal if Ctrl-C interrupted that.
-    if "\nn2 " in desk.run("status"):
-        desk.run("remove n2")
-    desk.run("start")
-    assert "OK" in desk.run("put color green"), "a write after all of that"
-    table = desk.run("status")
+    if "\nn2 " in cli.run("status"):
+        cli.run("remove n2")
+    cli.run("start")
+    assert "OK" in cli.run("put color green"), "a write after all of that"
+    table = cli.run("status")
     assert "stopped" not in table and "no leader" not in table, f"all members should work in the end:\n{table}"
     terminal.type("exit\r")
-    assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the prompt and remove the data"
+    assert terminal.wait() == 0 and cli.is_clean(), "`exit` should end the prompt and remove the data"
 
 
 @pytest.mark.prerelease
 @pytest.mark.slow
-def test_without_a_majority_a_command_waits_and_says_why(desk):
+def test_without_a_majority_a_command_waits_and_says_why(cli):
     """Ctrl-C cancels the command. Otherwise, a waiting write completes when the members return."""
-    terminal = Terminal(desk, "--tag three")
+    terminal = Terminal(cli, "--tag three")
     terminal.expect("playground> ")
     for _ in range(2):
         terminal.type("kill follower\r")
@@ -282,45 +282,45 @@ def test_without_a_majority_a_command_waits_and_says_why(desk):
         "status",
     ):
         interrupt(terminal, command, 0.5)
-    assert len(desk.processes()) == 1, "the last member should still run"
+    assert len(cli.processes()) == 1, "the last member should still run"
     terminal.type("put color blue\r")
     terminal.expect("needs 2 of its 3 members", "Ctrl-C")
-    desk.run("start --tag three")
+    cli.run("start --tag three")
     terminal.expect("OK")
     terminal.type("exit\r")
     assert terminal.wait() == 0, "`exit` should end the prompt"
-    desk.run("clean --tag three")
+    cli.run("clean --tag three")
 
 
 @pytest.mark.prerelease
 @pytest.mark.slow
-def test_a_killed_prompt_ends_its_own_members_and_no_others(desk):
-    desk.run("start --tag stays --members 1")
+def test_a_killed_prompt_ends_its_own_members_and_no_others(cli):
+    cli.run("start --tag stays --members 1")
     for number in (signal.SIGKILL, signal.SIGTERM, signal.SIGHUP):
-        terminal = Terminal(desk)
+        terminal = Terminal(cli)
         terminal.expect("playground> ")
-        assert len(desk.processes()) == 4, "four members should run"
+        assert len(cli.processes()) == 4, "four members should run"
         terminal.process.send_signal(number)
-        wait_for(lambda: len(desk.processes()) == 1, f"the end of its members after signal {number}")
+        wait_for(lambda: len(cli.processes()) == 1, f"the end of its members after signal {number}")
         terminal.wait()
-    left = [name for name in os.listdir(desk.directory) if not name.startswith(".")]
+    left = [name for name in os.listdir(cli.directory) if not name.startswith(".")]
     assert left == ["stays"], f"the data of the killed one should be removed, and there is {left}"
-    attached = desk.run("--tag stays", script="put a b\n")
-    assert "still running" in attached and len(desk.processes()) == 1, (
+    attached = cli.run("--tag stays", script="put a b\n")
+    assert "still running" in attached and len(cli.processes()) == 1, (
         "a prompt should not end a cluster that it has found running"
     )
-    desk.run("clean")
+    cli.run("clean")
 
     # `start` must not continue the cluster of a prompt that was killed, because the next prompt would remove it.
-    terminal = Terminal(desk)
+    terminal = Terminal(cli)
     terminal.expect("playground> ")
     terminal.process.kill()
     terminal.wait()
-    desk.run("start")
-    processes = desk.processes()
-    terminal = Terminal(desk)
+    cli.run("start")
+    processes = cli.processes()
+    terminal = Terminal(cli)
     terminal.expect("playground> ")
     terminal.type("exit\r")
     terminal.wait()
-    assert desk.processes() == processes, "a prompt should not end the cluster of `start`"
-    desk.run("clean")
+    assert cli.processes() == processes, "a prompt should not end the cluster of `start`"
+    cli.run("clean")

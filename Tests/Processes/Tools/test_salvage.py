@@ -18,7 +18,7 @@ from harness.members import PATIENCE, Cluster, wait_for
 from harness.servers import Server, work_directory
 from harness.storage import boltfile
 from harness.storage.salvage import (
-    DOUBTS,
+    EXIT_POSSIBLE_LOSS,
     PAGE,
     WRITERS,
     Salvaged,
@@ -235,7 +235,7 @@ def test_keys_that_only_free_pages_have_come_back_if_the_operator_asks():
     default, trusting = (Salvaged(database_of(server.directory), flags=flags) for flags in ([], ["--trust-free-pages"]))
     assert len(default.keys()) < 30 and "--trust-free-pages" in default.report, default
     added = {key: pair for key, pair in trusting.keys().items() if key not in default.keys()}
-    assert len(added) > 100 and added.items() <= truth.items() and set(added) <= trusting.doubted, trusting
+    assert len(added) > 100 and added.items() <= truth.items() and set(added) <= trusting.suspect_keys, trusting
 
 
 @pytest.mark.etcd
@@ -280,7 +280,7 @@ def test_without_a_log_the_report_says_so_and_names_the_unverified_keys(written)
     directory = copy_of(written[1])
     lose_the_log(directory, None)
     salvaged = Salvaged(directory)
-    assert salvaged.code == DOUBTS and "later writes may be lost" in salvaged.report, salvaged
+    assert salvaged.code == EXIT_POSSIBLE_LOSS and "later writes may be lost" in salvaged.report, salvaged
     assert salvaged.keys() == written[2] and salvaged.listed("not verified") == set(written[2]), salvaged
 
 
@@ -307,7 +307,7 @@ def test_a_zeroed_page_inside_a_large_value_is_corrected_or_named(place):
         assert salvaged.listed("corrected") == {b"large"}, salvaged
         runs_with(salvaged, truth)
     else:
-        assert salvaged.code == DOUBTS and salvaged.doubted == {b"large"}, salvaged
+        assert salvaged.code == EXIT_POSSIBLE_LOSS and salvaged.suspect_keys == {b"large"}, salvaged
 
 
 def test_a_restored_member_without_its_database_is_not_taken_for_an_empty_one():
@@ -316,7 +316,9 @@ def test_a_restored_member_without_its_database_is_not_taken_for_an_empty_one():
     server.stop()
     shutil.rmtree(database_of(server.directory).parent)
     salvaged = Salvaged(server.directory)
-    assert salvaged.code == DOUBTS and "Lost: " in salvaged.report and set(salvaged.keys()) == {b"later"}, salvaged
+    assert salvaged.code == EXIT_POSSIBLE_LOSS and "Lost: " in salvaged.report and set(salvaged.keys()) == {b"later"}, (
+        salvaged
+    )
 
 
 @pytest.mark.parametrize(
@@ -374,9 +376,9 @@ def test_members_and_a_backup_give_more_than_each_alone(cluster):
             overwrite(logs_of(member.directory)[0], start.index(b"<%03d>" % number) + 600, bytes(1024))
     directories = [member.directory for member in cluster.members[:2]]
     alone = Salvaged(*directories)
-    assert alone.code == DOUBTS and alone.listed("lost a change") == {b"key005"}, alone
+    assert alone.code == EXIT_POSSIBLE_LOSS and alone.listed("lost a change") == {b"key005"}, alone
     together = Salvaged(*directories, saved)
-    assert together.keys() == truth and together.doubted <= {b"key029"} and "Lost" not in together.report, together
+    assert together.keys() == truth and together.suspect_keys <= {b"key029"} and "Lost" not in together.report, together
 
 
 @pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=pytest.mark.etcd)])
@@ -393,12 +395,12 @@ def test_a_torn_last_write_is_no_loss_unless_it_was_committed(kind):
     overwrite(logs_of(server.directory)[0], hole, bytes(512))
     synced = copy_of(server.directory)
     overwrite(logs_of(server.directory)[0], hole, bytes(2 * PAGE))
-    assert Salvaged(server.directory).code == DOUBTS, (
+    assert Salvaged(server.directory).code == EXIT_POSSIBLE_LOSS, (
         "the database shows that the write was complete, so others may have followed"
     )
     for directory in server.directory, synced:
         database_of(directory).write_bytes(early)
-    assert Salvaged(synced).code == DOUBTS
+    assert Salvaged(synced).code == EXIT_POSSIBLE_LOSS
     salvaged = Salvaged(server.directory)
     assert salvaged.code == 0 and salvaged.keys() == truth, salvaged
     assert "incomplete write" in salvaged.report.splitlines()[0], salvaged
@@ -594,7 +596,7 @@ def test_a_value_that_is_proven_wrong_is_replaced_or_left_out_and_saved():
     keys = salvaged.keys()
     assert set(keys) == {b"updated", b"encrypted", b"/registry/deep", b"as-written"}, salvaged
     assert keys[b"updated"].value == secret(b"older"), salvaged
-    assert salvaged.code == DOUBTS, salvaged
+    assert salvaged.code == EXIT_POSSIBLE_LOSS, salvaged
     assert salvaged.listed("proven wrong") == {b"updated", b"once", b"/registry/custom"}, salvaged
     assert "wrong at revision 3; now as at revision 2" in salvaged.report, salvaged
     saved = Path(re.search(r"once .* bytes are in (.*)\)", salvaged.report)[1]).read_bytes()
@@ -654,7 +656,7 @@ def test_the_report_names_what_is_wrong_and_counts_what_cannot_be_checked():
         and "key0" not in report
     ), report
     assert "even if this report cannot name them" in report, report
-    assert len(Salvaged(server.directory).doubted) == 31
+    assert len(Salvaged(server.directory).suspect_keys) == 31
 
 
 def test_a_value_from_a_backup_is_listed_although_another_key_is_in_doubt():
@@ -665,7 +667,7 @@ def test_a_value_from_a_backup_is_listed_although_another_key_is_in_doubt():
     database = database_of(server.directory)
     database.write_bytes(database.read_bytes().replace(b"<001>", b"<bad>"))
     salvaged = Salvaged(database, saved)
-    assert salvaged.doubted == {b"later"} and salvaged.listed("corrected") == {b"key001"}, salvaged
+    assert salvaged.suspect_keys == {b"later"} and salvaged.listed("corrected") == {b"key001"}, salvaged
 
 
 # ---- Point-in-time recovery

@@ -7,7 +7,17 @@ import grpc
 import pytest
 
 from harness.servers import Server
-from harness.storage.salvage import DOUBTS, Salvaged, ask, copy_of, database_of, flip, keys_of, logs_of, restored
+from harness.storage.salvage import (
+    EXIT_POSSIBLE_LOSS,
+    Salvaged,
+    ask,
+    copy_of,
+    database_of,
+    flip,
+    keys_of,
+    logs_of,
+    restored,
+)
 
 FLAGS = ["--bcrypt-cost=4"]
 
@@ -53,7 +63,9 @@ def test_a_transaction_that_only_older_versions_allow_is_back_or_named():
     assert salvaged.code == 0 and salvaged.keys() == truth, salvaged
     database_of(server.directory).unlink()
     salvaged = Salvaged(server.directory)
-    assert salvaged.code == DOUBTS and salvaged.doubted == {b"/drop"} and b"/app/last" in salvaged.keys(), salvaged
+    assert (
+        salvaged.code == EXIT_POSSIBLE_LOSS and salvaged.suspect_keys == {b"/drop"} and b"/app/last" in salvaged.keys()
+    ), salvaged
 
 
 @pytest.fixture(scope="module")
@@ -124,7 +136,7 @@ def test_a_damaged_permission_does_not_drop_writes_silently():
     assert Salvaged(server.directory).code == 0
     flip_everywhere(server.directory, b"/app/\x1a", 3, 2)
     salvaged = Salvaged(server.directory)
-    assert salvaged.code == DOUBTS and salvaged.doubted == {b"/app/late"}, salvaged
+    assert salvaged.code == EXIT_POSSIBLE_LOSS and salvaged.suspect_keys == {b"/app/late"}, salvaged
 
 
 @pytest.mark.etcd

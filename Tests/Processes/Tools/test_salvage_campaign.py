@@ -155,7 +155,7 @@ def best_verdict(history, salvaged, damages):
     if salvaged.code == 1:
         return "nothing left" if "contain no WAL entries" in salvaged.errors else "WRONG: refused"
     found = salvaged.keys()
-    doubted = salvaged.doubted
+    suspect_keys = salvaged.suspect_keys
     unverified = salvaged.listed("not verified")
     losses = [
         (int(after), int(end or 1 << 62))
@@ -176,7 +176,7 @@ def best_verdict(history, salvaged, damages):
         }
         hidden = {
             key
-            for key in wrong - doubted
+            for key in wrong - suspect_keys
             if key in found or not any(after < truth[key].mod_revision <= end for after, end in losses)
         }
         if hidden:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import tutorials
 
-from harness.clients.go import QUICKLY, RELEASE
+from harness.clients.go import FAST_COMPILE_ENV, RELEASE
 from harness.servers import program, work_directory
 
 COURSE = tutorials.TUTORIALS / "teaching/build-your-own"
@@ -45,7 +45,7 @@ def run(*command, text=None, check=False):
         GOROOT=go,
         GOCACHE=f"{RELEASE}/go-cache",
         CGO_ENABLED="0",
-        **QUICKLY,
+        **FAST_COMPILE_ENV,
     )
     assert status == 0 or not check, printed
     return printed

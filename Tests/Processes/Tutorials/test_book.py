@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from tutorials import LABS, TUTORIALS, output, run
 
-from harness.clients.web_server import serve_folder
+from harness.clients.web_server import serve_directory
 from harness.servers import CHECKOUT, work_directory
 from harness.ui.browser import Browser
 
@@ -339,7 +339,7 @@ def test_the_site_can_be_read_from_the_disk(site):
 
 @pytest.mark.browser
 def test_embedded_players_run_from_a_web_server_and_need_no_other_host(site):
-    root = f"{serve_folder(site.parents[2])}/any/long/path/"
+    root = f"{serve_directory(site.parents[2])}/any/long/path/"
     with Browser(1366, 768) as browser:
         visit(browser, f"{root}index.html")
         frame = "document.querySelector('.player iframe').contentDocument"

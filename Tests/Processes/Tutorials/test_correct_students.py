@@ -11,12 +11,12 @@ from student_programs import BEGINNER, DESIGNS
 
 from harness.clients.go import go
 from harness.generated import check_generated
-from harness.servers import CHECKOUT, IS_LONG, JUDGES_TIMES, program, work_directory
+from harness.servers import CHECKOUT, CHECKS_TIMING, IS_LONG, program, work_directory
 
 pytestmark = [pytest.mark.slow, pytest.mark.benchmark]
 
 ALL_STAGES = range(1, 10)
-RANDOM_RUNS = 200 if JUDGES_TIMES else 8 if IS_LONG else 2
+RANDOM_RUNS = 200 if CHECKS_TIMING else 8 if IS_LONG else 2
 
 
 def assert_passes(folder, stages):
@@ -26,7 +26,7 @@ def assert_passes(folder, stages):
 
 def some_stages(usual, long):
     """Each stage repeats the scenarios of the earlier ones, so a few stages are usually enough."""
-    return ALL_STAGES if JUDGES_TIMES else long if IS_LONG else usual
+    return ALL_STAGES if CHECKS_TIMING else long if IS_LONG else usual
 
 
 @pytest.mark.parametrize(

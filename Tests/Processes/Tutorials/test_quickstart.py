@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from tutorials import output, run
 
-from harness.servers import BUILT, CHECKOUT, IS_QUICK_BUILD, SANITIZE, program
+from harness.servers import BUILT, CHECKOUT, IS_DEBUG_BUILD, SANITIZE, program
 
 
 @pytest.mark.debug_build
@@ -17,7 +17,7 @@ from harness.servers import BUILT, CHECKOUT, IS_QUICK_BUILD, SANITIZE, program
 @pytest.mark.compilers
 def test_the_first_command_kills_a_leader_and_loses_no_write():
     # The script makes the debug build itself. When we test any other build, it skips that step.
-    programs = "" if IS_QUICK_BUILD and not SANITIZE else BUILT
+    programs = "" if IS_DEBUG_BUILD and not SANITIZE else BUILT
     # The script fails if a write is lost, and draws the election only after that check.
     assert "election.svg" in output("bash", "Tutorials/quickstart.sh", ETCD_PROGRAMS=programs)
 

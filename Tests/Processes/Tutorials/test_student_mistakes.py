@@ -7,7 +7,7 @@ import pytest
 from course import examine, python_student
 from student_programs import MISTAKES
 
-from harness.servers import JUDGES_TIMES
+from harness.servers import CHECKS_TIMING
 
 pytestmark = [pytest.mark.slow, pytest.mark.benchmark]
 
@@ -18,5 +18,5 @@ pytestmark = [pytest.mark.slow, pytest.mark.benchmark]
 )
 def test_a_mistake_is_found_with_its_rule(mistake):
     stage, rule, *changes = MISTAKES[mistake]
-    report = examine(python_student(mistake, *changes), "--stage", stage, *([] if JUDGES_TIMES else ["--brief"]))
+    report = examine(python_student(mistake, *changes), "--stage", stage, *([] if CHECKS_TIMING else ["--brief"]))
     assert f": {rule} (" in report.splitlines()[0]

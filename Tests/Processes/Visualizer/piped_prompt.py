@@ -18,7 +18,7 @@ from replay_facts import Facts
 
 from harness.members import PATIENCE, wait_for
 from harness.servers import ETCDCTL
-from harness.ui.playground import PLAYGROUND, Desk
+from harness.ui.playground import PLAYGROUND, PlaygroundCLI
 
 #: Patterns for `until`: what `get` prints for a missing key, and the count that `del` prints.
 MISSING = r"\A\Z"
@@ -29,10 +29,10 @@ class Prompt:
     """A playground with a live page. It reads its commands from a pipe."""
 
     def __init__(self, name, members=3):
-        self.desk = Desk(name)
+        self.cli = PlaygroundCLI(name)
         self.lines = queue.Queue()
         self.typed = []
-        self.process = self.desk.spawn(
+        self.process = self.cli.spawn(
             [PLAYGROUND, "--page", "--tag", "run", "--members", str(members)],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -42,7 +42,7 @@ class Prompt:
         threading.Thread(
             target=lambda: [*map(self.lines.put, self.process.stdout), self.lines.put(None)], daemon=True
         ).start()
-        self.directory = f"{self.desk.directory}/run"
+        self.directory = f"{self.cli.directory}/run"
         self.names = [f"n{number + 1}" for number in range(members)]
         self.traces = ["--from", f"{self.directory}/trace"]
         self.truth = Truth(self.directory, self.names)
@@ -57,7 +57,7 @@ class Prompt:
         with contextlib.suppress(OSError):
             self.process.stdin.close()
         self.process.wait(3 * PATIENCE)
-        self.desk.run("clean --tag run")
+        self.cli.run("clean --tag run")
 
     def type(self, command):
         """Returns the command's output. The prompt echoes each line before running it, so a comment marks the end."""

@@ -9,7 +9,7 @@ import os
 import re
 
 from harness.ui.browser import Browser
-from harness.ui.visualizer import pictures_folder, printed
+from harness.ui.visualizer import diagram_directory, printed
 
 IDENTITY = re.compile(r'"member":"(\w+)","epoch":(\d+),"seq":(\d+)')
 
@@ -18,7 +18,7 @@ class Viewer(Browser):
     """A browser that shows replays."""
 
     def show(self, name, *words):
-        path = os.path.join(pictures_folder(), f"{name}.html")
+        path = os.path.join(diagram_directory(), f"{name}.html")
         printed(*words, "-o", path)
         self.open(f"file://{path}")
 

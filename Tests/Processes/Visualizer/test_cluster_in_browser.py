@@ -19,7 +19,7 @@ import threading
 
 import pytest
 
-from harness.servers import CHECKOUT, ETCDCTL, IS_LONG, JUDGES_TIMES, Server, work_directory
+from harness.servers import CHECKOUT, CHECKS_TIMING, ETCDCTL, IS_LONG, Server, work_directory
 from harness.ui.browser import PATIENCE
 from harness.ui.cluster_page import SETTLED, SIZES, ClusterPage, built_page
 
@@ -677,7 +677,7 @@ def test_neither_memory_nor_animation_grows_while_a_member_campaigns_forever(bro
         browser.evaluate(f"""site.player.simulator.animation({wanted}, {time}).then((animation) =>
         [site.player.simulator.bytes, animation.chapter.steps.length,
          animation.scene({time}).members.map(({{ keys }}) => keys.length)])""")
-        for time in (40_000, 4_000_000 if JUDGES_TIMES else 160_000)
+        for time in (40_000, 4_000_000 if CHECKS_TIMING else 160_000)
     )
     assert late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [4, 4, 4], (
         f"first {early}, then {late}"
@@ -856,7 +856,7 @@ def test_the_copy_in_the_repository_works_offline(chromium):
     assert all(url.startswith(("file:", "data:", "blob:", "about:")) for url in browser.requests), (
         "the page uses the network"
     )
-    assert not JUDGES_TIMES or first < 1000, f"the first picture needs {first:.0f} ms"
+    assert not CHECKS_TIMING or first < 1000, f"the first picture needs {first:.0f} ms"
 
 
 def test_the_licenses_can_be_reached_from_the_list_of_stories(chromium):

@@ -11,7 +11,7 @@ import pytest
 
 from harness.api import pb
 from harness.members import Cluster, retry, wait_for
-from harness.ui.visualizer import VISUALIZER, pictures_folder, printed, visualizer
+from harness.ui.visualizer import VISUALIZER, diagram_directory, printed, visualizer
 
 pytestmark = pytest.mark.debug_build
 
@@ -26,13 +26,13 @@ def draw(name, trace):
     """Draws every diagram, and returns their texts."""
     for picture in PICTURES:
         for form in ([], ["--details"]):
-            path = os.path.join(pictures_folder(), f"{name}-{picture}{''.join(form)}.svg")
+            path = os.path.join(diagram_directory(), f"{name}-{picture}{''.join(form)}.svg")
             visualizer(picture, *form, "--from", trace, "--format", "svg", "-o", path)
     return {picture: printed(picture, "--details", "--from", trace, "--width", "160") for picture in PICTURES}
 
 
 def start(name, kinds):
-    trace = tempfile.mkdtemp(prefix=f"{name}-", dir=pictures_folder())
+    trace = tempfile.mkdtemp(prefix=f"{name}-", dir=diagram_directory())
     cluster = Cluster(kinds)
     for member in cluster.members:
         if member.kind == "ours":
@@ -76,7 +76,7 @@ def test_every_picture_of_a_real_cluster_is_complete():
         f"the timeline does not show the election of {second.name}"
     )
     limited = 'trap \'\' XFSZ; ulimit -f 1; exec "$0" timeline --from "$1" >"$2"'
-    full = subprocess.run(["sh", "-c", limited, VISUALIZER, trace, os.path.join(pictures_folder(), "cut-off.txt")])
+    full = subprocess.run(["sh", "-c", limited, VISUALIZER, trace, os.path.join(diagram_directory(), "cut-off.txt")])
     assert full.returncode == 1, f"the output does not fit on the disk, but the exit code is {full.returncode}"
     result = export_for_specification(trace)
     # A member that starts late can learn the term from a rejected pre-vote. The specification has no pre-votes.

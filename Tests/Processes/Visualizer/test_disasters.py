@@ -19,7 +19,7 @@ import subprocess
 import pytest
 
 from harness.generated import ADVICE, IS_REFRESHING, check_generated, check_generated_directory
-from harness.servers import CHECKOUT, JUDGES_TIMES
+from harness.servers import CHECKOUT, CHECKS_TIMING
 from harness.ui.visualizer import VISUALIZER, printed, visualizer
 
 PAGE = pathlib.Path(CHECKOUT, "Tutorials/concepts/why-each-rule-exists.md")
@@ -141,7 +141,7 @@ def test_a_search_finds_a_disaster_that_can_be_replayed(rule, tmp_path):
     before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
     text = search(rule, tmp_path / "steps")
     seconds = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
-    assert seconds <= SECONDS or not JUDGES_TIMES, f"the search without {rule} took {seconds:.1f} s"
+    assert seconds <= SECONDS or not CHECKS_TIMING, f"the search without {rule} took {seconds:.1f} s"
     check_story(rule, text)
     assert printed("demo", "--without-rule", rule, "--steps", tmp_path / "steps", "--width", 500) == text
 

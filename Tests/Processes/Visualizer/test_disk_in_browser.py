@@ -241,7 +241,7 @@ def test_clicks_open_the_disk_and_a_record_and_damage_it(browser):
     for size in SIZES:
         browser.use_size(size)
         assert browser.evaluate("document.documentElement.scrollWidth <= innerWidth"), size
-        browser.keep_picture(f"{size}-open-disk")
+        browser.keep_screenshot(f"{size}-open-disk")
     browser.click('#disk [data-name="close"]')
     browser.settle()
     assert browser.role("n1") == "down" and browser.evaluate("document.getElementById('disk').hidden")

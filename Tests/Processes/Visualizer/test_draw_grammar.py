@@ -8,7 +8,7 @@ import shutil
 
 import pytest
 
-from harness.ui.playground import Desk
+from harness.ui.playground import PlaygroundCLI
 from harness.ui.visualizer import printed, visualizer
 
 pytestmark = pytest.mark.debug_build
@@ -17,18 +17,18 @@ SHARED = ["timeline", "election", "replication", "write", "read", "mvcc", "repla
 
 
 @pytest.fixture(scope="module")
-def desk():
-    desk = Desk("grammar")
-    desk.run("--tag run", script="put color blue\nput shape round\nget color\n")
-    return desk
+def cli():
+    cli = PlaygroundCLI("grammar")
+    cli.run("--tag run", script="put color blue\nput shape round\nget color\n")
+    return cli
 
 
 @pytest.fixture
-def run(desk, monkeypatch, tmp_path):
+def run(cli, monkeypatch, tmp_path):
     """The playground's directory. The test itself runs in an empty one."""
-    monkeypatch.setenv("PLAYGROUND_DIR", desk.directory)
+    monkeypatch.setenv("PLAYGROUND_DIR", cli.directory)
     monkeypatch.chdir(tmp_path)
-    return f"{desk.directory}/run"
+    return f"{cli.directory}/run"
 
 
 @pytest.mark.parametrize(
@@ -58,20 +58,20 @@ def test_storage_takes_its_source_in_the_same_ways(run):
         "read --format svg",
     ],
 )
-def test_both_tools_draw_the_same(desk, run, line):
+def test_both_tools_draw_the_same(cli, run, line):
     line += " --tag run --width 90"
-    assert desk.run(f"draw {line}").strip() == printed(*line.split()).strip()
+    assert cli.run(f"draw {line}").strip() == printed(*line.split()).strip()
 
 
 @pytest.mark.parametrize("output", ["-o {}.dot", "--output={}.dot", "{}.dot", "-o {}.dot --format txt --width 70"])
-def test_both_tools_save_the_same(desk, run, tmp_path, output):
-    desk.run("draw write " + output.format("draw"))
+def test_both_tools_save_the_same(cli, run, tmp_path, output):
+    cli.run("draw write " + output.format("draw"))
     printed("write", run, *output.format("visualizer").split())
     assert (tmp_path / "draw.dot").read_text() == (tmp_path / "visualizer.dot").read_text()
 
 
-def test_the_playground_has_the_options_of_replay(desk, run, tmp_path):
-    desk.run("replay -o run.html --title Tuesday --predict")
+def test_the_playground_has_the_options_of_replay(cli, run, tmp_path):
+    cli.run("replay -o run.html --title Tuesday --predict")
     assert "Tuesday" in (tmp_path / "run.html").read_text()
 
 
@@ -116,7 +116,7 @@ def test_draw_lists_the_same_options_without_a_cluster(name):
         assert found, f"the help lists no options:\n{text}"
         return found
 
-    assert options(Desk("empty").run(f"draw {name} --help")) == options(printed(name, "-h")) - {"--from"}
+    assert options(PlaygroundCLI("empty").run(f"draw {name} --help")) == options(printed(name, "-h")) - {"--from"}
 
 
 @pytest.mark.parametrize(
@@ -137,6 +137,6 @@ def test_draw_lists_the_same_options_without_a_cluster(name):
         ("timeline --lecture", "a whole episode"),
     ],
 )
-def test_both_tools_explain_a_mistake(desk, run, line, advice):
+def test_both_tools_explain_a_mistake(cli, run, line, advice):
     assert advice in visualizer("--tag", "run", *line.split(), status=2).stderr
-    assert advice in desk.run(f"draw {line}", status=1)
+    assert advice in cli.run(f"draw {line}", status=1)

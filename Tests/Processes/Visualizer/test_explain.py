@@ -23,7 +23,7 @@ import xml.etree.ElementTree
 import pytest
 from explanations import HEALTHY, UNKNOWN, explain, harm, says
 
-from harness.servers import CHECKOUT, IS_LONG, JUDGES_TIMES, work_directory
+from harness.servers import CHECKOUT, CHECKS_TIMING, IS_LONG, work_directory
 from harness.ui.visualizer import visualizer
 
 LAB = os.path.join(CHECKOUT, "Tutorials/labs/what-happened/captures")
@@ -431,7 +431,7 @@ def test_a_slow_network_is_blamed_only_if_requests_suffer():
 @pytest.mark.benchmark
 def test_a_large_log_is_explained_quickly():
     """Every line is a slow request or its trace."""
-    size = 200_000_000 if IS_LONG or JUDGES_TIMES else 20_000_000
+    size = 200_000_000 if IS_LONG or CHECKS_TIMING else 20_000_000
     lines = pathlib.Path(LAB, "requests/etcd-0.log").read_text().splitlines(keepends=True)
     minute = "".join(line for line in lines if "T08:06:4" in line or "T08:06:5" in line) * 4
     path = os.path.join(work_directory(), "large.log")
@@ -444,4 +444,4 @@ def test_a_large_log_is_explained_quickly():
     seconds = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
     says(text, CAUSES["requests"].removesuffix(" ... only waited"), "a large log")
     assert "Not at fault:" not in text, f"without the log of etcd-2, nothing should be called innocent:\n{text}"
-    assert seconds <= 10 or not JUDGES_TIMES, f"200 MB took {seconds:.1f} s of processor time"
+    assert seconds <= 10 or not CHECKS_TIMING, f"200 MB took {seconds:.1f} s of processor time"

@@ -18,7 +18,7 @@ import pytest
 from harness.clients.control_plane import ControlPlane
 from harness.servers import CHECKOUT, ETCDCTL, ETCDUTL, Server, work_directory
 from harness.ui.browser import Browser
-from harness.ui.playground import Desk
+from harness.ui.playground import PlaygroundCLI
 from harness.ui.visualizer import visualizer
 
 pytestmark = pytest.mark.prerelease
@@ -148,7 +148,7 @@ def test_the_playground_draws_the_last_command_and_its_replay_has_the_story():
         return f"put /registry/example.com/pizzas/{name} '{json.dumps(pizza)}'"
 
     script = [put("one", "kubectl-create"), put("two", "kubectl-edit"), "draw kubernetes", f"replay {page}"]
-    output = Desk().run("", script="\n".join(script))
+    output = PlaygroundCLI().run("", script="\n".join(script))
     assert "3: kubectl creates Pizza two" in output and "creates Pizza one" not in output, output
     with Browser() as browser:
         browser.load(page.as_uri(), "Boolean(document.getElementById('kubernetes'))")

@@ -28,9 +28,9 @@ from harness.faults import injection
 from harness.faults.network import Network
 from harness.faults.preloading import preload
 from harness.members import STEADY, Cluster, retry, wait_for
-from harness.servers import JUDGES_TIMES, work_directory
+from harness.servers import CHECKS_TIMING, work_directory
 from harness.ui.ladder import longest_wait, time_of
-from harness.ui.visualizer import pictures_folder, printed
+from harness.ui.visualizer import diagram_directory, printed
 
 FAULT_SECONDS = 6
 
@@ -93,7 +93,7 @@ class Lab:
     """A traced cluster. Each fault takes the members to break, and `repair` ends them all."""
 
     def __init__(self, name, size=3, flags=("--election-timeout=2000",), clock_step=0):
-        self.traces = Path(pictures_folder(), re.sub(r"\W+", "-", name))
+        self.traces = Path(diagram_directory(), re.sub(r"\W+", "-", name))
         self.network = Network()
         self.cluster = Cluster(["ours"] * size, [f"--trace-dir={self.traces}", *flags], self.network)
         self.stalls = {member: Path(work_directory(), f"stall-{member.name}") for member in self.cluster.members}
@@ -241,7 +241,7 @@ def test_the_outage_is_what_a_client_measured(name, fault, victims, note, option
         assert any(re.search(f"The leader {broken[0].name} stalled.* was elected", one) for one in elections), (
             f"{timeline}{elections}"
         )
-    if JUDGES_TIMES:
+    if CHECKS_TIMING:
         assert abs(outage - probe.outage) <= max(0.4, 0.2 * probe.outage), timeline
         assert set(re.findall(rf"(m\d-ours) (?:{STALLS}|{SILENT}|{DISK}|{CRASHES})", timeline)) == names, timeline
         assert "ALSO FOUND" not in explanation or note == CRASHES, explanation
@@ -370,7 +370,7 @@ def test_an_idle_cluster_is_healthy_and_thinned_traces_keep_a_later_outage():
         wait_for(is_thinned, "thinning", 300)
 
     wait_for_thinning()
-    if JUDGES_TIMES:
+    if CHECKS_TIMING:
         assert "unavailable" not in lab.draw("timeline").partition("\n")[0] and HEALTHY in explain(str(lab.traces))
     lab.freeze(lab.leader_first()[1:])
     time.sleep(FAULT_SECONDS)

@@ -19,7 +19,7 @@ from replay_moments import Trace, Viewer, plain
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, wait_for
 from harness.servers import CHECKOUT, Server
-from harness.ui.visualizer import pictures_folder, printed
+from harness.ui.visualizer import diagram_directory, printed
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.slow]
 
@@ -47,7 +47,7 @@ def test_each_view_agrees_with_the_text_picture_of_its_moment(browser):
             replay_moments.sentences(
                 browser, printed("demo", name, "--diagram", "timeline", "--details", "--width", 500)
             )
-        trace = Trace(printed("demo", name, "--format", "ndjson"), os.path.join(pictures_folder(), "moment.ndjson"))
+        trace = Trace(printed("demo", name, "--format", "ndjson"), os.path.join(diagram_directory(), "moment.ndjson"))
         for step in steps:
             assert trace.compare(browser, min(step, browser.evaluate("viewer.pane.last"))) > 0, (
                 f"{name}: no entry was compared"
@@ -101,7 +101,7 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
 def test_the_causes_of_an_election_lead_back_to_the_crash(browser):
     browser.demo("leader-dies")
     browser.search("text", "n3 becomes leader")
-    browser.keep_picture("election")
+    browser.keep_screenshot("election")
     for words in [
         "n3 counts the vote from n2: 2 granted, 0 rejected",
         "n2 -> n3 vote granted",
@@ -207,7 +207,7 @@ def test_zooming_scales_both_kinds_of_axis(browser):
     browser.press("+")
     browser.click("#zoom-out")
     assert distance() == 72, "3 ms in pixels"
-    browser.keep_picture("true-time")
+    browser.keep_screenshot("true-time")
 
 
 def test_the_address_restores_the_page_without_the_network(browser):
@@ -242,15 +242,15 @@ def test_the_page_has_looks_for_the_dark_a_projector_and_a_printer(browser):
     ], "signs without colour"
     browser.click("#theme")
     assert style("section", "backgroundColor") != light, "the dark page is light"
-    browser.keep_picture("dark")
+    browser.keep_screenshot("dark")
     browser.click("#projector")
     assert style("html", "fontSize") == "19px", "the size for a projector"
-    browser.keep_picture("projector")
+    browser.keep_screenshot("projector")
     browser.evaluate("void (window.print = () => { window.printed = true; })")
     browser.click("#print")
     browser.call("Emulation.setEmulatedMedia", media="print")
     printed = [browser.evaluate("window.printed"), style("nav", "display"), style("section", "backgroundColor")]
-    browser.keep_picture("print")
+    browser.keep_screenshot("print")
     browser.call("Emulation.setEmulatedMedia", media="")
     assert printed == [True, "none", light], "the printed page"
     browser.press("?")
@@ -268,7 +268,7 @@ def test_predictions_are_asked_before_their_answers_and_judged(browser):
             assert "grants" not in browser.text("main"), "the page shows the vote before the viewer has predicted it"
             assert browser.count("[data-episode], .strip-role.as-leader") == 0, "the timeline gives the winner away"
         if len(asked) == 8:
-            browser.keep_picture("predict")
+            browser.keep_screenshot("predict")
         browser.click('[data-name="Yes"]') if len(asked) % 2 else browser.press("y")
         asked.append((question, browser.count(".verdict .success") == 1))
         browser.press("End")
@@ -305,7 +305,7 @@ def test_two_futures_are_shown_side_by_side_from_their_first_difference(browser)
     )
     assert left["right"] <= right["left"] and left["top"] == right["top"], "the futures are not side by side"
     browser.press("m")
-    browser.keep_picture("what-if")
+    browser.keep_screenshot("what-if")
     browser.says("n3 commits up to 6")
     assert [words for words in browser.texts(".head") if words.startswith("n3")] == [
         "n3leaderterm 3",
@@ -323,7 +323,7 @@ def test_two_futures_are_shown_side_by_side_from_their_first_difference(browser)
 
 def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
     """A server loses its newest revisions in a crash, and later runs without a trace."""
-    traces = tempfile.mkdtemp(dir=pictures_folder())
+    traces = tempfile.mkdtemp(dir=diagram_directory())
     values = {}
     server = Server("ours")
 
@@ -363,7 +363,7 @@ def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
 
 def test_a_message_that_was_not_recorded_is_not_shown_as_lost(browser):
     """The trace of n2 begins in the middle, and that of n3 ends before a message arrives."""
-    path = os.path.join(pictures_folder(), "missing.ndjson")
+    path = os.path.join(diagram_directory(), "missing.ndjson")
     events = [
         (json.loads(line), line) for line in printed("demo", "election", "--format", "ndjson").splitlines(keepends=True)
     ]
@@ -383,7 +383,7 @@ def test_a_message_that_was_not_recorded_is_not_shown_as_lost(browser):
         )
     browser.show("missing", "replay", "--from", path)
     browser.press("End")
-    browser.keep_picture("missing")
+    browser.keep_screenshot("missing")
     assert browser.count(".message.notRecorded") > 0 and browser.count(".message.lost") == 0, (
         "a message that was not recorded is shown as lost"
     )
@@ -393,7 +393,7 @@ def test_a_message_that_was_not_recorded_is_not_shown_as_lost(browser):
 
 
 def test_a_replay_opens_with_the_ring_and_its_details_show_the_same_moment(browser):
-    path = os.path.join(pictures_folder(), "replay.html")
+    path = os.path.join(diagram_directory(), "replay.html")
     printed("demo", "leader-dies", "--format", "html", "-o", path)
     browser.load(f"file://{path}", "Boolean(window.viewer)")
     assert browser.texts(".called") == ["n1", "n2", "n3"], "the members"

@@ -12,8 +12,8 @@ import recorded_clusters
 import replay_moments
 from replay_moments import Trace, Viewer, plain
 
-from harness.servers import IS_LONG, JUDGES_TIMES
-from harness.ui.visualizer import pictures_folder, printed
+from harness.servers import CHECKS_TIMING, IS_LONG
+from harness.ui.visualizer import diagram_directory, printed
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.slow]
 
@@ -27,18 +27,18 @@ def browser():
 def open_recording(browser, size, events=0):
     """Records a run and compares the views at its key moments. Returns the traces and the page's load time."""
     name = f"{size}-members"
-    folder = recorded_clusters.record(size, tempfile.mkdtemp(prefix=name, dir=pictures_folder()), events)
+    folder = recorded_clusters.record(size, tempfile.mkdtemp(prefix=name, dir=diagram_directory()), events)
     browser.show(name, "replay", "--from", folder)
     opening = browser.evaluate(
         "new Promise((done) => requestAnimationFrame(() => setTimeout(() => done(performance.now()))))"
     )
-    trace = Trace(printed("export", "--from", folder), os.path.join(pictures_folder(), "moment.ndjson"))
+    trace = Trace(printed("export", "--from", folder), os.path.join(diagram_directory(), "moment.ndjson"))
     entries = 0
     for words in ("partitioned from", "replaces its log with the snapshot", ": add learner"):
         browser.search("text", words)
         assert words in browser.text(".what"), f"the replay has no event `{words}`"
         entries += trace.compare(browser, browser.evaluate("viewer.step"))
-        browser.keep_picture(f"{name}-{words.split()[-1]}")
+        browser.keep_screenshot(f"{name}-{words.split()[-1]}")
     assert entries > 0, "no entry was compared"
     return folder, opening
 
@@ -64,7 +64,7 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
     assert re.search(r"of color: 2 changes sent, up to revision \d", browser.text(".watcher")), (
         f"the watcher: {browser.text('.watcher')}"
     )
-    browser.keep_picture("three-watcher")
+    browser.keep_screenshot("three-watcher")
     for key, value in recorded_clusters.HOSTILE.items():
         browser.search("key", key.decode()[:12])
         browser.search("text", "writes " + key.decode()[:8])
@@ -84,7 +84,7 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
 @pytest.mark.benchmark
 def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
     _, opening = open_recording(browser, 5, events=105_000)
-    browser.evaluate(f"window.moments = {12 if IS_LONG or JUDGES_TIMES else 4}")
+    browser.evaluate(f"window.moments = {12 if IS_LONG or CHECKS_TIMING else 4}")
     slowest = browser.evaluate("""Math.max(...Array.from({ length: moments }, (_, number) => {
         const start = performance.now();
         viewer.settings.isTrueTime = number % 2 === 1;
@@ -92,7 +92,7 @@ def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
         document.body.getBoundingClientRect();
         return performance.now() - start;
     }))""")
-    assert not JUDGES_TIMES or opening < 3000 and slowest < 100, (
+    assert not CHECKS_TIMING or opening < 3000 and slowest < 100, (
         f"it opens in {opening} ms, a moment takes {slowest} ms"
     )
     state = (

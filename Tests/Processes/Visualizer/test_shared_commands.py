@@ -11,7 +11,7 @@ import time
 import pytest
 
 from harness.members import wait_for
-from harness.servers import JUDGES_TIMES
+from harness.servers import CHECKS_TIMING
 from harness.ui.cluster_page import ClusterPage, built_page
 from harness.ui.live_page import LiveCluster
 
@@ -108,7 +108,7 @@ def test_a_command_that_only_one_cluster_has_says_so(sandbox):
         "snapshot save x.db",
     ):
         error = f"`{command.split()[0]}` only works in the simulated cluster"
-        assert error in real.desk.run(command, status=1) and error in real.attempt(command)[1]
+        assert error in real.cli.run(command, status=1) and error in real.attempt(command)[1]
 
 
 def test_a_real_write_waits_for_two_delayed_followers_but_not_for_one(real):
@@ -128,7 +128,7 @@ def test_a_real_write_waits_for_two_delayed_followers_but_not_for_one(real):
     one = min(latency() for _ in range(3))
     real.run("put b 1 --endpoints=n1")
     assert real.run("get b --consistency=s --endpoints=n3") == "", "n3 shouldn't have received the write yet"
-    assert [fault[:2] for fault in real.faults()] == ["n3"] and (one < 0.3 or not JUDGES_TIMES)
+    assert [fault[:2] for fault in real.faults()] == ["n3"] and (one < 0.3 or not CHECKS_TIMING)
     print(f"a write takes {one:.3f} s with one delayed follower and {two:.3f} s with two")
 
 

@@ -18,7 +18,7 @@ from test_true_headlines import roles, settle, succeeds_quickly, written
 from timeline_rows import check_faults, check_requests, check_timeline, eventually, leaders, parse, read_rows
 
 from harness.members import PATIENCE, Cluster, wait_for
-from harness.servers import JUDGES_TIMES, program, work_directory
+from harness.servers import CHECKS_TIMING, program, work_directory
 from harness.ui.visualizer import printed, visualizer
 
 
@@ -93,7 +93,7 @@ def background(prompt, member, *words):
     """Starts etcdctl against one member, without the prompt knowing."""
     endpoints = re.search(r"--endpoints=(\S+)", prompt.greeting)[1].split(",")
     command = [program("etcdctl"), f"--endpoints={endpoints[prompt.names.index(member)]}", *words]
-    return prompt.desk.spawn(command, stdout=subprocess.PIPE, text=True)
+    return prompt.cli.spawn(command, stdout=subprocess.PIPE, text=True)
 
 
 # ---- Lanes and episodes
@@ -419,4 +419,4 @@ def test_the_timeline_of_a_30_second_load_takes_at_most_5_seconds_of_cpu(prompt)
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     seconds = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
     print(f"{seconds:.1f} s of CPU for {written(prompt) / 1e6:.0f} MB of traces")
-    assert seconds <= 5 or not JUDGES_TIMES
+    assert seconds <= 5 or not CHECKS_TIMING

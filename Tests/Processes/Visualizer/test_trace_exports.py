@@ -15,7 +15,7 @@ import pytest
 from harness.api import METHODS, pb
 from harness.members import STEADY, Cluster, retry
 from harness.servers import at_end
-from harness.ui.visualizer import pictures_folder, printed, visualizer
+from harness.ui.visualizer import diagram_directory, printed, visualizer
 
 KEYS = [b"/SECRET/%d" % number for number in range(12)] + [b'SECRET "}\n<b>\xff' * 5]
 
@@ -46,7 +46,7 @@ def use(member):
 
 @pytest.fixture
 def traces():
-    directory = tempfile.mkdtemp(prefix="exported-", dir=pictures_folder())
+    directory = tempfile.mkdtemp(prefix="exported-", dir=diagram_directory())
     cluster = Cluster(["ours"] * 3)
     for member in cluster.members:
         member.flags += [f"--trace-dir={directory}", *STEADY]
@@ -82,7 +82,7 @@ def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(trac
     assert keys == sorted(set(keys)) and len(keys) > len(KEYS) and numbers["hash"], (
         f"the keys in their order are {keys}"
     )
-    path = os.path.join(pictures_folder(), "redacted.ndjson")
+    path = os.path.join(diagram_directory(), "redacted.ndjson")
     visualizer(*export, "--redact", "-o", path)
     kinds = ["election", "replication", "write", "read", "mvcc"]
     for picture in [*kinds, *(f"{kind} --details" for kind in kinds), "timeline", "replay"]:

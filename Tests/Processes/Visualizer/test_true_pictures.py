@@ -335,7 +335,7 @@ def check_election(prompt):
 
 def check_write(key, prompt):
     truth = prompt.truth
-    path = f"{prompt.desk.directory}.svg"
+    path = f"{prompt.cli.directory}.svg"
     reply = prompt.type(f"draw write {key} {path} --details")
     svg = pathlib.Path(path).read_text() if "The diagram is" in reply else ""
     picture = flat(html.unescape(" ".join(re.findall(r"<text[^>]*>([^<]*)", svg))))
@@ -557,8 +557,8 @@ def random_run(seed, members):
             assert "LOST" not in prompt.type("load stop"), "confirmed writes were lost"
             if not is_early:
                 check_pictures(prompt, seed)
-            prompt.type(f"replay {prompt.desk.directory}.html")
-            check_replay(Facts(pathlib.Path(f"{prompt.desk.directory}.html").read_text()), prompt)
+            prompt.type(f"replay {prompt.cli.directory}.html")
+            check_replay(Facts(pathlib.Path(f"{prompt.cli.directory}.html").read_text()), prompt)
         except AssertionError as error:
             raise AssertionError(f"after {prompt.history()}:\n{error}") from error
 

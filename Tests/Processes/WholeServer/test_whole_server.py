@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.servers import CHECKOUT, IS_LONG, IS_QUICK_BUILD, program, wanted_seeds
+from harness.servers import CHECKOUT, IS_DEBUG_BUILD, IS_LONG, program, wanted_seeds
 
 # A search can take hours, so each run has its own timeout instead.
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(0)]
@@ -52,7 +52,7 @@ def first_run():
 @pytest.mark.debug_build
 @pytest.mark.both_builds
 def test_the_first_seeds_differ_and_violate_no_rule(first_run):
-    count = 2 if IS_QUICK_BUILD else 20
+    count = 2 if IS_DEBUG_BUILD else 20
     assert len({first_run(seed)[-1] for seed in range(1, count + 1)}) == count
 
 

@@ -52,9 +52,9 @@ SANITIZE = os.environ.get("ETCD_TEST_SANITIZE", "")
 FIND_PROGRAMS = os.path.join(CHECKOUT, "Tutorials/scripts/programs.sh")
 #: The directory with our binaries. ETCD_PROGRAMS overrides it.
 BUILT = subprocess.check_output([FIND_PROGRAMS], text=True).strip()
-IS_QUICK_BUILD = os.path.basename(BUILT) == "debug"
+IS_DEBUG_BUILD = os.path.basename(BUILT) == "debug"
 #: Whether timing limits are enforced. Timings mean little on a busy machine.
-JUDGES_TIMES = bool(os.environ.get("ETCD_BENCH"))
+CHECKS_TIMING = bool(os.environ.get("ETCD_BENCH"))
 #: Whether tests run at full size, as in the nightly run.
 IS_LONG = bool(os.environ.get("ETCD_TEST_LONG"))
 PROGRAMS = {

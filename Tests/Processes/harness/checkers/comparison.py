@@ -382,9 +382,9 @@ class Run:
             return reply if isinstance(reply, str) else show(call.method.response.FromString(reply))
 
         request = show(call.request) if call.request is not None else call.bytes.hex()
-        self.found_one(f"{call.name} {request}", text(a), text(b))
+        self.record_difference(f"{call.name} {request}", text(a), text(b))
 
-    def found_one(self, what, a, b):
+    def record_difference(self, what, a, b):
         report = (
             f"seed {self.seed}, step {self.step}: {what}\n    {self.servers[0].label:5} {a}\n"
             f"    {self.servers[1].label:5} {b}"
@@ -408,13 +408,13 @@ class Run:
             stream.outgoing.put(step.request.SerializeToString())
         for side, stream, count in zip(self.sides, pair, wanted):
             if not stream.wait(lambda: stream.replies >= count or stream.ended):
-                self.found_one(
+                self.record_difference(
                     f"watch stream {step.stream}: {show(step.request)}",
                     f"(waited {PATIENCE} s)",
                     f"{side.server.label} does not respond",
                 )
             if stream.ended:
-                self.found_one(
+                self.record_difference(
                     f"watch stream {step.stream}: {show(step.request)}",
                     "",
                     f"{side.server.label} ended it: {stream.ended}",
@@ -455,7 +455,7 @@ class Run:
         for name, pair in streams:
             for side, stream in zip(self.sides, pair):
                 if not stream.wait(lambda: stream.barrier >= second or stream.ended):
-                    self.found_one(
+                    self.record_difference(
                         f"watch stream {name}: an event of revision {second}",
                         f"(waited {PATIENCE} s)",
                         f"was not received from {side.server.label}",
@@ -498,7 +498,7 @@ class Run:
             one, other = (part[index] if index < len(part) else None for part in (a, b))
             if one != other:
                 one, other = ("no response" if part is None else show(part) for part in (one, other))
-                return self.found_one(f"{what}, response {index}", one, other)
+                return self.record_difference(f"{what}, response {index}", one, other)
         self.coverage.regrouped += 1
 
     def close_stream(self, step):
@@ -509,7 +509,9 @@ class Run:
                 stream.outgoing.put(None)
             self.settle()
         if pair[0].ended != pair[1].ended:
-            self.found_one(f"watch stream {step.stream}: the client has finished sending", pair[0].ended, pair[1].ended)
+            self.record_difference(
+                f"watch stream {step.stream}: the client has finished sending", pair[0].ended, pair[1].ended
+            )
         for stream in pair:
             stream.call.cancel()
         del self.work.streams[step.stream]
@@ -559,7 +561,7 @@ class Run:
             parts = [pb.SnapshotResponse.FromString(part) for part in parts]
             data = b"".join(part.blob for part in parts)
             if hashlib.sha256(data[:-32]).digest() != data[-32:] or parts[-1].remaining_bytes != 0:
-                self.found_one(
+                self.record_difference(
                     "Snapshot", "a file and its SHA-256", f"{side.server.label} sends {len(data)} bytes that are not"
                 )
             self.compare_remainders(side, parts, len(data) - 32)
@@ -569,7 +571,7 @@ class Run:
             reply = side.ask("Hash", pb.HashRequest())
             wanted = boltfile.hash_of_all(files[-1])
             if isinstance(reply, str) or reply.hash != wanted:
-                self.found_one(
+                self.record_difference(
                     "Hash",
                     f"{wanted}, which is the hash of the content of the snapshot",
                     f"{side.server.label}: {reply}",
@@ -584,14 +586,14 @@ class Run:
                 for file in files
             )
             if a != b:
-                self.found_one(f"the file: {path}", str(a)[:300], str(b)[:300])
+                self.record_difference(f"the file: {path}", str(a)[:300], str(b)[:300])
 
     def compare_remainders(self, side, parts, size):
         """Checks that each part of a snapshot reports the remaining size correctly. Tools show it as progress."""
         for part in parts[:-1]:
             size -= len(part.blob)
             if part.remaining_bytes != max(0, size):
-                return self.found_one(
+                return self.record_difference(
                     "Snapshot", f"{size} bytes are left", f"{side.server.label} says {part.remaining_bytes}"
                 )
 
@@ -602,7 +604,7 @@ class Run:
                 right = case.ours if server.kind == "ours" else case.real
                 reply = case.ask(side)
                 if reply != right:
-                    self.found_one(
+                    self.record_difference(
                         f"{case.name} ({case.why})", f"{case.real} or {case.ours}", f"{server.label}: {reply}"
                     )
 

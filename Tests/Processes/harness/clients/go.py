@@ -9,7 +9,7 @@ from harness.servers import DEBIAN
 RELEASE = os.path.join(DEBIAN, "trixie")
 #: Builds share the cache only if their flags are equal. Less debug information and garbage collection make the compiler
 #: faster, and do not change the code that it produces.
-QUICKLY = {"GOFLAGS": "-trimpath -gcflags=all=-dwarf=false", "GOGC": "400"}
+FAST_COMPILE_ENV = {"GOFLAGS": "-trimpath -gcflags=all=-dwarf=false", "GOGC": "400"}
 
 
 def go(*arguments, folder=None):
@@ -24,7 +24,7 @@ def go(*arguments, folder=None):
         "GO111MODULE": "off",
         "GOPROXY": "off",
         "CGO_ENABLED": "0",
-        **QUICKLY,
+        **FAST_COMPILE_ENV,
     }
     with open(f"{RELEASE}/go.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

@@ -19,7 +19,7 @@ from harness.servers import ETCDCTL, ETCDUTL, PROGRAMS, work_directory
 ORIGINALS = {"3.5": ETCDCTL, "3.4": os.path.join(os.path.dirname(PROGRAMS["old"]), "etcdctl")}
 FORMATS = ["", " -w json", " -w fields", " -w table", " -w protobuf | hex"]
 #: Generous timeouts, so that a slow response on a busy machine doesn't show up as a difference.
-PATIENT = {"ETCDCTL_COMMAND_TIMEOUT": "60s", "ETCDCTL_DIAL_TIMEOUT": "60s"}
+LONG_TIMEOUTS = {"ETCDCTL_COMMAND_TIMEOUT": "60s", "ETCDCTL_DIAL_TIMEOUT": "60s"}
 #: Functions that all command lines can use.
 FUNCTIONS = r"""
 # Prints an HTTP/1.1 response. Names of header fields are converted to lower case, and the fields are sorted.

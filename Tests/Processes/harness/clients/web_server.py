@@ -21,5 +21,5 @@ def serve(handler):
     return f"http://127.0.0.1:{server.server_port}"
 
 
-def serve_folder(folder):
+def serve_directory(folder):
     return serve(functools.partial(QuietFiles, directory=folder))

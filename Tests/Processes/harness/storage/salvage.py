@@ -14,7 +14,7 @@ from harness.servers import RELEASES, Server, program, work_directory
 from harness.storage import boltfile
 
 #: The exit code of a salvage that produced a result, but may have lost data.
-DOUBTS = 6
+EXIT_POSSIBLE_LOSS = 6
 PAGE = 4096
 #: The kinds of etcd whose directories are salvaged.
 WRITERS = ["real", pytest.param("old", marks=pytest.mark.releases), *(["3.6", "3.7"] if RELEASES else [])]
@@ -90,7 +90,7 @@ class Salvaged:
         self.code = done.returncode
         self.report = done.stdout
         self.errors = done.stderr
-        assert self.code in (0, 1, DOUBTS), f"salvage ended with {self.code}: {self.errors[-2000:]}"
+        assert self.code in (0, 1, EXIT_POSSIBLE_LOSS), f"salvage ended with {self.code}: {self.errors[-2000:]}"
         assert fingerprints(*sources) == before, "a source has changed"
         if "--history" not in flags:
             reports_no_loss = bool(re.match("Everything up to|.* no known loss", self.report))
@@ -118,7 +118,7 @@ class Salvaged:
         }
 
     @property
-    def doubted(self):
+    def suspect_keys(self):
         return self.listed(
             "proven wrong", "lost a change", "probably corrupt", "outdated", "another effect", "committed", "free pages"
         )

@@ -94,7 +94,7 @@ def saved(kind):
     return backup
 
 
-class Printed(Server):
+class PrintedCommandServer(Server):
     """A server that is started with a command that one of our tools has printed."""
 
     def __init__(self, text):

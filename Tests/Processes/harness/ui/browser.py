@@ -194,7 +194,7 @@ class Browser:
         with open(path, "wb") as file:
             file.write(base64.b64decode(self.call("Page.captureScreenshot")["data"]))
 
-    def keep_picture(self, name):
+    def keep_screenshot(self, name):
         """Saves a screenshot if ETCD_PICTURES names a directory."""
         if folder := os.environ.get("ETCD_PICTURES"):
             self.screenshot(os.path.join(folder, f"{name}.png"))

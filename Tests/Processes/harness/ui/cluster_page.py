@@ -92,7 +92,7 @@ class ClusterPage(Browser):
             assert not missed, f"{name} {step} points at nothing"
             for size in SIZES if os.environ.get("ETCD_PICTURES") else []:
                 self.use_size(size)
-                self.keep_picture(f"{size}-{name}-{step:02}")
+                self.keep_screenshot(f"{size}-{name}-{step:02}")
             if step < count:
                 self.click("#next")
                 if self.evaluate("document.body.matches('.is-asking')"):

@@ -8,7 +8,7 @@ import subprocess
 
 from harness.members import wait_for
 from harness.ui.browser import Browser
-from harness.ui.playground import PLAYGROUND, Desk
+from harness.ui.playground import PLAYGROUND, PlaygroundCLI
 
 
 class LiveCluster:
@@ -18,10 +18,10 @@ class LiveCluster:
         """`host` is what the printed URL must name, and `launcher` is a command that wraps the playground."""
         self.address = "127.0.0.1"
         self.introduction = ""
-        self.desk = Desk()
-        self.directory = self.desk.directory + "-cwd"
+        self.cli = PlaygroundCLI()
+        self.directory = self.cli.directory + "-cwd"
         os.mkdir(self.directory)
-        self.process = self.desk.spawn(
+        self.process = self.cli.spawn(
             [*launcher, PLAYGROUND, "--page", *options],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -72,9 +72,7 @@ class LiveCluster:
         return re.findall(r"(?m)^n\d: .*", self.run("status"))
 
     def trace_bytes(self):
-        traces = next(
-            os.path.join(path, "trace") for path, names, _ in os.walk(self.desk.directory) if "trace" in names
-        )
+        traces = next(os.path.join(path, "trace") for path, names, _ in os.walk(self.cli.directory) if "trace" in names)
         return sum(entry.stat().st_size for entry in os.scandir(traces))
 
 

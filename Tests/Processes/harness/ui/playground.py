@@ -21,7 +21,7 @@ from harness.servers import ETCDCTL, at_end, program, work_directory
 PLAYGROUND = program("playground")
 
 
-class Desk:
+class PlaygroundCLI:
     """Runs playground commands with a private PLAYGROUND_DIR."""
 
     def __init__(self, name="clusters"):
@@ -94,12 +94,12 @@ class Desk:
 class Terminal:
     """`playground` in a pseudo-terminal of 80 columns."""
 
-    def __init__(self, desk, arguments=""):
+    def __init__(self, cli, arguments=""):
         self.output = ""
         self.descriptor, other = pty.openpty()
         fcntl.ioctl(other, termios.TIOCSWINSZ, struct.pack("4H", 40, 80, 0, 0))
         # `setsid -c` connects the program with the terminal, so that Ctrl-C reaches it.
-        self.process = desk.spawn(
+        self.process = cli.spawn(
             ["setsid", "-c", PLAYGROUND, *arguments.split()], stdin=other, stdout=other, stderr=other
         )
         at_end(os.close, self.descriptor)

@@ -28,6 +28,6 @@ def demos():
     return names
 
 
-def pictures_folder():
+def diagram_directory():
     """Where traces and diagrams go. Set ETCD_PICTURES to a directory to keep them."""
     return os.environ.get("ETCD_PICTURES") or work_directory()

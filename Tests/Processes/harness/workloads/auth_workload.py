@@ -41,7 +41,7 @@ def permit(kind, key, end=b""):
     )
 
 
-class Secured(Workload):
+class AuthWorkload(Workload):
     #: Unlike etcd, our server also checks a transaction's permissions before proposing it.
     logs_differ = True
 

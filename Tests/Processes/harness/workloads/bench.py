@@ -2,7 +2,7 @@
 
     side = Side("ours", members=3).start()
     cost = side.h2load(pb.PutRequest(key=b"a"), 10_000)      equal requests, from the load generator of nghttp2
-    cost = side.crowd("gets", 16, 2_000, 10_000)             etcd's Go client; Benchmarks/crowd.go lists its loads
+    cost = side.loadgen("gets", 16, 2_000, 10_000)             etcd's Go client; Benchmarks/loadgen.go lists its loads
     cost.cpu_per_request, cost.megabytes, cost.percentile(99)
 
 Throughput depends on how much of the machine the load generator takes. The servers' CPU time doesn't, so most limits
@@ -32,7 +32,7 @@ from harness.clients.http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS
 from harness.members import STEADY, Cluster
 from harness.servers import (
     CHECKOUT,
-    JUDGES_TIMES,
+    CHECKS_TIMING,
     SANITIZE,
     at_end,
     certificates,
@@ -46,9 +46,9 @@ MARKS = [pytest.mark.benchmark, pytest.mark.skipif(bool(SANITIZE), reason="a san
 VALUE = b"v" * 256
 
 
-def sized(full, small):
+def full_or_smoke(full, small):
     """Without ETCD_BENCH=1, a benchmark only shows that its measurement works."""
-    return full if JUDGES_TIMES else small
+    return full if CHECKS_TIMING else small
 
 
 def key(number):
@@ -59,22 +59,22 @@ def put(number):
     return pb.PutRequest(key=key(number), value=VALUE)
 
 
-def judge(what, figure, most=float("inf"), least=float("-inf")):
+def check_limit(what, figure, most=float("inf"), least=float("-inf")):
     """Prints a figure. With ETCD_BENCH=1, it must be within its limits."""
     print(f"{what}: {figure:,.3f}")
-    assert not JUDGES_TIMES or least <= figure <= most, what
+    assert not CHECKS_TIMING or least <= figure <= most, what
 
 
-def folder_on_disk():
+def directory_on_disk():
     folder = tempfile.mkdtemp(prefix="etcd-bench-")
     at_end(shutil.rmtree, folder, ignore_errors=True)
     return folder
 
 
 @functools.cache
-def crowd_program():
+def loadgen_binary():
     """Builds the Go load generator. It's kept next to Go's cache, so it's only relinked after a change."""
-    path = os.path.join(RELEASE, "crowd")
+    path = os.path.join(RELEASE, "loadgen")
     go("build", "-o", path, *sorted(Path(CHECKOUT, "Tests/Processes/Benchmarks").glob("*.go")))
     return path
 
@@ -168,7 +168,7 @@ class Side:
         self.cluster = Cluster([kind] * members, flags, network, credentials)
         self.members = self.cluster.members
         for member in self.members:
-            member.directory = folder_on_disk()
+            member.directory = directory_on_disk()
         #: The only member, or the leader after the start.
         self.server = self.members[0]
 
@@ -274,18 +274,18 @@ class Side:
         assert load.process.poll() is None, "h2load has ended early"
         load.kill()
 
-    def crowd_command(self, *words, at=None):
+    def loadgen_command(self, *words, at=None):
         return [
             "env",
-            f"CROWD_CA={self.authority}",
-            crowd_program(),
+            f"LOADGEN_CA={self.authority}",
+            loadgen_binary(),
             ",".join(member.address for member in at or self.members),
             *map(str, words),
         ]
 
-    def crowd(self, *words, at=None):
-        """Runs a load of crowd.go against the members `at`, by default all. That program checks each response."""
-        command = self.crowd_command(*words, at=at)
+    def loadgen(self, *words, at=None):
+        """Runs a load of loadgen.go against the members `at`, by default all. That program checks each response."""
+        command = self.loadgen_command(*words, at=at)
         with self.measuring() as cost:
             output = subprocess.check_output(command)
         cost.times = [int(word) / 1e9 for word in output.split()]
@@ -310,7 +310,7 @@ def receives_response(client):
     return False
 
 
-def in_turn(sides, measure, rounds=sized(3, 1)):
+def interleaved_medians(sides, measure, rounds=full_or_smoke(3, 1)):
     """Measures the sides in turn for several rounds.
 
     `measure` returns a tuple of measurements. For each of them, the result has every side's median.
@@ -329,7 +329,7 @@ def instructions(make_side, request):
 
     def count(requests):
         side = make_side()
-        folder = Path(folder_on_disk())
+        folder = Path(directory_on_disk())
         # valgrind cannot read the debug information of recent compilers.
         subprocess.run(["strip", "--strip-debug", "-o", folder / "etcd", side.server.program], check=True)
         side.server.program = str(folder / "etcd")
@@ -339,7 +339,7 @@ def instructions(make_side, request):
             "--separate-threads=yes",
             f"--callgrind-out-file={folder}/thread",
         ]
-        side.start().fill(sized(1_000, 100)).h2load(request, requests)
+        side.start().fill(full_or_smoke(1_000, 100)).h2load(request, requests)
         side.server.stop(120)
         totals = [
             re.search(r"(?m)^(?:totals|summary): (\d+)", path.read_text()) for path in sorted(folder.glob("thread-*"))
@@ -347,5 +347,5 @@ def instructions(make_side, request):
         assert totals and totals[0], f"callgrind has not reported a count:\n{side.server.tail()}"
         return int(totals[0][1]), sum(int(total[1]) for total in totals if total)
 
-    few, many = sized((2_000, 12_000), (320, 960))
+    few, many = full_or_smoke((2_000, 12_000), (320, 960))
     return [(more - less) / (many - few) for less, more in zip(count(few), count(many))]

@@ -25,7 +25,7 @@ from harness.members import PATIENCE, Cluster, wait_for
 from harness.servers import IS_LONG, at_end
 
 #: How many replies to wait for between faults, so that clients exercise every state of the cluster.
-SOME = 60
+REPLIES_PER_STEP = 60
 CLIENTS = 6
 #: The clients use this many keys at the same time, and new ones after this many requests, so histories stay short.
 KEYS = 4

@@ -20,7 +20,7 @@ from harness.api import METHODS, pb, prefix_end
 from harness.checkers.consistency import all_events
 from harness.checkers.history import DELETE, PUT, History, Watch, check_revisions
 from harness.members import wait_for
-from harness.workloads.load import SOME, Client, Load, operation
+from harness.workloads.load import REPLIES_PER_STEP, Client, Load, operation
 
 
 class Mix(NamedTuple):
@@ -32,8 +32,8 @@ class Mix(NamedTuple):
 
 
 #: With these pauses, six clients make at most 1,000 or 200 requests per second.
-HIGH = (0.012, 3 * SOME)
-LOW = (0.06, SOME)
+HIGH = (0.012, 3 * REPLIES_PER_STEP)
+LOW = (0.06, REPLIES_PER_STEP)
 KUBERNETES = {"list_keys": 20, "next_page": 15, "update": 55, "remove": 10}
 ETCD_HIGH = Mix({"get": 15, "list_keys": 15, "next_page": 5, "old_list": 15, "put": 40, "put_two": 10}, *HIGH)
 ETCD_DELETE_LEASES = Mix(

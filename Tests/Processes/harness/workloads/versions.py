@@ -9,7 +9,7 @@ import urllib.request
 
 from harness.api import pb
 from harness.members import PATIENCE, Cluster, wait_for
-from harness.workloads.load import SOME
+from harness.workloads.load import REPLIES_PER_STEP
 
 #: Makes the leader notice quickly that a downgrade is complete.
 FAST_DOWNGRADE_CHECK = "--downgrade-check-time=200ms"
@@ -38,7 +38,7 @@ def replace(cluster, load, program, members=None):
             member.stop()
         member.become(choose(member, program)).wait_until_ready()
         if load:
-            load.wait_for_replies(SOME)
+            load.wait_for_replies(REPLIES_PER_STEP)
 
 
 def versions(member):

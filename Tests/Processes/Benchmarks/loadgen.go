@@ -1,18 +1,18 @@
-// crowd.go: the loads of the benchmarks that use etcd's Go client.
+// loadgen.go: the loads of the benchmarks that use etcd's Go client.
 //
-//	crowd ADDRESSES puts|gets CLIENTS MILLISECONDS KEYS    each client has one request at a time, for a random key
-//	crowd ADDRESSES fill FIRST END BYTES                   puts these keys, 100 in each transaction
-//	crowd ADDRESSES pages MILLISECONDS KEYS                lists all keys in pages of 500, until the end or the time is over
-//	crowd ADDRESSES kubernetes NODES SPEED                 see apiservers.go
-//	crowd ADDRESSES own-puts|own-gets|own-events CLIENTS CONNECTIONS REQUESTS
+//	loadgen ADDRESSES puts|gets CLIENTS MILLISECONDS KEYS    each client has one request at a time, for a random key
+//	loadgen ADDRESSES fill FIRST END BYTES                   puts these keys, 100 in each transaction
+//	loadgen ADDRESSES pages MILLISECONDS KEYS                lists all keys in pages of 500, until the end or the time is over
+//	loadgen ADDRESSES kubernetes NODES SPEED                 see apiservers.go
+//	loadgen ADDRESSES own-puts|own-gets|own-events CLIENTS CONNECTIONS REQUESTS
 //	                                                       each client has a key of 700 bytes, which it puts, gets, or puts and watches
-//	crowd ADDRESSES grants LEASES                          grants the leases 1 to LEASES for an hour
-//	crowd ADDRESSES renewals REQUESTS LEASES               renews random ones of them, on 256 streams
+//	loadgen ADDRESSES grants LEASES                          grants the leases 1 to LEASES for an hour
+//	loadgen ADDRESSES renewals REQUESTS LEASES               renews random ones of them, on 256 streams
 //
 // Kubernetes and most other users of etcd have this client, which costs a server more than h2load does: it sends a PING after
 // nearly every response, to measure the connection.
 //
-// With the variable CROWD_CA, the connections use TLS. The program checks every response, and prints the time of each
+// With the variable LOADGEN_CA, the connections use TLS. The program checks every response, and prints the time of each
 // request in nanoseconds. Tests/Processes/harness/workloads/bench.py builds and starts it.
 package main
 
@@ -57,7 +57,7 @@ func expect(found, wanted int, what string) {
 
 func connect(addresses string) *etcd.Client {
 	config := etcd.Config{Endpoints: strings.Split(addresses, ",")}
-	if file := os.Getenv("CROWD_CA"); file != "" {
+	if file := os.Getenv("LOADGEN_CA"); file != "" {
 		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
 		config.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(file)))
 	}
