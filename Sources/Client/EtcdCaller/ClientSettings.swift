@@ -123,6 +123,7 @@ extension ClientSettings {
         var options = GRPCChannelOptions()
         options.connectTimeout = connectTimeout
         options.keepalive = keepalive
+
         // A member that restarts is back within a second, so do not wait much longer than that.
         options.backoff = Backoff(base: 50_000_000, factor: 2, limit: 1_000_000_000)
         options.maxSendBytes = maxRequestBytes

@@ -102,6 +102,7 @@ package final class EtcdCaller {
         // The loop hasn't run since the last call, so its clock is stale and it hasn't noticed any connections that
         // closed in the meantime. Run one iteration first, because a write sent on such a connection would fail.
         loop.runTurn()
+
         var value: Value?
         operation { [loop] in
             value = $0

@@ -105,8 +105,10 @@ package final class LeaseKeeper: ResumableStream {
 
     override func received(_ message: ByteView) {
         guard let reply = try? LeaseKeepAliveResponse(decoding: ByteSlice(copying: message)) else { return }
+
         guard reply.ttl > 0 else { return end(GRPCStatus(.notFound, APIError.leaseNotFound.text)) }
         succeeded()
+
         let lifetime = UInt64(reply.ttl) * nanosecondsPerSecond
         interval = lifetime / 3
         setExpiry(lastSendTime + lifetime)

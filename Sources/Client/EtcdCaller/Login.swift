@@ -28,6 +28,7 @@ extension EtcdCaller {
     func logIn(timeout: UInt64, done: @escaping (GRPCStatus?) -> Void) {
         guard let user = settings.user, token == nil else { return done(nil) }
         guard settings.sharesLogins else { return requestToken(for: user, timeout: timeout, done: done) }
+
         waitingForLogin.append(done)
         guard waitingForLogin.count == 1 else { return }
         requestToken(for: user, timeout: timeout) { [self] failure in

@@ -72,6 +72,7 @@ package class ResumableStream: GRPCClientHandler {
             let call = client.channel.call(
                 path, metadata: client.metadata(fields + [("hasleader", "true")]), waitsForReady: true, handler: self)
             self.call = call
+
             // The client was closed.
             if call.isEnded { return end(GRPCStatus(.cancelled, APIError.contextCanceled.text)) }
             opened()
@@ -106,6 +107,7 @@ package class ResumableStream: GRPCClientHandler {
         // Only retry transient errors. Those include a login that timed out during an outage, and an overloaded member.
         guard status.isUnavailable || status.code == .deadlineExceeded || status.apiError == .tooManyRequests
         else { return end(status) }
+
         // The token may have expired since the call began.
         client.token = nil
         retryTimer.action = { [self] in open() }
@@ -128,6 +130,7 @@ package class ResumableStream: GRPCClientHandler {
     private func cancelCurrentAttempt() {
         client.loop.deadlines.cancel(retryTimer)
         retryTimer.action = nil
+
         let old = call
         call = nil
         old?.cancel()

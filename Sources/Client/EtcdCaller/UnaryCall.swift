@@ -81,11 +81,13 @@ package final class UnaryCall<Request: UnaryRequest> {
 
     private func failed(_ status: GRPCStatus) {
         guard !isCanceled else { return }
+
         if client.mustLogInAgain(after: status), !hasNewToken {
             hasNewToken = true
             attempt = nil
             return start()
         }
+
         let delay = backoff.next()
         guard client.settings.retriesCalls, status.allowsRetry(Request.path, wasSent: wasSent), delay < timeLeft
         else {
@@ -98,7 +100,7 @@ package final class UnaryCall<Request: UnaryRequest> {
 }
 
 /// The gRPC paths of calls that are safe to execute twice.
-private let readOnlyCalls: Set<String> = [
+private let readOnlyPaths: Set<String> = [
     RangeRequest.path, MemberListRequest.path, StatusRequest.path, HashRequest.path, HashKVRequest.path,
     LeaseTimeToLiveRequest.path, LeaseLeasesRequest.path, AuthStatusRequest.path, AuthenticateRequest.path,
     AuthUserListRequest.path, AuthUserGetRequest.path, AuthRoleListRequest.path, AuthRoleGetRequest.path,
@@ -118,6 +120,6 @@ extension GRPCStatus {
         if apiError == .authOldRevision { return true }
         guard isUnavailable else { return false }
         let wasRejected = apiError == .noLeader || apiError == .notSupportedForLearner
-        return !wasSent || wasRejected || readOnlyCalls.contains(path)
+        return !wasSent || wasRejected || readOnlyPaths.contains(path)
     }
 }

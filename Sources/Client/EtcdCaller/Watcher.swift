@@ -106,8 +106,10 @@ package final class Watcher: ResumableStream {
     /// Returns the revision to expect after a response, following the table in the file header. Nil if it's unchanged.
     private func revisionAfter(_ response: WatchResponse) -> Revision? {
         if let last = response.events.last { return last.kv?.modRevision.next }
+
         // A reply to `requestProgress` belongs to no particular watcher.
         if response.watchID == -1 { return nil }
+
         // A watch from an earlier revision has not received anything yet when it is created.
         if response.created, request.startRevision > .zero { return nil }
         return response.header.map { max($0.revision.next, request.startRevision) }

@@ -123,6 +123,7 @@ extension EtcdClient {
             /// Waits for the next revision.
             public mutating func next() async throws -> [Change]? {
                 guard let first = try await changes.next() else { return nil }
+
                 let others = changes.unread.prefix { $0.entry.modRevision == first.entry.modRevision }
                 changes.unread.removeFirst(others.count)
                 return [first] + others

@@ -58,6 +58,7 @@ final class ClientThread: Sendable {
         self.observer = observer
         let started = BinarySemaphore()
         let failure = Mutex<ClientSettingsError?>(nil)
+
         _ = WorkerThread(named: "etcd-client") { [self] in
             let loop = EventLoop()
             defer { loop.close() }
@@ -125,8 +126,8 @@ final class ClientThread: Sendable {
         try Task.checkCancellation()
         let id = nextOperationID()
         return try await withTaskCancellationHandler {
-            try await withCheckedThrowingContinuation { (task: CheckedContinuation<Value, any Error>) in
-                begin(name, as: id, start) { task.resume(with: $0) }
+            try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<Value, any Error>) in
+                begin(name, as: id, start) { continuation.resume(with: $0) }
                 // If the task was canceled before `begin`, the cancellation handler found nothing to stop.
                 if Task.isCancelled { cancel(id) }
             }
@@ -164,23 +165,26 @@ final class ClientThread: Sendable {
     /// buffered responses and then ends without an error.
     func watch(_ request: WatchCreateRequest) -> AsyncThrowingStream<[Event], any Error> {
         let id = nextOperationID()
-        let (stream, reader) = AsyncThrowingStream.makeStream(
+        let (stream, continuation) = AsyncThrowingStream.makeStream(
             of: [Event].self, bufferingPolicy: .bufferingOldest(Self.maxUnreadWatchResponses))
-        reader.onTermination = { [self] _ in cancel(id) }
+        continuation.onTermination = { [self] _ in cancel(id) }
         let isOpen = post { [observer] state in
             let watcher = state.caller.watch(request) { result in
                 switch result.mapError({ EtcdError($0) }) {
                 case .success(let response):
-                    if !response.events.isEmpty, case .dropped = reader.yield(response.events) { reader.finish() }
+                    // If the buffer is full, end the stream. Carrying on after a dropped response would leave a gap.
+                    if !response.events.isEmpty, case .dropped = continuation.yield(response.events) {
+                        continuation.finish()
+                    }
                 case .failure(let error):
                     observer(.failed(call: "Watch", error: error))
-                    reader.finish(throwing: error)
+                    continuation.finish(throwing: error)
                 }
             }
             state.running[id] = ClientState.RunningOperation(
-                stop: watcher.stopper, fail: { reader.finish(throwing: $0) })
+                stop: watcher.stopper, fail: { continuation.finish(throwing: $0) })
         }
-        if !isOpen { reader.finish(throwing: EtcdError.closed()) }
+        if !isOpen { continuation.finish(throwing: EtcdError.closed()) }
         return stream
     }
 }

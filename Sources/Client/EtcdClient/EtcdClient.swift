@@ -61,11 +61,14 @@ public final class EtcdClient: Sendable {
         if certificates != nil, let plain = endpoints.first(where: { !Self.isEncrypted($0) }) {
             throw EtcdError(.invalid, "endpoint \(plain): with certificates, it must begin with https://")
         }
+
         var settings = ClientSettings(endpoints: endpoints)
-        settings.requestTimeout = UInt64(min(timeout / .nanoseconds(1), 1e18))
+        let maxTimeoutNanoseconds = 1e18
+        settings.requestTimeout = UInt64(min(timeout / .nanoseconds(1), maxTimeoutNanoseconds))
         settings.user = login.map { ($0.user, $0.password) }
         settings.tls = certificates?.files ?? TLSFiles()
         settings.serverName = certificates?.serverName
+
         settings.requiresLeader = true
         settings.addsConnections = true
         settings.sharesLogins = true

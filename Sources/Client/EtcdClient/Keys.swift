@@ -105,6 +105,7 @@ extension EtcdClient {
         public func after(_ entry: Entry) -> Keys {
             // Appending a zero byte gives the smallest possible key after the entry's.
             let next = max(start, ByteSlice(entry.keyBytes + [0]))
+
             return next == start ? self : Keys(start: next, end: end.isEmpty ? next : end)
         }
     }

@@ -63,11 +63,13 @@ final class LeaseScope: Sendable {
             let work = Task { await borrowed.run(isolation: isolation) }
             state.withLock { $0.work = work }
             cancelWorkIfLost()
+
             await withTaskCancellationHandler {
                 await work.value
             } onCancel: {
                 work.cancel()
             }
+
             try throwIfLost()
             return try borrowed.result!.get()
         }

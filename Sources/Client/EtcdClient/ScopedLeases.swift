@@ -145,6 +145,7 @@ extension EtcdClient {
     /// Returns nil if the lease has ended.
     public func state(of lease: Lease) async throws -> LeaseState? {
         let reply = try await thread.call(LeaseTimeToLiveRequest(id: lease.leaseID, keys: true), writes: false)
+
         guard reply.ttl >= 0 else { return nil }
         return LeaseState(
             remaining: .seconds(reply.ttl), ttl: .seconds(reply.grantedTTL), keys: reply.keys.map(\.array))

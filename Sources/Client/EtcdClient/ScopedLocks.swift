@@ -79,6 +79,7 @@ extension EtcdClient {
     ) async throws -> Value? {
         try await withLeaseScope(ttl: ttl, isolation: isolation) { lease, scope -> Value? in
             guard let (lock, revision) = try await acquire(name, value, with: lease, waits: waits) else { return nil }
+
             scope.depend(on: "Watch") { caller, done in
                 let watch = LockWatch(lock, of: caller) { done(.failure($0)) }
                 watch.watch(after: revision)
@@ -148,9 +149,11 @@ extension EtcdClient {
         let findPredecessor = queueKey.ifUnchanged(.requestRange(queueKey.previous))
         while true {
             let reply = try await retryingWhileUnavailable { try await thread.call(findPredecessor, writes: false) }
+
             guard case .responseRange(let range) = reply.responses.first?.response else {
                 throw EtcdError(.leaseLost, "the client's key was deleted while it waited for the lock")
             }
+
             guard let predecessor = try range.firstInQueue() else {
                 return (
                     Lock(key: queueKey.key.array, lease: lease, revision: queueKey.rev.rawValue), reply.header.revision

@@ -168,6 +168,7 @@ package struct Tool: Sendable {
         var choices = commands
         let wantsHelp = rest.first == "help"
         if wantsHelp { rest.removeFirst() }
+
         while !choices.isEmpty, let index = firstArgument(in: rest) {
             guard let next = matchingCommand(rest[index], of: choices) else {
                 throw unknownCommandFailure(rest[index], path, choices)
@@ -185,8 +186,10 @@ package struct Tool: Sendable {
         while index < words.count, words[index] != "--" {
             let word = words[index]
             guard word.hasPrefix("-"), word.count > 1 else { return index }
+
             let isLong = word.hasPrefix("--")
             let includesValue = isLong ? word.contains("=") : word.count > 2
+
             // The flag may belong to a command that follows.
             func matchesWord(_ flag: Flag) -> Bool {
                 isLong ? flag.name == word.dropFirst(2) : flag.short == word.dropFirst().first

@@ -99,6 +99,7 @@ private func editDistance(_ left: String, _ right: String) -> Int {
     let right = Array(right)
     // The distances from the part of `left` processed so far to each prefix of `right`.
     var row = Array(0...right.count)
+
     for letter in left {
         var diagonal = row[0]
         row[0] += 1

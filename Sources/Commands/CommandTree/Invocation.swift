@@ -21,7 +21,7 @@ package struct Invocation: Sendable {
     /// How many arguments there are before `--`. Nil without it.
     package private(set) var separator: Int?
     /// The flags that the user has set, on the command line or by a variable.
-    private var given: [String: String] = [:]
+    private var explicitValues: [String: String] = [:]
     private let flags: [String: Flag]
 
     package var command: Command? { path.last }
@@ -39,7 +39,7 @@ package struct Invocation: Sendable {
         var inner = try Invocation(of: [command], in: tool, words)
         for flag in tool.flags {
             guard !inner.isGiven(flag.name) else { throw CommandFailure("unknown flag: --\(flag.name)", .arguments) }
-            inner.given[flag.name] = given[flag.name]
+            inner.explicitValues[flag.name] = explicitValues[flag.name]
         }
         return inner
     }
@@ -48,10 +48,10 @@ package struct Invocation: Sendable {
 
     package subscript(name: String) -> String {
         guard let flag = flags[name] else { preconditionFailure("CommandTree-C1: the flag \(name) is not declared") }
-        return given[name] ?? flag.initial
+        return explicitValues[name] ?? flag.initial
     }
 
-    package func isGiven(_ name: String) -> Bool { given[name] != nil }
+    package func isGiven(_ name: String) -> Bool { explicitValues[name] != nil }
     package func isOn(_ name: String) -> Bool { GoValues.boolean(self[name]) ?? false }
     package func integer(_ name: String) -> Int64 { Int64(GoValues.integer(self[name]) ?? 0) }
     /// In nanoseconds. Negative durations count as 0.
@@ -137,10 +137,10 @@ package struct Invocation: Sendable {
             let name = (flag.short.map { "-\($0), " } ?? "") + "--" + flag.name
             throw CommandFailure("invalid argument \(GoText.quoted(text)) for \"\(name)\" flag: \(problem)")
         }
-        if flag.kind == .list, let earlier = given[flag.name] {
-            given[flag.name] = earlier + "," + text
+        if flag.kind == .list, let earlier = explicitValues[flag.name] {
+            explicitValues[flag.name] = earlier + "," + text
         } else {
-            given[flag.name] = text
+            explicitValues[flag.name] = text
         }
     }
 
@@ -162,11 +162,11 @@ package struct Invocation: Sendable {
                 warnings.append("the variable \(name) has no effect\(similar)")
                 continue
             }
-            guard given[flag.name] == nil else { continue }
+            guard explicitValues[flag.name] == nil else { continue }
             if let problem = flag.problem(with: text) {
                 warnings.append("\(name) is ignored: \(problem)")
             } else {
-                given[flag.name] = text
+                explicitValues[flag.name] = text
             }
         }
         return warnings

@@ -68,6 +68,7 @@ package struct OutputBuffer: ~Copyable {
             let cellWidths = rows.map { $0[column].count }.filter { $0 <= Self.maxColumnWidth }
             return max(titles[column].count, cellWidths.max() ?? 0)
         }
+
         func space(_ count: Int) -> String { String(repeating: " ", count: max(1, count)) }
         let border = "+" + widths.map { String(repeating: "-", count: $0 + 2) + "+" }.joined()
         let titleCells = zip(titles, widths).map { title, width in

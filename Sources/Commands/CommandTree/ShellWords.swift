@@ -17,15 +17,16 @@ package enum ShellWords {
     /// An escaped byte (0x80 to 0xFF) becomes the code point at this value plus the byte.
     private static let escapeBase: UInt32 = 0x10FF00
 
-    private static func isOrdinary(_ scalar: Unicode.Scalar) -> Bool { scalar.value < escapeBase + 0x80 }
+    /// Whether a code point stands for itself, rather than for an escaped byte.
+    private static func isBelowEscapeRange(_ scalar: Unicode.Scalar) -> Bool { scalar.value < escapeBase + 0x80 }
 
     /// Converts arbitrary bytes to a string, escaping them where needed.
     package static func text(_ bytes: ByteSlice) -> String {
-        if let text = bytes.utf8Text, text.unicodeScalars.allSatisfy(isOrdinary) { return text }
+        if let text = bytes.utf8Text, text.unicodeScalars.allSatisfy(isBelowEscapeRange) { return text }
         var text = String.UnicodeScalarView()
         var position = 0
         while position < bytes.count {
-            if let scalar = bytes.view.scalar(at: position), isOrdinary(scalar) {
+            if let scalar = bytes.view.scalar(at: position), isBelowEscapeRange(scalar) {
                 text.append(scalar)
                 position += UTF8.width(scalar)
             } else {
@@ -40,7 +41,7 @@ package enum ShellWords {
     package static func bytes(_ text: String) -> ByteSlice {
         var bytes = ByteBuffer()
         for scalar in text.unicodeScalars {
-            if !isOrdinary(scalar) {
+            if !isBelowEscapeRange(scalar) {
                 bytes.append(UInt8(scalar.value - escapeBase))
             } else {
                 bytes.append(String(Character(scalar)))

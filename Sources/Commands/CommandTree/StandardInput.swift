@@ -30,6 +30,7 @@ package enum StandardInput {
     package static func password(_ prompt: String) throws(CommandFailure) -> String {
         StandardStream.error.write(prompt)
         guard Keyboard.isTerminal else { return line() }
+
         var typed: [UInt8] = []
         let isComplete = Keyboard.raw {
             while case .bytes(let key) = Keyboard.read(upTo: 1) {
@@ -52,17 +53,18 @@ package enum StandardInput {
 
 /// Splits standard input into commands, one per line.
 package struct InputLines {
-    private var rest: [UInt8] = []
+    /// Input that we've read but haven't returned as a line yet.
+    private var buffer: [UInt8] = []
 
     package init() {}
 
-    package mutating func append(_ bytes: [UInt8]) { rest += bytes }
+    package mutating func append(_ bytes: [UInt8]) { buffer += bytes }
 
     /// Nil if the line is not complete yet.
     package mutating func take() -> String? {
-        guard let end = rest.firstIndex(of: UInt8(ascii: "\n")) else { return nil }
-        defer { rest.removeFirst(end + 1) }
-        return ShellWords.text(ByteSlice(Array(rest[..<end])))
+        guard let end = buffer.firstIndex(of: UInt8(ascii: "\n")) else { return nil }
+        defer { buffer.removeFirst(end + 1) }
+        return ShellWords.text(ByteSlice(Array(buffer[..<end])))
     }
 
     /// Waits for a line. Nil at the end of the input. A last line without a newline is ignored, because a command that

@@ -129,6 +129,7 @@ extension SavedDatabase {
             return [name, "\(pages)", "\(nodes.reduce(0) { $0 + $1.elements })", size(pages)]
         }
         func size(_ pages: Int) -> String { GoText.size(Int64(pages * version.meta.pageSize)) }
+
         let metaPages = 2
         let freePages = totalPages - metaPages - nodes.reduce(0) { $0 + $1.pages }
         output.table(
@@ -158,15 +159,15 @@ extension SavedDatabase {
         let name = BackendBucket.key.name
         let chunkBytes = version.meta.pageSize / 2
         guard let tree = try version.root.bucket(name.view) else { return }
-        var found: [String] = []
+        var suspectEntries: [String] = []
         try forEach(in: tree) { entry in
             let starts = stride(from: 0, through: entry.value.count - chunkBytes, by: chunkBytes)
             if starts.contains(where: { entry.value[$0..<$0 + chunkBytes].isAllZero }) {
-                found.append(Self.describe(entry))
+                suspectEntries.append(Self.describe(entry))
             }
         }
-        guard let first = found.first else { return }
-        output.line("But \(found.count) of the values contain long runs of zeros, such as: \(first)")
+        guard let first = suspectEntries.first else { return }
+        output.line("But \(suspectEntries.count) of the values contain long runs of zeros, such as: \(first)")
         output.line("If no client wrote them, pages are lost. \(Self.corruptionAdvice)")
     }
 }

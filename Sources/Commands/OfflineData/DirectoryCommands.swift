@@ -97,6 +97,7 @@ extension StoppedMember {
         return try attempt {
             var backend = try database.backend()
             let before = backend.byteCount
+
             var work = Defragmentation()
             while true {
                 var slice = Budget(WorkLimits().slice)
@@ -182,20 +183,22 @@ extension StoppedMember {
         let database = try openDatabase()
         return try attempt {
             var backend = try database.backend()
+
             let currentVersion = try Membership.storageVersion(in: backend) ?? .v3_5
-            let isChange = currentVersion != target
-            if !isForced, isChange, backend.applied.confState == nil || backend.applied.term == .zero {
+            let changesVersion = currentVersion != target
+            if !isForced, changesVersion, backend.applied.confState == nil || backend.applied.term == .zero {
                 throw CommandFailure(
                     "cannot determine storage version: the database was written by etcd 3.4 or earlier",
                     hint: "Start the member with etcd 3.5 once.")
             }
+
             if !isForced {
                 let clusterVersion = try checkLog(Self.log(of: directory, elsewhere: log), backend, for: target)
-                if clusterVersion == nil, isChange { try Membership.setVersionOfNewCluster(target, in: &backend) }
+                if clusterVersion == nil, changesVersion { try Membership.setVersionOfNewCluster(target, in: &backend) }
             }
             try Membership.setStorageVersion(target, in: &backend)
             try database.commit(&backend)
-            return isChange
+            return changesVersion
         }
     }
 
@@ -213,6 +216,7 @@ extension StoppedMember {
             guard let form = members.readAnnouncement(entry) else { continue }
             if !Release(target).reads.contains(form) || members.version ?? .oldest > target { isReadable = false }
         }
+
         guard let version = members.version else { return nil }
         if version > target {
             throw CommandFailure(

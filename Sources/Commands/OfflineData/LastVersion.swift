@@ -23,6 +23,7 @@ extension SavedDatabase {
     package func lastVersion(of key: ByteSlice, upTo limit: Revision?) throws -> LastVersion? {
         let backend = try backend()
         defer { withExtendedLifetime(backend) {} }
+
         var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
         var last: LastVersion?
         while history.isValid {

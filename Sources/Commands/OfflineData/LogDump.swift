@@ -70,6 +70,7 @@ extension Command {
                 return "state  term \(state.term), vote \(state.vote), committed \(state.commit)"
             case .snapshot:
                 let snapshot = try SnapshotRecord(decoding: data)
+
                 return snapshot.index == .zero ? nil : "snapshot \(snapshot.index)@\(snapshot.term)"
             case .crc, .invalid, .unrecognized: return nil
             }
@@ -92,6 +93,7 @@ extension Entry {
             }
             return "\(change.type) \(change.nodeID) \(change.context.printable)"
         }
+
         if data.isEmpty { return "a new leader begins its term" }
         if let request = try? InternalRaftRequest(decoding: data), let command = request.command {
             return command.summary

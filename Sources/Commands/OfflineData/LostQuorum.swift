@@ -43,13 +43,13 @@ extension Command {
         guard !invocation.arguments.isEmpty else {
             throw CommandFailure("recover requires at least one data directory", .arguments)
         }
-        let logs = invocation.list("wal-dir")
-        guard logs.isEmpty || logs.count == invocation.arguments.count else {
+        let walDirectories = invocation.list("wal-dir")
+        guard walDirectories.isEmpty || walDirectories.count == invocation.arguments.count else {
             throw CommandFailure("--wal-dir needs one directory for each data directory", .arguments)
         }
         var report = LostQuorum()
         for (position, directory) in invocation.arguments.enumerated() {
-            try report.examine(directory, log: logs.isEmpty ? nil : logs[position])
+            try report.examine(directory, log: walDirectories.isEmpty ? nil : walDirectories[position])
         }
         OutputBuffer.write { report.write(to: &$0) }
         if report.members.isEmpty { throw CommandFailure(exitCode: 1) }
@@ -156,6 +156,7 @@ private struct LostQuorum {
             corrupt.append((directory, database == nil ? details : reason))
             highestCorruptIndex = max(highestCorruptIndex, database?.applied.index ?? .zero)
         }
+
         members.sort { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
         for member in members where member.cluster.clusterID != members[0].cluster.clusterID {
             throw CommandFailure(
@@ -192,18 +193,20 @@ private struct LostQuorum {
             }
             return
         }
+
         guard let newest = members.first else { return writeSalvage(to: &output) }
         let voters = newest.cluster.voters
-        let present = Set(members.map(\.cluster.ownID)).intersection(voters).count
+        let intactVoters = Set(members.map(\.cluster.ownID)).intersection(voters).count
         let state = corrupt.isEmpty ? "here" : "intact"
         output.line(
-            "\(present) of \(voters.count) voting members are \(state), and \(voters.count / 2 + 1) are needed.")
-        guard present <= voters.count / 2 else {
+            "\(intactVoters) of \(voters.count) voting members are \(state), and \(voters.count / 2 + 1) are needed.")
+        guard intactVoters <= voters.count / 2 else {
             let whichMembers = corrupt.isEmpty ? "them as usual" : "only the intact ones"
-            let rest = present < voters.count ? ", and then replace the others one by one" : ""
+            let followUp = intactVoters < voters.count ? ", and then replace the others one by one" : ""
             let majority = members.contains(where: \.hasTornWrite) ? "Apart from that, a majority" : "A majority"
-            return output.line("\(majority) has every acknowledged write. Start \(whichMembers)\(rest).")
+            return output.line("\(majority) has every acknowledged write. Start \(whichMembers)\(followUp).")
         }
+
         guard newest.last.index >= highestCorruptIndex else { return writeSalvage(to: &output) }
         writeForcedStart(of: newest, to: &output)
     }

@@ -61,12 +61,12 @@ package struct Restore {
     /// `fill` creates the database at a path, and returns its revision.
     func run(reserving bytes: Int, _ fill: (String) throws -> Revision) throws(CommandFailure) -> RestoredMember {
         let founder = try checkMembers()
-        let created = [directory, logDirectory].compactMap { $0.flatMap(firstMissing) }
+        let newDirectories = [directory, logDirectory].compactMap { $0.flatMap(firstMissingDirectory) }
         do throws(CommandFailure) {
             return try attempt { try create(founder, reserving: bytes, fill) }
         } catch {
             removePartialOutput()
-            for path in created where disk.contains(path) { try? disk.removeTree(path) }
+            for path in newDirectories where disk.contains(path) { try? disk.removeTree(path) }
             throw error
         }
     }
@@ -111,9 +111,9 @@ package struct Restore {
     }
 
     /// The first directory on the way to `path` that has to be created. Nil if `path` exists.
-    private func firstMissing(_ path: String) -> String? {
+    private func firstMissingDirectory(_ path: String) -> String? {
         guard !disk.contains(path) else { return nil }
-        return firstMissing(parentPath(of: path)) ?? path
+        return firstMissingDirectory(parentPath(of: path)) ?? path
     }
 
     // MARK: Writing

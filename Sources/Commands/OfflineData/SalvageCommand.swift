@@ -44,8 +44,8 @@ extension Command {
         guard !invocation.arguments.isEmpty else {
             throw CommandFailure("salvage requires at least one source", .arguments)
         }
-        let writes = !invocation.isOn("dry-run") && !invocation.isGiven("history")
-        guard !writes || !invocation["data-dir"].isEmpty else {
+        let writesOutput = !invocation.isOn("dry-run") && !invocation.isGiven("history")
+        guard !writesOutput || !invocation["data-dir"].isEmpty else {
             throw CommandFailure("required flag(s) \"data-dir\" not set", hint: "For example: --data-dir salvaged.etcd")
         }
         var restore = try Restore(flagsOf: invocation)
@@ -59,11 +59,13 @@ extension Command {
             !invocation.isGiven("initial-cluster") && !invocation.isGiven("initial-advertise-peer-urls")
         // The checks below need a peer URL. Use a placeholder until we've read the real one from the sources.
         if continuesAsOldMember { restore.cluster = "\(restore.name)=http://localhost:2380" }
-        if writes {
+        if writesOutput {
             try restore.chooseToken(invocation)
             try restore.checkDirectories()
         }
-        let files = try SalvageFiles(invocation.arguments, for: restore, isDryRun: !writes)
+
+        // Recover what we can from the sources. This doesn't create the new directory yet.
+        let files = try SalvageFiles(invocation.arguments, for: restore, isDryRun: !writesOutput)
         defer { withExtendedLifetime(files) {} }
         let salvaged = try files.salvage(
             until: restore.lastRevision, trustsFreePages: invocation.isOn("trust-free-pages"))
@@ -76,7 +78,9 @@ extension Command {
         if continuesAsOldMember {
             try restore.continueAsMember(of: salvaged.findings, isNamed: invocation.isGiven("name"))
         }
-        if writes { report.restored = try files.write(salvaged, revisionBump: revisionBump, with: restore) }
+
+        // Write the new directory and print the report. The exit code tells scripts whether data may have been lost.
+        if writesOutput { report.restored = try files.write(salvaged, revisionBump: revisionBump, with: restore) }
         OutputBuffer.write { $0.bytes.append(report.findingsText + report.nextSteps) }
         if !salvaged.findings.isLossless { throw CommandFailure(exitCode: SalvageReport.possibleDataLossExitCode) }
     }
@@ -128,6 +132,7 @@ extension Restore {
                 "the sources have no member \(name)", hint: "Give its peer URL with --initial-cluster \(name)=URL.")
         }
         guard let member, !member.peerURLs.isEmpty else { return }
+
         var changed = self
         if !member.name.isEmpty { changed.name = member.name }
         changed.cluster = member.peerURLs.map { "\(changed.name)=\($0)" }.joined(separator: ",")
@@ -171,6 +176,7 @@ final class SalvageFiles {
     /// The last directory that exists on the way to this path, or the path itself.
     private static func deepestExistingDirectory(of path: String) -> String {
         var existing = path.hasPrefix("/") ? "/" : "."
+
         var missingDepth = 0
         for name in path.split(separator: "/") where name != "." {
             let next = joinPath(existing, String(name))
@@ -190,11 +196,13 @@ final class SalvageFiles {
         guard let sourceFile = try? disk.open(joinPath(source, relative), .reading) else { return }
         defer { withExtendedLifetime(sourceFile) {} }
         _ = try sourceFile.tryLock(.shared)
+
         let names = relative.split(separator: "/")
         let maxDepth = 64
         let ancestors = outputParents.flatMap { parent in
             (0..<maxDepth).map { parent + String(repeating: "/..", count: $0) }
         }
+
         for ancestor in ancestors {
             for start in names.indices {
                 let path = joinPath(ancestor, names[start...].joined(separator: "/"))
@@ -214,12 +222,14 @@ final class SalvageFiles {
         }
         guard status.isDirectory else { return try addFile(path, checksHash: checksHash) }
         var source = SalvageSource(path)
-        for part in ["", "member/wal/", "member/snap/", "wal/", "snap/"] {
-            let directoryPath = joinPath(path, part)
+
+        // The user may have passed a data directory, its member directory, or the directory that holds the files.
+        for subdirectory in ["", "member/wal/", "member/snap/", "wal/", "snap/"] {
+            let directoryPath = joinPath(path, subdirectory)
             guard try disk.status(of: directoryPath)?.isDirectory == true else { continue }
             for name in try disk.list(directoryPath) where Self.isMemberFile(name) {
-                try checkIsOutside(path, withFile: part + name)
-                source.files.append((name, try bytes(of: joinPath(directoryPath, name))))
+                try checkIsOutside(path, withFile: subdirectory + name)
+                source.files.append((name, try mapFile(at: joinPath(directoryPath, name))))
             }
         }
         guard !source.files.isEmpty else { throw CommandFailure("\(path) contains no WAL and no database") }
@@ -235,23 +245,24 @@ final class SalvageFiles {
     private func addFile(_ path: String, checksHash: Bool) throws {
         let name = String(path.split(separator: "/").last ?? "")
         var source = SalvageSource(path)
-        var content = try bytes(of: path)
+        var content = try mapFile(at: path)
         if name.hasSuffix(".wal") || name.hasSuffix(".wal.broken") {
             // WAL segments from the same directory form one source.
             source = SalvageSource(parentPath(of: path))
             if let index = sources.firstIndex(where: { $0.name == source.name }) { source = sources.remove(at: index) }
         } else if SavedDatabase.hasDigest(fileSize: content.count), SnapshotFiles.position(named: name) == nil {
             let databaseBytes = content.count - SavedDatabase.digestBytes
-            let stored = ByteSlice(copying: content.dropFirst(databaseBytes))
+            let storedDigest = ByteSlice(copying: content.dropFirst(databaseBytes))
             content = content.prefix(databaseBytes)
-            source.isVerified = checksHash && Digest.sha256.of(content) == stored
+            source.isVerified = checksHash && Digest.sha256.of(content) == storedDigest
             if checksHash, !source.isVerified { remarks.append("\(path): its checksum is wrong") }
         }
         source.files.append((name, content))
         sources.append(source)
     }
 
-    private func bytes(of path: String) throws -> ByteView {
+    /// Maps a file into memory and returns its contents. A missing file or a directory counts as empty.
+    private func mapFile(at path: String) throws -> ByteView {
         guard let status = try disk.status(of: path), !status.isDirectory, status.size > 0 else { return ByteView() }
         var file = try disk.open(path, .reading)
         if try !file.tryLock(.shared) {
@@ -294,7 +305,7 @@ final class SalvageFiles {
         defer { progress.finish() }
         return try attempt {
             do { return try Salvage(sources, environment).run(until: revision) } catch let error as SalvageError {
-                throw CommandFailure(error, wanted: revision)
+                throw CommandFailure(error, targetRevision: revision)
             }
         }
     }
@@ -307,6 +318,7 @@ final class SalvageFiles {
         return try restore.run(reserving: reservedBytes) { path in
             let database = try DatabaseFile.open(path, on: FileSystem(), reserving: reservedBytes).get()
             let revision = try salvaged.write(to: database, revisionBump: revisionBump)
+
             for (number, key) in zip(1..., salvaged.findings.corruptValues) {
                 try FileSystem().createDirectories(restore.wrongValuesDirectory)
                 try FileSystem().replace(
@@ -326,24 +338,29 @@ final class SalvageFiles {
 
 /// Shows the current step: every second in a terminal, and otherwise every ten seconds.
 private final class Progress {
+    /// A carriage return, followed by the ANSI sequence that erases the line.
+    private static let clearLine = "\r\u{1B}[K"
+
     private var lastShownTime = SystemClock.monotonicNanoseconds
     private var isVisible = false
     private let isTerminal = StandardStream.error.isTerminal
 
     func show(_ step: String, done: Int, of total: Int) {
         let now = SystemClock.monotonicNanoseconds
-        guard now - lastShownTime >= (isTerminal ? 1_000_000_000 : 10_000_000_000) else { return }
+        let intervalNanoseconds: UInt64 = isTerminal ? 1_000_000_000 : 10_000_000_000
+        guard now - lastShownTime >= intervalNanoseconds else { return }
         lastShownTime = now
         isVisible = isTerminal
         let line = "\(step): \(100 * done / max(1, total)) %"
-        StandardStream.error.write(isTerminal ? "\r\u{1B}[K\(line)" : line + "\n")
+        StandardStream.error.write(isTerminal ? Self.clearLine + line : line + "\n")
     }
 
-    func finish() { if exchange(&isVisible, with: false) { StandardStream.error.write("\r\u{1B}[K") } }
+    func finish() { if exchange(&isVisible, with: false) { StandardStream.error.write(Self.clearLine) } }
 }
 
 extension CommandFailure {
-    fileprivate init(_ error: SalvageError, wanted: Revision?) {
+    /// Explains why a salvage failed, and what to try next. `targetRevision` is the value of `--until-revision`.
+    fileprivate init(_ error: SalvageError, targetRevision: Revision?) {
         switch error {
         case .nothingFound:
             self.init("the sources contain no WAL entries and no keys", hint: "Check the paths, or add a backup.")
@@ -363,7 +380,7 @@ extension CommandFailure {
             if after == nil {
                 facts.append("For later ones, give `etcdutl salvage` a member's data directory too.")
             }
-            self.init("no source reaches revision \(wanted ?? .zero)", hint: facts.joined(separator: " "))
+            self.init("no source reaches revision \(targetRevision ?? .zero)", hint: facts.joined(separator: " "))
         }
     }
 }

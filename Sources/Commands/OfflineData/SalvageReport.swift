@@ -32,22 +32,27 @@ struct SalvageReport {
 
     var findingsText: String {
         let corruption = files.remarks + findings.corruption
-        let ending =
+        let tornWriteWarning =
             findings.logTail == .interrupted
             ? " A WAL ends in an incomplete write, which means data loss unless a power failure caused it." : ""
-        var paragraphs = [[headline + ending], losses]
+
+        // Start with the result, and what we have evidence is lost or wrong.
+        var paragraphs = [[headline + tornWriteWarning], lossLines]
         paragraphs += KeyWarning.allCases.filter(\.hasEvidence).map(list)
         if !keysWithWarnings(withEvidence: true).isEmpty {
             paragraphs.append(["Once the member is running, check each of these keys and rewrite or delete it."])
         }
-        paragraphs.append(unchecked)
+
+        // Next comes what we couldn't check, and what we repaired.
+        paragraphs.append(uncheckedLines)
         if listsAll { paragraphs += KeyWarning.allCases.filter { !$0.hasEvidence }.map(list) }
         paragraphs.append(leaseAndAuthLines)
         paragraphs.append(list(findings.withRestoredLease, "with a lease that was gone, and has been granted again"))
         paragraphs.append(list(findings.corrected, "wrong in a database, and corrected from another source"))
-        paragraphs.append(unverified)
+        paragraphs.append(unverifiedLines)
+
         if !corruption.isEmpty {
-            paragraphs.append(["Found in the sources:"] + shortened(corruption) { $0.exact.printable })
+            paragraphs.append(["Found in the sources:"] + truncatedList(corruption) { $0.exact.printable })
         }
         paragraphs.append(caveatLines)
         return paragraphs.filter { !$0.isEmpty }.map { $0.joined(separator: "\n") + "\n\n" }.joined()
@@ -62,11 +67,11 @@ struct SalvageReport {
         }
         let corruptCount = keysWithWarnings(withEvidence: true).count
         let unchecked = keysWithWarnings(withEvidence: false)
-        let present = unchecked.count(where: \.exists)
+        let existingCount = unchecked.count(where: \.exists)
         var problems = findings.losses.isEmpty ? [] : ["some changes are lost"]
         if corruptCount > 0 { problems.append("corruption affects \(keyCountText(corruptCount))") }
-        if present > 0 { problems.append("\(keyCountText(present)) cannot be checked") }
-        if unchecked.count > present, findings.losses.isEmpty { problems.append("keys may be missing") }
+        if existingCount > 0 { problems.append("\(keyCountText(existingCount)) cannot be checked") }
+        if unchecked.count > existingCount, findings.losses.isEmpty { problems.append("keys may be missing") }
         switch findings.logTail {
         case .lost: problems.append("later entries in the WAL are lost")
         case .torn, .unknown: problems.append("later writes may be lost")
@@ -83,13 +88,14 @@ struct SalvageReport {
     }
 
     /// The paragraph about keys whose latest state no source can confirm.
-    private var unchecked: [String] {
+    private var uncheckedLines: [String] {
         let keys = keysWithWarnings(withEvidence: false)
         guard !keys.isEmpty else { return [] }
-        let present = keys.count(where: \.exists)
-        var questions = present > 0 ? ["whether the result has the last change of \(keyCountText(present))"] : []
-        if keys.count > present {
-            questions.append("whether \(keyCountText(keys.count - present)) that the result lacks should exist")
+        let existingCount = keys.count(where: \.exists)
+        var questions =
+            existingCount > 0 ? ["whether the result has the last change of \(keyCountText(existingCount))"] : []
+        if keys.count > existingCount {
+            questions.append("whether \(keyCountText(keys.count - existingCount)) that the result lacks should exist")
         }
         return [
             "No source shows \(questions.joined(separator: ", or ")).",
@@ -99,7 +105,7 @@ struct SalvageReport {
     }
 
     /// The paragraph about values that no checksum covers.
-    private var unverified: [String] {
+    private var unverifiedLines: [String] {
         let meaning = "not verified, because only pages without a checksum have the value"
         if listsAll || findings.unverified.count <= Self.maxListLength { return list(findings.unverified, meaning) }
         return [
@@ -108,13 +114,15 @@ struct SalvageReport {
     }
 
     private static func describe(_ loss: LostRevisions) -> String {
-        if let entries = loss.entries { return "\(Self.entries(entries)) of the WAL, after revision \(loss.after)" }
+        if let entries = loss.entries {
+            return "\(Self.entryRangeText(entries)) of the WAL, after revision \(loss.after)"
+        }
         guard let lastRevision = loss.upTo else { return "changes after revision \(loss.after)" }
         return "changes after revision \(loss.after), up to revision \(lastRevision)"
     }
 
     /// The paragraph about gaps in the history, and about how the WAL ends.
-    private var losses: [String] {
+    private var lossLines: [String] {
         var lines = findings.losses.map { loss in
             let gap = Self.describe(loss)
             return "Lost: \(gap). Keys that were written only there are missing, even if this report cannot name them."
@@ -124,13 +132,13 @@ struct SalvageReport {
         }
         switch findings.logTail {
         case .lost(let entries):
-            lines.append("Lost: \(Self.entries(entries)) at the end of the WAL, which may have changed any key.")
+            lines.append("Lost: \(Self.entryRangeText(entries)) at the end of the WAL, which may have changed any key.")
         case .interrupted:
             lines.append(
                 "The incomplete write is discarded, as it would be at startup. After a power failure this is safe, "
                     + "because the member had not acknowledged it. If there was no power failure, or if the disk "
                     + "ignores fsync, this write and any after it are lost.")
-            lines += shortened(findings.interruptedKeys) { "it names " + $0.printable }
+            lines += truncatedList(findings.interruptedKeys) { "it names " + $0.printable }
         case .torn:
             lines.append(
                 "The end of the WAL is truncated or corrupt. If a power failure interrupted this write, it was never "
@@ -146,7 +154,7 @@ struct SalvageReport {
         }
         if let entries = findings.uncommitted {
             lines.append(
-                "Not known to be committed, but applied: \(Self.entries(entries)). It's possible that no client saw "
+                "Not known to be committed, but applied: \(Self.entryRangeText(entries)). It's possible that no client saw "
                     + "them succeed. WALs from a majority of the members would settle that."
             )
         }
@@ -195,25 +203,25 @@ struct SalvageReport {
     var nextSteps: String {
         guard let restored else { return "This was a dry run, so nothing was written.\n" }
         let settings = restored.settings
-        let old = files.dataDirectory ?? "/var/lib/etcd"
-        let new = commandLine([settings.directory])
-        let member = joinPath(old, "member")
+        let oldDirectory = files.dataDirectory ?? "/var/lib/etcd"
+        let newDirectory = commandLine([settings.directory])
+        let member = joinPath(oldDirectory, "member")
         let start = startCommand(settings.name, in: settings.directory, log: settings.logDirectory, urls: restored.urls)
         let owner = files.dataDirectory == nil ? "etcd:" : "--reference=\(member)"
         let directories = [settings.directory, settings.logDirectory].compactMap { $0 }
         let logFlag =
             settings.logDirectory.map { "Put \(commandLine(["--wal-dir=\($0)"])) in" } ?? "Remove --wal-dir from"
         return """
-            \(new) has revision \(restored.revision), marked as compacted, so that watchers and caches read everything again.
+            \(newDirectory) has revision \(restored.revision), marked as compacted, so that watchers and caches read everything again.
             It is a new cluster. Keep the sources, and stop all old members, which would go on serving the old data.
             Only you can read the new files. If etcd runs as another user, change their owner:
                 \(commandLine(["chown", "-R", owner] + directories))
             An old WAL in a separate directory would undo the salvage. \(logFlag) the member's flags or manifest.
             Start the member with its usual flags and this directory, or with:
                 \(start)
-            If etcd is a Kubernetes static pod with its data in \(commandLine([old])):
+            If etcd is a Kubernetes static pod with its data in \(commandLine([oldDirectory])):
                 mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/    # then wait until `crictl ps` shows no etcd
-                \(commandLine(["mv", "-T", member, Self.unusedPath(like: sibling(of: old, ".old-member"))]))
+                \(commandLine(["mv", "-T", member, Self.unusedPath(like: sibling(of: oldDirectory, ".old-member"))]))
                 \(commandLine(["mv", "-T", joinPath(settings.directory, "member"), member]))
                 mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/
 
@@ -275,8 +283,8 @@ struct SalvageReport {
     private func list(_ warning: KeyWarning) -> [String] {
         list(findings.keyWarnings[warning] ?? [], warning.meaning) { key in
             switch warning {
-            case .refuted: replacement(of: key)
-            case .corrupt: Self.removal(of: key).map { "  (to remove it: \($0))" }
+            case .refuted: replacementRemark(of: key)
+            case .corrupt: Self.deleteCommand(of: key).map { "  (to remove it: \($0))" }
             default: nil
             }
         }
@@ -289,11 +297,13 @@ struct SalvageReport {
     {
         guard !keys.isEmpty else { return [] }
         return ["\(keyCountText(keys.count)) \(keys.count == 1 ? "is" : "are") \(meaning):"]
-            + shortened(keys) { "\(Self.name(of: $0))\($0.exists ? "" : "  (not in the result)")\(remark($0) ?? "")" }
+            + truncatedList(keys) {
+                "\(Self.name(of: $0))\($0.exists ? "" : "  (not in the result)")\(remark($0) ?? "")"
+            }
     }
 
     /// Says which version has replaced a wrong value, and where the wrong bytes are saved.
-    private func replacement(of key: SalvageFindings.Key) -> String? {
+    private func replacementRemark(of key: SalvageFindings.Key) -> String? {
         guard let index = findings.corruptValues.firstIndex(where: { $0.name == key.name }) else { return nil }
         var text = "wrong at revision \(findings.corruptValues[index].revision)"
         if key.exists { text += "; now as at revision \(key.revision)" }
@@ -305,13 +315,13 @@ struct SalvageReport {
 
     /// Returns a command that deletes the key. Nil if it doesn't exist, or if its name isn't printable, since the
     /// command would then delete a different key.
-    private static func removal(of key: SalvageFindings.Key) -> String? {
+    private static func deleteCommand(of key: SalvageFindings.Key) -> String? {
         guard key.exists, let name = key.name.utf8Text, name == key.name.printable else { return nil }
         return commandLine(["etcdctl", "del", "--", name])
     }
 
     /// Formats an indented list, which is truncated unless the user passed `--list-all`.
-    private func shortened<Item>(_ items: [Item], _ text: (Item) -> String) -> [String] {
+    private func truncatedList<Item>(_ items: [Item], _ text: (Item) -> String) -> [String] {
         let shown = items.prefix(listsAll ? .max : Self.maxListLength).map { "    " + text($0) }
         return shown
             + (items.count > shown.count ? ["    and \(items.count - shown.count) more, which --list-all shows"] : [])
@@ -325,7 +335,7 @@ struct SalvageReport {
         key.name.printable + (object(of: key).map { "  \($0.summary)" } ?? "")
     }
 
-    private static func entries(_ range: ClosedRange<LogIndex>) -> String {
+    private static func entryRangeText(_ range: ClosedRange<LogIndex>) -> String {
         range.lowerBound == range.upperBound
             ? "entry \(range.lowerBound)" : "entries \(range.lowerBound) to \(range.upperBound)"
     }

@@ -63,13 +63,14 @@ package struct SavedDatabase {
                 hint: disk.contains(database) ? "The database of this data directory is \(database)." : nil)
         }
         mapping = try attempt { try Self.lock(path).map(reserving: status.size) }
+
         let hasDigest = Self.hasDigest(fileSize: status.size)
         let length = status.size - (hasDigest ? Self.digestBytes : 0)
         digest = hasDigest ? ByteSlice(copying: mapping[length..<status.size]) : nil
         do throws(BoltError) {
             version = try FrozenVersion(mapping: mapping[0..<length], fileLength: length)
         } catch {
-            if let hint = Self.explanation(of: path) { throw CommandFailure("invalid database", hint: hint) }
+            if let hint = Self.wrongFileHint(for: path) { throw CommandFailure("invalid database", hint: hint) }
             throw CommandFailure(
                 "invalid database", hint: "\(path), \(error).\n\(Self.corruptionAdvice)",
                 underlyingError: Fault.invalidFile(error))
@@ -89,7 +90,7 @@ package struct SavedDatabase {
     }
 
     /// Returns a hint if the user passed a .snap or .wal file instead of a database.
-    private static func explanation(of path: String) -> String? {
+    private static func wrongFileHint(for path: String) -> String? {
         let advice = "Use the file `db` in `member/snap`, or one that `etcdctl snapshot save` has written."
         if path.hasSuffix(".snap") {
             let database = joinPath(parentPath(of: path), "db")
@@ -108,13 +109,13 @@ package struct SavedDatabase {
     /// Verifies the checksum or, if the file has none, the tree structure.
     package func verify() throws(CommandFailure) {
         guard let digest else { return try checkTree() }
-        let found = Digest.sha256.of(mapping[0..<(mapping.count - digest.count)])
-        guard found == digest else {
+        let computed = Digest.sha256.of(mapping[0..<(mapping.count - digest.count)])
+        guard computed == digest else {
             func list(_ bytes: ByteSlice) -> String {
                 "[" + (0..<bytes.count).map { "\(bytes.view[$0])" }.joined(separator: " ") + "]"
             }
             throw CommandFailure(
-                "expected sha256 \(list(digest)), got \(list(found))",
+                "expected sha256 \(list(digest)), got \(list(computed))",
                 hint:
                     "The file has changed since it was saved, or it is incomplete. Use another snapshot. As a last resort, "
                     + "--skip-hash-check restores what is readable.",
@@ -161,11 +162,11 @@ extension Invocation {
     /// With `--timeout`, gives a server that is shutting down the time to release its database.
     func waitForLock(of path: String) {
         guard isGiven("timeout"), let file = try? FileSystem().open(path, .reading) else { return }
-        let began = SystemClock.monotonicNanoseconds
+        let startTime = SystemClock.monotonicNanoseconds
         let limit = duration("timeout")
         let pollIntervalNanoseconds: UInt64 = 50_000_000
         while (try? file.tryLock(.shared)) == false {
-            if limit > 0, SystemClock.monotonicNanoseconds - began >= limit { return }
+            if limit > 0, SystemClock.monotonicNanoseconds - startTime >= limit { return }
 
             // Nothing signals this semaphore, so this just sleeps.
             _ = BinarySemaphore().wait(upTo: pollIntervalNanoseconds)

@@ -118,12 +118,14 @@ extension Restore {
         skipsHashCheck = invocation.isOn("skip-hash-check")
         revisionBump = bump
         let reserved = invocation.integer("initial-memory-map-size")
+
         // A process has 2^47 bytes of address space.
         guard 0...(1 << 46) ~= reserved else {
             throw CommandFailure("--initial-memory-map-size must be between 0 and 2^46", .arguments)
         }
         reservedBytes = Int(reserved)
         guard invocation.isGiven("until-revision") else { return }
+
         let last = invocation.integer("until-revision")
         let plausibleRevisions: Range<Int64> = 1..<(1 << 61)
         guard plausibleRevisions.contains(last) else {

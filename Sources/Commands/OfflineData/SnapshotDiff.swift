@@ -46,6 +46,7 @@ extension SavedDatabase {
         var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
         while history.isValid {
             let key = ByteSlice(copying: try history.keyValue().key)
+
             if !key.isEmpty { keys[key] = history.stored.isTombstone ? nil : history.stored.revision }
             try history.next()
         }

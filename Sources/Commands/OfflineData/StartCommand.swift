@@ -26,6 +26,7 @@ func startCommand(
 /// Converts an advertised URL to a listen URL. A server can't listen on a hostname, so we substitute all interfaces.
 private func listenURL(_ text: String) -> String {
     guard let url = try? MemberURL(text), !url.isLoopback else { return text }
+
     let isIPAddress = url.host.contains(":") || url.host.allSatisfy { $0.isNumber || $0 == "." }
     guard !isIPAddress, let port = url.address.split(separator: ":").last else { return text }
     return "\(url.scheme.rawValue)://0.0.0.0:\(port)"

@@ -91,7 +91,8 @@ extension ClientSettings {
         for name in ["cert", "key", "cacert"] where invocation.isGiven(name) && invocation[name].isEmpty {
             throw CommandFailure("empty string is passed to --\(name) option", .arguments)
         }
-        try discover(invocation)
+        try discoverEndpoints(invocation)
+
         tls = try TLSFiles(invocation)
         if !invocation.isOn("insecure-transport") {
             endpoints = endpoints.map { Self.split($0).scheme.isEmpty ? "https://\($0)" : $0 }
@@ -116,6 +117,7 @@ extension ClientSettings {
             user = try Self.user(
                 invocation["user"], password: invocation.isGiven("password") ? invocation["password"] : nil)
         }
+
         if invocation.isOn("debug") {
             let hidden =
                 ["API_VERSION", "AUTH_JWT_TOKEN", "HELP", "VERSION"]
@@ -138,12 +140,14 @@ extension ClientSettings {
         if reply > 0 { maxReplyBytes = Int(Int32(clamping: reply)) }
     }
 
-    private mutating func discover(_ invocation: Invocation) throws(CommandFailure) {
+    /// With `--discovery-srv`, replaces the endpoints with those in the domain's SRV records.
+    private mutating func discoverEndpoints(_ invocation: Invocation) throws(CommandFailure) {
         let domain = invocation["discovery-srv"]
         guard !domain.isEmpty else { return }
         do throws(ClientSettingsError) {
             endpoints = try DNSEndpoint.all(in: domain, service: invocation["discovery-srv-name"]).map(\.url)
         } catch { throw CommandFailure(error.description) }
+
         guard !invocation.isOn("insecure-discovery") else { return }
         serverName = domain
         endpoints.removeAll { !$0.hasPrefix("https://") }
@@ -185,9 +189,9 @@ extension GRPCStatus {
 extension CommandFailure {
     /// Like etcd's etcdctl, shows just the message for a known etcd error, and adds the gRPC status code for any other.
     package init(_ status: GRPCStatus, _ cause: Cause = .general, explain: (String) -> String = { $0 }) {
-        let timeout = APIError.contextDeadline.text
-        if status.message.hasPrefix(timeout) {
-            self.init(explain(timeout), cause, hint: status.advice)
+        let timeoutMessage = APIError.contextDeadline.text
+        if status.message.hasPrefix(timeoutMessage) {
+            self.init(explain(timeoutMessage), cause, hint: status.advice)
         } else {
             let isKnown = status.apiError != nil && status.message.hasPrefix("etcdserver: ")
             self.init(explain(isKnown ? status.message : status.description), cause, hint: status.advice)
@@ -209,8 +213,10 @@ extension GRPCStatus {
 
     /// What to do if there is no connection, or no reply.
     package var remedy: String? {
-        let silence: [APIError] = [.contextDeadline, .noLeader, .timeout, .timeoutLeaderFail, .timeoutConnectionLost]
-        if let error = apiError, silence.contains(error) {
+        let quorumLossErrors: [APIError] = [
+            .contextDeadline, .noLeader, .timeout, .timeoutLeaderFail, .timeoutConnectionLost,
+        ]
+        if let error = apiError, quorumLossErrors.contains(error) {
             return "The cluster has probably lost quorum: too few members are running, or their disks are stalled. To "
                 + "check: etcdctl endpoint status --cluster -w table"
         }
