@@ -33,8 +33,8 @@ package struct ClientSettings: Sendable {
     package var user: (name: String, password: String)?
     /// A token from an earlier login, or one that another program has signed. It replaces `user`.
     package var token: String?
-    /// Whether a member that has lost its leader must reject calls at once. The client then sends them to another
-    /// member. Otherwise such a member keeps them until they time out.
+    /// Whether a member with no leader should reject calls immediately, so the client can fail over. Otherwise, the
+    /// member holds on to them until they time out.
     package var requiresLeader = false
     /// Whether a call waits until a member is reachable, and is sent again if that is safe.
     package var retriesCalls = true
@@ -45,7 +45,7 @@ package struct ClientSettings: Sendable {
     package var windowBytes: Int32 = 32 << 20
     /// Whether calls that need a token at the same time wait for one login. Each login costs a member a password hash.
     package var sharesLogins = false
-    /// The largest request and the largest reply. The members limit the size of requests, but not that of replies.
+    /// The client's own message size limits. Members also limit request sizes, but not reply sizes.
     package var maxRequestBytes = Int(Int32.max)
     package var maxReplyBytes = Int(Int32.max)
 
@@ -58,6 +58,7 @@ package struct ClientSettingsError: Error, Hashable, Sendable, CustomStringConve
 }
 
 extension ClientSettings {
+    /// Parses `endpoints`, and throws an error that names the first invalid one.
     package func parsedEndpoints() throws(ClientSettingsError) -> [Endpoint] {
         guard !endpoints.isEmpty else { throw ClientSettingsError(description: "there is no endpoint") }
         var parsed: [Endpoint] = []
@@ -80,7 +81,7 @@ extension ClientSettings {
         return parsed
     }
 
-    /// Whether the connections are encrypted.
+    /// Returns whether the connections use TLS. They share one TLS context, so this throws if the endpoints disagree.
     func usesTLS() throws(ClientSettingsError) -> Bool {
         let hasTLS = tls != TLSFiles() || skipsVerification
         let tlsChoices = Set(
@@ -119,12 +120,13 @@ extension ClientSettings {
         return (scheme, String(scheme.hasPrefix("unix") ? rest : rest.prefix { $0 != "/" }))
     }
 
+    /// The settings that apply to the underlying gRPC channel.
     var channelOptions: GRPCChannelOptions {
         var options = GRPCChannelOptions()
         options.connectTimeout = connectTimeout
         options.keepalive = keepalive
 
-        // A member that restarts is back within a second, so do not wait much longer than that.
+        // Reconnect after 50 ms, doubling up to a second. The low cap means we soon notice a member that has restarted.
         options.backoff = Backoff(base: 50_000_000, factor: 2, limit: 1_000_000_000)
         options.maxSendBytes = maxRequestBytes
         options.maxReceiveBytes = maxReplyBytes

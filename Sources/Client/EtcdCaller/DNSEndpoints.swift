@@ -18,7 +18,7 @@ package import EventLoop
 package struct DNSEndpoint: Hashable, Sendable {
     /// For example `https://m1.example.com:2379`.
     package let url: String
-    /// Of the endpoints that are running, clients should use those with the lowest number.
+    /// The SRV record's priority. Clients should prefer reachable endpoints with a lower number.
     package let priority: Int
 
     package init(url: String, priority: Int) {

@@ -51,8 +51,9 @@ package final class EtcdCaller {
     /// The connections to the endpoints. Use it for calls with several messages, such as a snapshot.
     package let channel: GRPCChannel
     package private(set) var settings: ClientSettings
+    /// Whether we created the event loop, and so have to close it.
     private let ownsLoop: Bool
-    /// Clients that were created with `only`.
+    /// The clients that `only` has created, cached by endpoint.
     private var singleEndpointClients: [ByteSlice: EtcdCaller] = [:]
     /// The authentication token, which is requested before the first call (Login.swift).
     var token: String?
@@ -103,6 +104,7 @@ package final class EtcdCaller {
         // closed in the meantime. Run one iteration first, because a write sent on such a connection would fail.
         loop.runTurn()
 
+        // Start the operation, and run the loop until its callback has delivered the result.
         var value: Value?
         operation { [loop] in
             value = $0

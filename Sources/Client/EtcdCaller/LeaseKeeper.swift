@@ -54,6 +54,7 @@ extension EtcdCaller {
     }
 }
 
+/// A keepalive stream that renews one lease.
 package final class LeaseKeeper: ResumableStream {
     private let lease: LeaseID
     private let report: (Result<LeaseKeepAliveResponse, GRPCStatus>) -> Void
@@ -90,14 +91,17 @@ package final class LeaseKeeper: ResumableStream {
         client.loop.deadlines.arm(expiry, after: time > now ? time - now : 0)
     }
 
+    /// Sends a renewal, and arranges to try another member if this one is slow to reply.
     private func renew() {
         send(LeaseKeepAliveRequest(id: lease))
 
-        // If no reply arrives soon, ask another member too. A TTL of 10 seconds leaves time for seven attempts.
+        // Wait a quarter of the renewal interval for the reply, but at least a second if the interval is that long. A
+        // TTL of 10 seconds leaves time for seven attempts.
         let hedgeDelay = min(interval, max(interval / 4, nanosecondsPerSecond))
         schedule(after: hedgeDelay) { [unowned self] in openHedgedCall() }
     }
 
+    /// Sets `renewalTimer`, replacing whatever it was going to do.
     private func schedule(after delay: UInt64, _ action: @escaping () -> Void) {
         renewalTimer.action = action
         client.loop.deadlines.arm(renewalTimer, after: delay)
@@ -106,9 +110,11 @@ package final class LeaseKeeper: ResumableStream {
     override func received(_ message: ByteView) {
         guard let reply = try? LeaseKeepAliveResponse(decoding: ByteSlice(copying: message)) else { return }
 
+        // A member reports an expired or revoked lease with a TTL of zero, rather than with an error.
         guard reply.ttl > 0 else { return end(GRPCStatus(.notFound, APIError.leaseNotFound.text)) }
         succeeded()
 
+        // Extend our deadline, counting from when we sent the renewal, and schedule the next one.
         let lifetime = UInt64(reply.ttl) * nanosecondsPerSecond
         interval = lifetime / 3
         setExpiry(lastSendTime + lifetime)

@@ -29,6 +29,7 @@ extension EtcdCaller {
         guard let user = settings.user, token == nil else { return done(nil) }
         guard settings.sharesLogins else { return requestToken(for: user, timeout: timeout, done: done) }
 
+        // The first caller sends the request. Those that arrive while it's in flight share its result.
         waitingForLogin.append(done)
         guard waitingForLogin.count == 1 else { return }
         requestToken(for: user, timeout: timeout) { [self] failure in
@@ -38,6 +39,7 @@ extension EtcdCaller {
         }
     }
 
+    /// Sends the password to a member, and stores the token it returns.
     private func requestToken(
         for user: (name: String, password: String), timeout: UInt64, done: @escaping (GRPCStatus?) -> Void
     ) {

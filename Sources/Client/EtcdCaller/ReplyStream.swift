@@ -31,6 +31,7 @@ extension EtcdCaller {
     }
 }
 
+/// Forwards a gRPC call's messages and final status to closures.
 private final class StreamReader: GRPCClientHandler {
     let received: (ByteView) -> Void
     let ended: (GRPCStatus) -> Void
@@ -52,6 +53,7 @@ private final class StreamReader: GRPCClientHandler {
 package final class Inbox<Element> {
     private let client: EtcdCaller
     private var elements: [Element] = []
+    /// Ends the wait in `next`, if there is one. The argument is ignored.
     private var wake: ((Bool) -> Void)?
 
     package init(of client: EtcdCaller) { self.client = client }

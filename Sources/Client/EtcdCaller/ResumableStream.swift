@@ -21,6 +21,7 @@ internal import HTTP
 package import HTTP2Session
 internal import Protobuf
 
+/// The base class for long-lived streams. Each attempt is a separate gRPC call to one member.
 package class ResumableStream: GRPCClientHandler {
     /// How many unanswered attempts stay open alongside the current one. Beyond that, the oldest is canceled.
     private static let maxSlowAttempts = 3
@@ -31,7 +32,7 @@ package class ResumableStream: GRPCClientHandler {
     private let path: String
     /// More header fields for each attempt.
     private let fields: [(String, String)]
-    /// Nil between two attempts.
+    /// The current attempt, or nil between attempts.
     private var call: GRPCClientCall?
     /// When the latest message was sent on `call`, on the event loop's clock.
     private(set) var lastSendTime: UInt64 = 0
@@ -43,6 +44,7 @@ package class ResumableStream: GRPCClientHandler {
     private let retryTimer = Deadline()
     /// Whether the latest attempt has used a new token because a member had rejected the old one.
     private var hasNewToken = false
+    /// Whether the stream has been canceled or has failed for good.
     private var hasEnded = false
 
     init(_ path: String, of client: EtcdCaller, fields: [(String, String)] = []) {
@@ -55,6 +57,7 @@ package class ResumableStream: GRPCClientHandler {
 
     /// Sends the first request.
     func opened() {}
+    /// Handles a response from the current attempt.
     func received(_ message: ByteView) {}
     /// Called once, after an error that retrying can't fix.
     func failed(_ status: GRPCStatus) {}
@@ -73,7 +76,7 @@ package class ResumableStream: GRPCClientHandler {
                 path, metadata: client.metadata(fields + [("hasleader", "true")]), waitsForReady: true, handler: self)
             self.call = call
 
-            // The client was closed.
+            // A call that has already ended at this point means that the client was closed.
             if call.isEnded { return end(GRPCStatus(.cancelled, APIError.contextCanceled.text)) }
             opened()
         }
@@ -91,6 +94,7 @@ package class ResumableStream: GRPCClientHandler {
         open()
     }
 
+    /// Sends a message on the current attempt. Between attempts, the message is dropped.
     final func send(_ message: some WireMessage) {
         lastSendTime = client.loop.now
         call?.send(message)
@@ -102,13 +106,14 @@ package class ResumableStream: GRPCClientHandler {
         hasNewToken = false
     }
 
+    /// Handles a failed attempt by logging in again, scheduling another attempt, or ending the stream.
     private func retry(after status: GRPCStatus) {
         guard !hasEnded, !logInAgain(after: status) else { return }
         // Only retry transient errors. Those include a login that timed out during an outage, and an overloaded member.
         guard status.isUnavailable || status.code == .deadlineExceeded || status.apiError == .tooManyRequests
         else { return end(status) }
 
-        // The token may have expired since the call began.
+        // Try again after a delay. Discard the token too, since it may have expired while the stream was open.
         client.token = nil
         retryTimer.action = { [self] in open() }
         client.loop.deadlines.arm(retryTimer, after: backoff.next())
@@ -131,6 +136,7 @@ package class ResumableStream: GRPCClientHandler {
         client.loop.deadlines.cancel(retryTimer)
         retryTimer.action = nil
 
+        // Clear `call` before canceling it, so that `callEnded` doesn't treat this as a failure and retry.
         let old = call
         call = nil
         old?.cancel()
@@ -145,6 +151,7 @@ package class ResumableStream: GRPCClientHandler {
 
     private func cancelSlowAttempts() { while let old = slowAttempts.popLast() { old.call.cancel() } }
 
+    /// Ends the stream for good, and reports the error to the subclass.
     final func end(_ status: GRPCStatus) {
         guard !hasEnded else { return }
         cancel()

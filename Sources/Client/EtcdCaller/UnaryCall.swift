@@ -21,6 +21,7 @@ package import GRPC
 internal import HTTP
 package import Protobuf
 
+/// One request and all the attempts to deliver it, which share a deadline.
 package final class UnaryCall<Request: UnaryRequest> {
     private let request: Request
     private let client: EtcdCaller
@@ -45,6 +46,7 @@ package final class UnaryCall<Request: UnaryRequest> {
         self.done = done
     }
 
+    /// The nanoseconds until the deadline. It's at least 1, so a late attempt still gets a timeout.
     private var timeLeft: UInt64 { deadline > client.loop.now ? deadline - client.loop.now : 1 }
 
     /// Whether a member may have received the latest attempt. For a write, earlier attempts were never executed.
@@ -56,6 +58,7 @@ package final class UnaryCall<Request: UnaryRequest> {
         attempt?.cancel()
     }
 
+    /// Starts an attempt, logging in first if necessary.
     package func start() {
         guard !isCanceled else { return }
         // Every call needs a token first, except the login itself.
@@ -79,15 +82,18 @@ package final class UnaryCall<Request: UnaryRequest> {
         }
     }
 
+    /// Retries after a failed attempt if that's safe, and otherwise reports the error.
     private func failed(_ status: GRPCStatus) {
         guard !isCanceled else { return }
 
+        // A member doesn't execute a call whose token it rejects, so we can log in and resend it right away.
         if client.mustLogInAgain(after: status), !hasNewToken {
             hasNewToken = true
             attempt = nil
             return start()
         }
 
+        // For other errors, back off first. If the delay would use up the remaining time, report the error now.
         let delay = backoff.next()
         guard client.settings.retriesCalls, status.allowsRetry(Request.path, wasSent: wasSent), delay < timeLeft
         else {

@@ -43,8 +43,9 @@ extension EtcdCaller {
     }
 }
 
+/// A stream that carries a single watch, and tracks the revision to resume from.
 package final class Watcher: ResumableStream {
-    /// `startRevision` is the revision to expect next.
+    /// The request that each attempt sends. We advance its `startRevision` as responses arrive.
     private var request: WatchCreateRequest
     private let report: (Result<WatchResponse, GRPCStatus>) -> Void
     /// The response in which a member canceled the watch, if one did.
@@ -99,6 +100,8 @@ package final class Watcher: ResumableStream {
 
     /// Handles a member canceling the watch, for example because the user may not read the keys or the token expired.
     private func canceled(_ reason: String) {
+        // The reason can be a formatted gRPC status, "rpc error: code = ... desc = MESSAGE". Extract the message to see
+        // whether a new token would help.
         let error = reason.firstRange(of: "desc = ").map { String(reason[$0.upperBound...]) } ?? reason
         if !logInAgain(after: GRPCStatus(.unauthenticated, error)) { end(GRPCStatus(.cancelled, reason)) }
     }
@@ -107,10 +110,10 @@ package final class Watcher: ResumableStream {
     private func revisionAfter(_ response: WatchResponse) -> Revision? {
         if let last = response.events.last { return last.kv?.modRevision.next }
 
-        // A reply to `requestProgress` belongs to no particular watcher.
+        // A reply to `requestProgress` has watch ID -1, because it's addressed to the whole stream.
         if response.watchID == -1 { return nil }
 
-        // A watch from an earlier revision has not received anything yet when it is created.
+        // If the watch starts in the past, its events are still to come, so we mustn't skip to the current revision.
         if response.created, request.startRevision > .zero { return nil }
         return response.header.map { max($0.revision.next, request.startRevision) }
     }

@@ -78,7 +78,9 @@ extension EtcdClient {
             let source: Changes
             /// The request to resume with. It starts at the first revision that hasn't been added to `unread` yet.
             var request: WatchCreateRequest
+            /// The running watch, or nil if we need to start one.
             var responses: AsyncThrowingStream<[Event], any Error>.Iterator?
+            /// The changes from the latest response that the reader hasn't consumed yet.
             var unread: ArraySlice<Change> = []
 
             /// Waits for the next change.
@@ -124,6 +126,7 @@ extension EtcdClient {
             public mutating func next() async throws -> [Change]? {
                 guard let first = try await changes.next() else { return nil }
 
+                // A response never splits a revision, so the rest of this one is already buffered.
                 let others = changes.unread.prefix { $0.entry.modRevision == first.entry.modRevision }
                 changes.unread.removeFirst(others.count)
                 return [first] + others
@@ -133,6 +136,7 @@ extension EtcdClient {
 
     /// The changes from now on. It includes every write that begins after this function has returned.
     public func watch(_ keys: Keys) async throws -> Changes {
+        // Make a cheap linearizable read, just to learn the current revision.
         let now = try await thread.call(RangeRequest(key: keys.start, countOnly: true), writes: false)
         return watch(keys, after: now.header.revision)
     }
@@ -142,6 +146,7 @@ extension EtcdClient {
     /// To resume an earlier watch, pass its last ``Change`` instead. The revision alone isn't enough, because the same
     /// transaction may have changed more keys.
     public func watch(_ keys: Keys, after revision: Int64) -> Changes {
+        // Clamp the revision so that the next one is positive and doesn't overflow. To etcd, 0 would mean "from now".
         Changes(keys, from: Revision(rawValue: min(max(revision, 0), .max - 1)).next, of: self)
     }
 

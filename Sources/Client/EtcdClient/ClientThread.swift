@@ -32,6 +32,7 @@ final class ClientState {
 
     init(_ caller: EtcdCaller) { self.caller = caller }
 
+    /// Stops an operation if it's still running, and fails the task that's waiting for it.
     func stop(_ id: Int, isClosing: Bool) {
         guard let operation = running.removeValue(forKey: id) else { return }
         let mayHaveHappened = operation.stop()
@@ -39,14 +40,18 @@ final class ClientState {
     }
 }
 
+/// A handle to the client's thread, which any task can use.
 final class ClientThread: Sendable {
+    /// Work to run on the client's thread.
     typealias Job = @Sendable (ClientState) -> Void
+    /// The callback that receives an operation's result.
     typealias Done<Value> = (Result<Value, EtcdError>) -> Void
     /// Stops an operation, and returns whether it may have changed data.
     typealias Stop = () -> Bool
     /// Starts an operation, which reports its result to the callback. Returns a function that stops it.
     typealias Start<Value> = @Sendable (EtcdCaller, @escaping Done<Value>) throws -> Stop
 
+    /// How many responses a watch buffers for a slow reader before we cancel it (Changes.swift).
     private static let maxUnreadWatchResponses = 256
 
     let observer: EtcdClient.Observer
@@ -54,11 +59,13 @@ final class ClientThread: Sendable {
     private let mailbox = Mutex<Mailbox<Job>?>(nil)
     private let lastOperationID = Atomic(0)
 
+    /// Starts the thread, and blocks until it's ready for jobs or has rejected the settings.
     init(_ settings: ClientSettings, observer: @escaping EtcdClient.Observer) throws(EtcdError) {
         self.observer = observer
         let started = BinarySemaphore()
         let failure = Mutex<ClientSettingsError?>(nil)
 
+        // The event loop and the caller are confined to the new thread, so we have to create them there.
         _ = WorkerThread(named: "etcd-client") { [self] in
             let loop = EventLoop()
             defer { loop.close() }
@@ -78,6 +85,7 @@ final class ClientThread: Sendable {
         if let error = failure.withLock({ $0 }) { throw EtcdError(.invalid, error.description) }
     }
 
+    /// Fails all running operations and stops the thread, without waiting for it. It's safe to call this twice.
     func close() {
         mailbox.withLock { mailbox in
             mailbox?.post { state in
@@ -89,7 +97,7 @@ final class ClientThread: Sendable {
         }
     }
 
-    /// Returns false if the client is closed.
+    /// Queues a job for the client's thread. Returns false if the client is closed.
     @discardableResult
     private func post(_ job: @escaping Job) -> Bool { mailbox.withLock { $0?.post(job) != nil } }
 

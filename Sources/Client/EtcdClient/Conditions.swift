@@ -83,6 +83,7 @@ extension EtcdClient {
     public struct Operation: Sendable {
         /// Builds the request. This is deferred so that an invalid operation only throws when its transaction runs.
         let request: @Sendable () throws -> RequestOp.Request
+        /// Whether the operation can change data. A failed transaction that only reads is always safe to retry.
         var writes = true
 
         /// Reads keys. It sees what the earlier operations of its transaction have written.
@@ -184,6 +185,7 @@ extension EtcdClient {
             self.revision = revision
         }
 
+        /// Decodes a reply by pairing each operation in the branch that ran with its response.
         fileprivate init(_ reply: TxnResponse, to request: TxnRequest, revision: Int64) throws {
             let executed = reply.succeeded ? request.success : request.failure
             let results = try zip(executed, reply.responses).map { operation, result -> OperationResult in

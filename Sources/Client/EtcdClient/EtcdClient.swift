@@ -62,6 +62,7 @@ public final class EtcdClient: Sendable {
             throw EtcdError(.invalid, "endpoint \(plain): with certificates, it must begin with https://")
         }
 
+        // Cap the timeout at about 31 years, so that it fits in 64 bits as nanoseconds.
         var settings = ClientSettings(endpoints: endpoints)
         let maxTimeoutNanoseconds = 1e18
         settings.requestTimeout = UInt64(min(timeout / .nanoseconds(1), maxTimeoutNanoseconds))
@@ -69,6 +70,7 @@ public final class EtcdClient: Sendable {
         settings.tls = certificates?.files ?? TLSFiles()
         settings.serverName = certificates?.serverName
 
+        // Fail over from members that have no leader, and prepare for many tasks making calls at once.
         settings.requiresLeader = true
         settings.addsConnections = true
         settings.sharesLogins = true

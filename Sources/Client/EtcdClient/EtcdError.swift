@@ -59,7 +59,8 @@ public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
         EtcdError(.closed, "the client was closed", mayHaveHappened: mayHaveHappened)
     }
 
-    /// `afterWrite` says whether a member may have received a write.
+    /// Classifies a failed call. `requestBytes` is the request's encoded size, and `afterWrite` says whether a member
+    /// may have received a write.
     init(_ status: GRPCStatus, requestBytes: Int? = nil, afterWrite: Bool = false) {
         // etcd's protocol identifies errors by their text. When a member cancels a watch, that text is wrapped in a
         // formatted gRPC status.

@@ -90,6 +90,7 @@ extension EtcdClient {
 
         /// The keys from this one on, in the order of their bytes.
         public static func from(_ first: some EtcdBytes) -> Keys {
+            // Keys can't be empty, so the lowest possible start is a single zero byte.
             Keys(start: max(ByteSlice(of: first), [0]), end: [0])
         }
 
@@ -106,6 +107,7 @@ extension EtcdClient {
             // Appending a zero byte gives the smallest possible key after the entry's.
             let next = max(start, ByteSlice(entry.keyBytes + [0]))
 
+            // If this is a single key and we've passed it, return an empty range.
             return next == start ? self : Keys(start: next, end: end.isEmpty ? next : end)
         }
     }
@@ -211,6 +213,7 @@ extension EtcdClient {
 }
 
 extension RangeRequest {
+    /// Builds the request for a read. Throws if a limit, revision or upper bound isn't positive.
     init(_ keys: EtcdClient.Keys, limit: Int?, at revision: Int64?, _ options: [EtcdClient.ReadOption]) throws {
         // To etcd, zero means that there is no limit or bound.
         func positive(_ number: Int64?) throws -> Int64 {

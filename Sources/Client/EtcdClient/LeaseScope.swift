@@ -33,7 +33,9 @@ final class LeaseScope: Sendable {
     private struct State {
         /// The operation IDs of the lease renewal and the lock watch on the client's thread.
         var operationIDs: [Int] = []
+        /// The task that runs the user's function, once it has started.
         var work: Task<Void, Never>?
+        /// The first error from those operations, or nil while we still hold the lease and lock.
         var loss: EtcdError?
     }
 
@@ -58,18 +60,21 @@ final class LeaseScope: Sendable {
         // Keep renewing even if the caller is canceled, because `body` may need time to stop.
         defer { for id in state.withLock({ $0.operationIDs }) { thread.cancel(id) } }
         return try await withoutActuallyEscaping(body) { body in
+            // Start the task. If the lease was lost before we stored it, nothing has canceled it yet, so check now.
             let borrowed = BorrowedClosure<Value>()
             borrowed.body = body
             let work = Task { await borrowed.run(isolation: isolation) }
             state.withLock { $0.work = work }
             cancelWorkIfLost()
 
+            // Wait for it to finish. An unstructured task doesn't inherit cancellation, so we forward the caller's.
             await withTaskCancellationHandler {
                 await work.value
             } onCancel: {
                 work.cancel()
             }
 
+            // A loss overrides even a successful result, since part of `body` may have run without the lease or lock.
             try throwIfLost()
             return try borrowed.result!.get()
         }

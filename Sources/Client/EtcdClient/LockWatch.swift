@@ -17,6 +17,7 @@ internal import EventLoop
 internal import GRPC
 internal import Identifiers
 
+/// Calls `onLoss` if a lock's key is deleted, or if a permanent error stops us from watching it.
 final class LockWatch {
     private static let deleted = EtcdError(.leaseLost, "the client's key was deleted while it held the lock")
     private static let retryDelayNanoseconds: UInt64 = 100_000_000
@@ -33,7 +34,7 @@ final class LockWatch {
         self.onLoss = onLoss
     }
 
-    /// Call this after a loss, too: the step in progress retains this object.
+    /// Stops watching. Call this even after a loss, to break the retain cycle with the step in progress.
     func cancel() {
         cancelStep()
         cancelStep = {}
@@ -54,6 +55,8 @@ final class LockWatch {
         cancelStep = watcher.cancel
     }
 
+    /// Checks the key after a compaction. If its create revision is unchanged, it was never deleted and we resume
+    /// watching.
     private func read() {
         let request = RangeRequest(key: ByteSlice(lock.key))
         let call = UnaryCall(request, of: caller, timeout: caller.settings.requestTimeout) { [self] result in

@@ -57,6 +57,7 @@ extension EtcdClient {
 }
 
 extension EtcdCaller {
+    /// Forwards this caller's retries and connection changes to an observer.
     func report(to observer: @escaping EtcdClient.Observer) {
         retryObserver = { observer(.retrying(call: callName($0), reason: $1.message)) }
         channel.observer = { endpoint, change in

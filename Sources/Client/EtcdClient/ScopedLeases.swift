@@ -18,7 +18,7 @@ extension EtcdClient {
     public struct Lease: Hashable, Sendable {
         /// The lease ID, which is unique within the cluster.
         public let id: Int64
-        /// In seconds. Known only if this value is the result of a grant.
+        /// The TTL in seconds. It's only known if this value came from a grant.
         var ttl: Int64?
 
         /// Refers to an existing lease by its ID. It may have been granted to any client.
@@ -82,6 +82,7 @@ extension EtcdClient {
         }
     }
 
+    /// Implements `withLease`. It also passes the scope to `body`, so that a lock can add its watch to it.
     func withLeaseScope<Value>(
         ttl: Duration, isolation: isolated (any Actor)?, _ body: (Lease, LeaseScope) async throws -> Value
     ) async throws -> Value {
@@ -104,6 +105,7 @@ extension EtcdClient {
         let seconds = ttl.components.seconds + (ttl.components.attoseconds > 0 ? 1 : 0)
         // A lease whose reply was lost has no keys and expires, so asking again is harmless.
         return try await retryingWhileUnavailable(atMost: 3) {
+            // Count the TTL from before the request, so our deadline is never later than the cluster's.
             let sent = EventLoop.preciseNow
             let granted = try await self.thread.call(LeaseGrantRequest(ttl: seconds), writes: false) { granted in
                 scope?.depend(on: "LeaseKeepAlive", Lease(granted).renewals(since: sent))
@@ -146,6 +148,7 @@ extension EtcdClient {
     public func state(of lease: Lease) async throws -> LeaseState? {
         let reply = try await thread.call(LeaseTimeToLiveRequest(id: lease.leaseID, keys: true), writes: false)
 
+        // etcd reports a TTL of -1 for a lease that doesn't exist.
         guard reply.ttl >= 0 else { return nil }
         return LeaseState(
             remaining: .seconds(reply.ttl), ttl: .seconds(reply.grantedTTL), keys: reply.keys.map(\.array))

@@ -80,6 +80,7 @@ extension EtcdClient {
         try await withLeaseScope(ttl: ttl, isolation: isolation) { lease, scope -> Value? in
             guard let (lock, revision) = try await acquire(name, value, with: lease, waits: waits) else { return nil }
 
+            // We have the lock. Watch our key, so that `body` is canceled if someone deletes it.
             scope.depend(on: "Watch") { caller, done in
                 let watch = LockWatch(lock, of: caller) { done(.failure($0)) }
                 watch.watch(after: revision)
@@ -129,6 +130,7 @@ extension EtcdClient {
         }
     }
 
+    /// Returns the oldest key in a queue, and the revision at which we read it.
     private func leader(in queue: Keys) async throws -> (entry: Entry?, revision: Int64) {
         let oldest = RangeRequest(
             key: queue.start, rangeEnd: queue.end, limit: 1, sortOrder: .ascend, sortTarget: .create)
@@ -136,7 +138,8 @@ extension EtcdClient {
         return (try reply.firstInQueue().map(Entry.init), reply.header.revision)
     }
 
-    /// Joins the queue, and waits until this client's key is at the front. Each request is safe to retry.
+    /// Joins the queue, and waits until our key is at the front. Returns the lock and a revision at which we held it,
+    /// or nil if it's taken and `waits` is false. Each request is safe to retry.
     private func acquire(_ name: ByteSlice, _ value: ByteSlice, with lease: Lease, waits: Bool) async throws
         -> (lock: Lock, heldAt: Int64)?
     {
@@ -150,10 +153,12 @@ extension EtcdClient {
         while true {
             let reply = try await retryingWhileUnavailable { try await thread.call(findPredecessor, writes: false) }
 
+            // The transaction only runs the read if our own key is still there.
             guard case .responseRange(let range) = reply.responses.first?.response else {
                 throw EtcdError(.leaseLost, "the client's key was deleted while it waited for the lock")
             }
 
+            // If no one is ahead of us, we hold the lock.
             guard let predecessor = try range.firstInQueue() else {
                 return (
                     Lock(key: queueKey.key.array, lease: lease, revision: queueKey.rev.rawValue), reply.header.revision
@@ -164,7 +169,7 @@ extension EtcdClient {
         }
     }
 
-    /// Also returns after a compaction, which may hide a change.
+    /// Waits until one of the keys changes. It also returns after a compaction, which may have hidden a change.
     private func waitForChange(of keys: Keys, after revision: Int64) async throws {
         var changes = watch(keys, after: revision).makeAsyncIterator()
         do { _ = try await changes.next() } catch let error as EtcdError where error.kind == .compacted {}

@@ -10,6 +10,7 @@
 // READ NEXT  Help.swift
 
 package struct CommandFailure: Error, Sendable {
+    /// The kinds of failure. Each raw value is an exit code from the table above.
     package enum Cause: Int32, Sendable {
         case general = 1
         case connection = 2

@@ -42,6 +42,7 @@ package struct Command: Sendable {
     /// The output formats this command accepts. One that only prints plain text may accept a format and ignore it.
     let formats: [OutputFormat]
     package let subcommands: [Command]
+    /// Runs the command. Nil for a group that only contains subcommands.
     private(set) var action: Action?
 
     package init(
@@ -137,6 +138,7 @@ package struct Tool: Sendable {
 
     /// Runs a command line, and returns the exit code.
     package func run(_ words: [String], environment: [(name: String, value: String)]) -> Int32 {
+        // The shell calls this hidden command when the user presses Tab (Completion.swift).
         if words.first == "__complete" {
             StandardStream.output.write(completions(of: Array(words.dropFirst())).map { $0 + "\n" }.joined())
             return 0
@@ -169,6 +171,8 @@ package struct Tool: Sendable {
         let wantsHelp = rest.first == "help"
         if wantsHelp { rest.removeFirst() }
 
+        // Walk down the tree, consuming one command name per level. Flags can come before or between the names, so we
+        // leave them in `rest` and parse them once we know the command.
         while !choices.isEmpty, let index = firstArgument(in: rest) {
             guard let next = matchingCommand(rest[index], of: choices) else {
                 throw unknownCommandFailure(rest[index], path, choices)
@@ -187,10 +191,12 @@ package struct Tool: Sendable {
             let word = words[index]
             guard word.hasPrefix("-"), word.count > 1 else { return index }
 
+            // Skip the flag, and also the next word if that's its value. `--limit=3` and `-wjson` include their values.
             let isLong = word.hasPrefix("--")
             let includesValue = isLong ? word.contains("=") : word.count > 2
 
-            // The flag may belong to a command that follows.
+            // A Boolean flag takes no separate value. We don't know the command yet, so look among every command's
+            // flags.
             func matchesWord(_ flag: Flag) -> Bool {
                 isLong ? flag.name == word.dropFirst(2) : flag.short == word.dropFirst().first
             }
@@ -200,17 +206,20 @@ package struct Tool: Sendable {
         return nil
     }
 
+    /// The global flags, followed by those of every command in the tree.
     private var everyFlag: [Flag] {
         func flags(of commands: [Command]) -> [Flag] { commands.flatMap { $0.flags + flags(of: $0.subcommands) } }
         return self.flags + flags(of: commands)
     }
 
+    /// Returns the command with this name, or else the only one that has it as a prefix.
     private func matchingCommand(_ word: String, of commands: [Command]) -> Command? {
         if let exact = commands.first(where: { $0.name == word }) { return exact }
         let prefixMatches = commands.filter { $0.name.hasPrefix(word) }
         return prefixMatches.count == 1 ? prefixMatches[0] : nil
     }
 
+    /// Builds the error for an unknown command, suggesting its replacement or a similar name if there is one.
     private func unknownCommandFailure(_ word: String, _ path: [Command], _ choices: [Command]) -> CommandFailure {
         let location = ([name] + path.map(\.name)).joined(separator: " ")
         if let replacement = replacement((path.map(\.name) + [word]).joined(separator: " ")) {

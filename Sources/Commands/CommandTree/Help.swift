@@ -47,6 +47,7 @@ extension Tool {
         text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     }
 
+    /// Formats a titled, indented section. Returns an empty string if it has no content.
     private func section(_ title: String, _ lines: [String]) -> String {
         guard lines.contains(where: { !$0.isEmpty }) else { return "" }
         return "\(title):\n" + lines.map { ($0.isEmpty ? "" : "    " + $0) + "\n" }.joined() + "\n"
@@ -63,6 +64,7 @@ extension Tool {
         return rows
     }
 
+    /// Formats rows so that their descriptions line up.
     private func columns(_ rows: [HelpRow]) -> [String] {
         let gap = 3
         let width = rows.map(\.name.count).max() ?? 0
@@ -100,6 +102,8 @@ private func editDistance(_ left: String, _ right: String) -> Int {
     // The distances from the part of `left` processed so far to each prefix of `right`.
     var row = Array(0...right.count)
 
+    // Update the row in place for each letter. A cell is the cheapest of a substitution (from the cell diagonally above
+    // it), a deletion (from the one above) and an insertion (from the one to its left).
     for letter in left {
         var diagonal = row[0]
         row[0] += 1

@@ -13,6 +13,7 @@
 
 internal import GoText
 
+/// A parsed command line.
 package struct Invocation: Sendable {
     package let tool: Tool
     /// The groups and the command. Empty for the tool itself.
@@ -22,6 +23,7 @@ package struct Invocation: Sendable {
     package private(set) var separator: Int?
     /// The flags that the user has set, on the command line or by a variable.
     private var explicitValues: [String: String] = [:]
+    /// The flags this command accepts, by name. A command's flag shadows a global one with the same name.
     private let flags: [String: Flag]
 
     package var command: Command? { path.last }
@@ -46,6 +48,7 @@ package struct Invocation: Sendable {
 
     // MARK: Values
 
+    /// Returns a flag's value as text, or its default if the user didn't set it.
     package subscript(name: String) -> String {
         guard let flag = flags[name] else { preconditionFailure("CommandTree-C1: the flag \(name) is not declared") }
         return explicitValues[name] ?? flag.initial
@@ -67,6 +70,7 @@ package struct Invocation: Sendable {
 
     package var format: OutputFormat { OutputFormat(rawValue: self["write-out"]) ?? .simple }
 
+    /// Throws if the output format is unknown, or the command doesn't support it.
     func checkFormat() throws(CommandFailure) {
         guard flags["write-out"] != nil else { return }
         guard let format = OutputFormat(rawValue: self["write-out"]) else {
@@ -97,6 +101,7 @@ package struct Invocation: Sendable {
         }
     }
 
+    /// Parses `--limit=3`, `--limit 3` or a Boolean flag. A separate value is consumed from `rest`.
     private mutating func parseLongFlag(_ word: String, _ rest: inout ArraySlice<String>) throws(CommandFailure) {
         let parts = word.dropFirst(2).split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         guard let name = parts.first, !name.isEmpty, !name.hasPrefix("-") else {
@@ -132,6 +137,7 @@ package struct Invocation: Sendable {
         }
     }
 
+    /// Validates and stores a value. Repeating a list flag appends to it, and for other flags the last value wins.
     private mutating func set(_ flag: Flag, to text: String) throws(CommandFailure) {
         if let problem = flag.problem(with: text) {
             let name = (flag.short.map { "-\($0), " } ?? "") + "--" + flag.name

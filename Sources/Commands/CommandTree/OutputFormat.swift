@@ -18,6 +18,7 @@ internal import GoText
 package enum OutputFormat: String, Sendable {
     case simple, fields, json, protobuf, table, yaml
 
+    /// The formats that etcd's own tools have too.
     package static let etcdFormats: [OutputFormat] = [.simple, .fields, .json, .protobuf, .table]
 
     static let list = "simple, fields, json, protobuf, table, yaml"
@@ -26,6 +27,7 @@ package enum OutputFormat: String, Sendable {
         "set the output format (fields, json, protobuf, simple, table, yaml)")
 }
 
+/// Collects a command's output as lines, fields or tables.
 package struct OutputBuffer: ~Copyable {
     package var bytes = ByteBuffer()
 
@@ -69,6 +71,7 @@ package struct OutputBuffer: ~Copyable {
             return max(titles[column].count, cellWidths.max() ?? 0)
         }
 
+        // Every cell has at least one space of padding on each side, so a column's border is two characters wider.
         func space(_ count: Int) -> String { String(repeating: " ", count: max(1, count)) }
         let border = "+" + widths.map { String(repeating: "-", count: $0 + 2) + "+" }.joined()
         let titleCells = zip(titles, widths).map { title, width in

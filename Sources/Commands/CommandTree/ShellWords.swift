@@ -87,6 +87,8 @@ extension Invocation {
 /// Joins words into a command that can be pasted into a shell, quoting them where needed.
 package func commandLine(_ words: [String]) -> String { words.map(shellWord).joined(separator: " ") }
 
+/// Wraps a word in single quotes, unless it only has plain characters. A shell has no escapes inside single quotes, so
+/// an embedded quote becomes '\'' (close the quotes, add an escaped one, and reopen them).
 private func shellWord(_ word: String) -> String {
     let isPlain = word.allSatisfy { $0.isLetter || $0.isNumber || "-_./:,=@%+[]".contains($0) }
     guard word.isEmpty || !isPlain else { return word }

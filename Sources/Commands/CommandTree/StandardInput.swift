@@ -31,6 +31,7 @@ package enum StandardInput {
         StandardStream.error.write(prompt)
         guard Keyboard.isTerminal else { return line() }
 
+        // Raw mode turns off the terminal's echo, but also its line editing, so we handle the control keys ourselves.
         var typed: [UInt8] = []
         let isComplete = Keyboard.raw {
             while case .bytes(let key) = Keyboard.read(upTo: 1) {
@@ -60,7 +61,7 @@ package struct InputLines {
 
     package mutating func append(_ bytes: [UInt8]) { buffer += bytes }
 
-    /// Nil if the line is not complete yet.
+    /// Removes and returns the first buffered line, without blocking. Nil if there's no complete line yet.
     package mutating func take() -> String? {
         guard let end = buffer.firstIndex(of: UInt8(ascii: "\n")) else { return nil }
         defer { buffer.removeFirst(end + 1) }

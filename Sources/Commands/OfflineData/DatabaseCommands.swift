@@ -77,6 +77,7 @@ extension SavedDatabase {
         }
     }
 
+    /// Prints each bucket's entry count, and the total size of its keys and values.
     fileprivate func writeBuckets(to output: inout OutputBuffer) throws {
         var rows: [[String]] = []
         try forEach(in: version.root) { bucket in
@@ -92,6 +93,7 @@ extension SavedDatabase {
         output.table(["bucket", "entries", "size"], rows)
     }
 
+    /// Prints one line for each entry in a bucket.
     fileprivate func writeEntries(of name: String, to output: inout OutputBuffer) throws {
         let key = ByteSlice(utf8: name)
         guard let tree = try version.root.bucket(key.view) else {
@@ -121,6 +123,7 @@ extension SavedDatabase {
         return "\(stored.revision)  put \(key), version \(keyValue.version), \(size)\(lease)"
     }
 
+    /// Prints how many pages are leaves, branches, meta pages and free.
     fileprivate func writePages(to output: inout OutputBuffer) throws {
         let nodes = try version.nodes()
         let totalPages = Int(version.meta.highWater)
@@ -130,6 +133,7 @@ extension SavedDatabase {
         }
         func size(_ pages: Int) -> String { GoText.size(Int64(pages * version.meta.pageSize)) }
 
+        // The file starts with two meta pages. We count every other page that isn't part of a tree as free.
         let metaPages = 2
         let freePages = totalPages - metaPages - nodes.reduce(0) { $0 + $1.pages }
         output.table(
@@ -143,6 +147,7 @@ extension SavedDatabase {
             ])
     }
 
+    /// Checks the B+tree and every revision in it, and prints a summary. Throws if the database is corrupt.
     fileprivate func checkEverything(_ output: inout OutputBuffer) throws {
         let store: Store
         do { store = try checkedStore() } catch {

@@ -91,13 +91,15 @@ package struct StoppedMember {
 // MARK: - Defragmentation
 
 extension StoppedMember {
-    /// Returns the size of the database before and afterwards.
+    /// Defragments the database, and returns its size in bytes before and after.
     func defragment() throws(CommandFailure) -> (before: Int, after: Int) {
         let database = try openDatabase()
         return try attempt {
             var backend = try database.backend()
             let before = backend.byteCount
 
+            // A server defragments in small steps so it can keep serving requests. We run the same steps back to back,
+            // and commit whenever the work pauses.
             var work = Defragmentation()
             while true {
                 var slice = Budget(WorkLimits().slice)
@@ -109,7 +111,7 @@ extension StoppedMember {
 }
 
 extension Command {
-    /// The flag of the commands that call `StoppedMember.named`.
+    /// The `--data-dir` flag, which every command that calls `StoppedMember.named` must declare.
     package static let dataDirectory = Flag("data-dir", .text, "the data directory of a member that is not running")
 
     /// `online` defragments running servers. It is used if endpoints are given, but no data directory.
@@ -124,6 +126,7 @@ extension Command {
         }
     }
 
+    /// Defragments the database in `--data-dir`, and reports how its size changed.
     package static func defragmentFiles(_ invocation: Invocation) throws(CommandFailure) {
         let member = try StoppedMember.named(by: invocation)
         let (before, after) = try member.defragment()
@@ -184,6 +187,8 @@ extension StoppedMember {
         return try attempt {
             var backend = try database.backend()
 
+            // The storage version was only added in etcd 3.6. Without one, we recognize a 3.5 database by its Raft term
+            // and configuration, which earlier releases didn't store.
             let currentVersion = try Membership.storageVersion(in: backend) ?? .v3_5
             let changesVersion = currentVersion != target
             if !isForced, changesVersion, backend.applied.confState == nil || backend.applied.term == .zero {
@@ -192,6 +197,8 @@ extension StoppedMember {
                     hint: "Start the member with etcd 3.5 once.")
             }
 
+            // Check that the target release can start from the WAL. A freshly restored directory has no cluster version
+            // yet, so we set that too.
             if !isForced {
                 let clusterVersion = try checkLog(Self.log(of: directory, elsewhere: log), backend, for: target)
                 if clusterVersion == nil, changesVersion { try Membership.setVersionOfNewCluster(target, in: &backend) }
@@ -209,14 +216,16 @@ extension StoppedMember {
         let (snapshot, contents) = try read(log: log)
         var members = try Membership(of: Metadata(decoding: contents.metadata), snapshot, orStoredIn: backend)
 
-        // Replay the WAL's announcements. The target must understand each one's format, and the cluster version must
-        // never exceed the target along the way.
+        // Replay the entries that announce cluster versions and member attributes. The target must understand each
+        // one's format, and the cluster version must never exceed the target along the way.
         var isReadable = members.version ?? .oldest <= target
         for entry in contents.entries {
             guard let form = members.readAnnouncement(entry) else { continue }
             if !Release(target).reads.contains(form) || members.version ?? .oldest > target { isReadable = false }
         }
 
+        // The target must be the final cluster version or the next one up. A cluster that hasn't decided on its version
+        // yet can go to any.
         guard let version = members.version else { return nil }
         if version > target {
             throw CommandFailure(
@@ -240,6 +249,7 @@ extension StoppedMember {
 }
 
 extension FileSystem {
+    /// Copies a file and fsyncs the copy. Throws if the target already exists.
     package func copy(_ source: String, to target: String) throws(DiskError) {
         let source = try open(source, .reading)
         let target = try open(target, .creatingNew)

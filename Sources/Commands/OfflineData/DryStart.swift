@@ -21,6 +21,7 @@ extension StoredLog {
     /// Returns the membership at the start of the log, or throws the `StopReason` that a real startup would. If there's
     /// no database, the member gets an empty one, as it would in a server.
     package func dryStart(with localDatabase: SavedDatabase?) throws -> Membership {
+        // A database received in a snapshot from the leader takes the place of the member's own.
         if let database = try receivedDatabase.map(SavedDatabase.init) ?? localDatabase {
             defer { withExtendedLifetime(database) {} }
             return try restoreMember(from: database.backend())
@@ -33,6 +34,7 @@ extension StoredLog {
         return try restoreMember(from: Backend(BoltFile(mapping: mapping.view, fileLength: empty.count)))
     }
 
+    /// Constructs a member only to run its startup checks, and returns its membership.
     private func restoreMember(from backend: consuming Backend) throws -> Membership {
         let members = try Member.checkedMembership(of: owner, snapshot, persistentState.entries, backend)
         _ = try Member(

@@ -33,6 +33,7 @@ extension Command {
         try dump(logDirectory(in: invocation.arguments[0]))
     }
 
+    /// Prints each WAL segment's name and records. If it hits corruption, it still prints the records before it.
     private static func dump(_ directory: String) throws(CommandFailure) {
         try attempt {
             let disk = FileSystem()
@@ -55,6 +56,7 @@ extension Command {
         }
     }
 
+    /// Returns a one-line description of a record, or nil for those we omit, such as checksums.
     private static func describe(_ record: LogRecord) -> String? {
         let data = ByteSlice(copying: record.data)
         do {
@@ -71,6 +73,7 @@ extension Command {
             case .snapshot:
                 let snapshot = try SnapshotRecord(decoding: data)
 
+                // A new WAL starts with a placeholder snapshot record at index 0.
                 return snapshot.index == .zero ? nil : "snapshot \(snapshot.index)@\(snapshot.term)"
             case .crc, .invalid, .unrecognized: return nil
             }
@@ -94,6 +97,8 @@ extension Entry {
             return "\(change.type) \(change.nodeID) \(change.context.printable)"
         }
 
+        // A normal entry is a new leader's no-op, a v3 request or a v2 request. Nothing marks which, so try each in
+        // turn.
         if data.isEmpty { return "a new leader begins its term" }
         if let request = try? InternalRaftRequest(decoding: data), let command = request.command {
             return command.summary

@@ -58,9 +58,10 @@ extension Command {
 
 /// A database whose structure is intact. (Its pages have no checksums, so a changed value would not show.)
 private struct CheckedDatabase {
+    /// Nil if the database is missing or empty.
     var file: SavedDatabase?
     var applied = AppliedState()
-    /// The newest revision, which may lack the last entries of the log.
+    /// The database's latest revision. The WAL may have later writes that aren't included.
     var revision = Revision.zero
 
     /// A missing database counts as an empty one, because a start creates it and fills it from the log.
@@ -78,14 +79,16 @@ private struct CheckedDatabase {
 /// A member that can start from its data directory.
 private struct RemainingMember {
     let directory: String
-    /// Nil if the log is in the data directory.
+    /// The separate WAL directory, or nil if the WAL is in the data directory.
     let log: String?
     /// The members of the cluster according to this log.
     let cluster: Membership
+    /// The term and index of the last entry in its Raft log, or of its snapshot if there are no entries.
     let last: LogPosition
     /// The last entry that this member knew to be committed.
     let committed: LogIndex
     let revision: Revision
+    /// Whether the WAL ends in an incomplete write, which startup would discard.
     let hasTornWrite: Bool
 
     /// Dry-runs the member's startup, and throws the error that a server would.
@@ -137,14 +140,18 @@ private struct LostQuorum {
         sources.append(directory)
         if let log { sources.append(log) }
 
+        // Check the database, and then dry-run a startup. If the first step throws, `database` stays nil.
         var database: CheckedDatabase?
         do {
             database = try CheckedDatabase(path)
             members.append(try RemainingMember(directory, log: log, database!))
         } catch let stop as StopReason where stop.fault == nil {
-            // Advice that ignored this directory could lose the writes that only it has.
+            // Startup failed for some reason other than corruption. Give up, because advice that ignored this directory
+            // could lose writes that only it has.
             throw CommandFailure("this server cannot start from \(directory): \(stop)")
         } catch {
+            // The directory is corrupt. If only the database is at fault and the member can start with an empty one,
+            // then replaying the WAL will rebuild it.
             let stop = error as? StopReason
             let isDatabaseCorrupt = database == nil || stop?.fault == .databaseCorrupt
             let isLogComplete = (try? RemainingMember(directory, log: log, CheckedDatabase())) != nil
@@ -157,6 +164,7 @@ private struct LostQuorum {
             highestCorruptIndex = max(highestCorruptIndex, database?.applied.index ?? .zero)
         }
 
+        // Put the most up-to-date log first. That comparison only makes sense within one cluster.
         members.sort { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
         for member in members where member.cluster.clusterID != members[0].cluster.clusterID {
             throw CommandFailure(
@@ -165,6 +173,7 @@ private struct LostQuorum {
         }
     }
 
+    /// Prints the state of each directory, followed by the advice.
     func write(to output: inout OutputBuffer) {
         if !members.isEmpty {
             output.table(
@@ -194,6 +203,7 @@ private struct LostQuorum {
             return
         }
 
+        // If a majority of the voters is intact, they form a quorum and only need to be restarted.
         guard let newest = members.first else { return writeSalvage(to: &output) }
         let voters = newest.cluster.voters
         let intactVoters = Set(members.map(\.cluster.ownID)).intersection(voters).count
@@ -207,6 +217,8 @@ private struct LostQuorum {
             return output.line("\(majority) has every acknowledged write. Start \(whichMembers)\(followUp).")
         }
 
+        // Otherwise, one member has to continue alone. But if a corrupt directory has applied entries that this member
+        // lacks, that would discard committed writes, so we recommend a salvage instead.
         guard newest.last.index >= highestCorruptIndex else { return writeSalvage(to: &output) }
         writeForcedStart(of: newest, to: &output)
     }
@@ -219,6 +231,7 @@ private struct LostQuorum {
         output.line("     " + commandLine(["etcdutl", "salvage"] + sources + ["--data-dir", "salvaged.etcd"]))
     }
 
+    /// Prints the steps to back up a survivor, restart it as a one-member cluster, and add the others back.
     private func writeForcedStart(of newest: RemainingMember, to output: inout OutputBuffer) {
         let kind = corrupt.isEmpty ? "log" : "intact log"
         output.line("If the others cannot come back, continue with \(newest.directory), which has the newest \(kind).")

@@ -19,17 +19,20 @@ internal import Membership
 internal import Salvage
 internal import TLS
 
+/// The options for restoring one member. Set them, and then call `run`.
 package struct Restore {
     /// A saved snapshot, or a copy of a database.
     package var source: String
+    /// The data directory to create.
     package var directory: String
     /// A separate WAL directory, for example on a faster disk. Nil to keep the WAL in the data directory.
     package var logDirectory: String?
     package var name = "default"
     /// All members of the new cluster, as in `--initial-cluster`.
     package var cluster = "default=http://localhost:2380"
+    /// The cluster token, which goes into the new member and cluster IDs.
     package var token = "etcd-cluster"
-    /// Nil for the URLs in `cluster`.
+    /// This member's peer URLs, or nil to use those in `cluster`.
     package var advertisedURLs: [String]?
     package var skipsHashCheck = false
     /// How much to add to the revision of the snapshot.
@@ -46,6 +49,7 @@ package struct Restore {
         self.directory = directory
     }
 
+    /// Verifies the snapshot, and creates the data directory from it.
     package func run() throws(CommandFailure) -> RestoredMember {
         try checkDirectories()
         let saved = try SavedDatabase(source)
@@ -58,7 +62,8 @@ package struct Restore {
         }
     }
 
-    /// `fill` creates the database at a path, and returns its revision.
+    /// Creates the data directory, and cleans up on failure. `fill` writes the database to the path it's given and
+    /// returns its revision. `bytes` is the address space to reserve for mapping it.
     func run(reserving bytes: Int, _ fill: (String) throws -> Revision) throws(CommandFailure) -> RestoredMember {
         let founder = try checkMembers()
         let newDirectories = [directory, logDirectory].compactMap { $0.flatMap(firstMissingDirectory) }
@@ -91,6 +96,7 @@ package struct Restore {
         if let logDirectory { try checkIsEmpty(logDirectory, "wal-dir") }
     }
 
+    /// Validates the member flags, and derives the new cluster's IDs from them.
     func checkMembers() throws(CommandFailure) -> FoundingMember {
         do throws(InitialMembersError) {
             return try FoundingMember(name, of: cluster, token: token, advertisedURLs: advertisedURLs) {
@@ -118,10 +124,11 @@ package struct Restore {
 
     // MARK: Writing
 
+    /// Where we build the data directory's contents before moving them into place.
     private var staging: String { joinPath(directory, "restoring") }
     /// Where a salvage saves the corrupt values that it omitted.
     var wrongValuesDirectory: String { joinPath(directory, "wrong-values") }
-    /// Nil if the log is in `staging`.
+    /// Where we build a separate WAL directory. Nil if the WAL is in `staging`.
     var stagedLog: String? {
         logDirectory.map { sibling(of: $0, ".restoring") }
     }
@@ -136,7 +143,7 @@ package struct Restore {
     private func create(
         _ founder: FoundingMember, reserving bytes: Int, _ fill: (String) throws -> Revision
     ) throws -> RestoredMember {
-        // An earlier restore may have been interrupted.
+        // Build the database and WAL in the staging directories, first removing any WAL left by an interrupted restore.
         if let stagedLog, disk.contains(stagedLog) { try disk.removeTree(stagedLog) }
         let files = DataDirectory(staging, logDirectory: stagedLog, on: disk, reserving: max(bytes, reservedBytes))
         try files.prepare()
@@ -165,6 +172,7 @@ package struct Restore {
         return RestoredMember(settings: self, urls: founder.urls, data: data)
     }
 
+    /// Copies the snapshot's pages without its trailing checksum. Shows progress in a terminal if it's large.
     private func copy(_ saved: SavedDatabase, to path: String) throws(DiskError) {
         let file = try disk.open(path, .creatingNew)
         var pages = CopyStream(saved.version)

@@ -55,6 +55,7 @@ extension Command {
         let revisionBump = restore.revisionBump > 0 ? restore.revisionBump : defaultRevisionBump
         restore.revisionBump = 0
 
+        // Unless the user describes the new cluster, we'll reuse an old member's name and peer URLs.
         let continuesAsOldMember =
             !invocation.isGiven("initial-cluster") && !invocation.isGiven("initial-advertise-peer-urls")
         // The checks below need a peer URL. Use a placeholder until we've read the real one from the sources.
@@ -115,6 +116,7 @@ extension Restore {
         token = Randomness.bytes(16).hex
     }
 
+    /// Throws if the result would reuse the old cluster's ID or an old member's ID (see `chooseToken`).
     fileprivate func checkIsNewCluster(_ old: SalvageFindings) throws(CommandFailure) {
         let new = try checkMembers().members
         guard new.clusterID == old.clusterID || old.members.contains(where: { $0.id == new.ownID }) else { return }
@@ -133,6 +135,7 @@ extension Restore {
         }
         guard let member, !member.peerURLs.isEmpty else { return }
 
+        // The name and URLs may come from corrupt files, so only adopt them if they're valid.
         var changed = self
         if !member.name.isEmpty { changed.name = member.name }
         changed.cluster = member.peerURLs.map { "\(changed.name)=\($0)" }.joined(separator: ",")
@@ -143,6 +146,7 @@ extension Restore {
 /// The memory-mapped source files. Salvaged data points into them, so it's only valid while this object is alive.
 final class SalvageFiles {
     private(set) var sources: [SalvageSource] = []
+    /// Problems we noticed while opening the files, for the report.
     private(set) var remarks: [String] = []
     /// The first source that is a data directory.
     private(set) var dataDirectory: String?
@@ -150,6 +154,7 @@ final class SalvageFiles {
     private let temporaryDirectory: String
     /// The existing directories in which the new ones will be created.
     private let outputParents: [String]
+    /// Only used for sources and temporary files, which don't need fsync.
     private let disk = FileSystem(syncs: false)
     private let progress = Progress()
 
@@ -177,6 +182,7 @@ final class SalvageFiles {
     private static func deepestExistingDirectory(of path: String) -> String {
         var existing = path.hasPrefix("/") ? "/" : "."
 
+        // Count how far we are below `existing`, because ".." can lead back out of a directory that doesn't exist yet.
         var missingDepth = 0
         for name in path.split(separator: "/") where name != "." {
             let next = joinPath(existing, String(name))
@@ -197,12 +203,15 @@ final class SalvageFiles {
         defer { withExtendedLifetime(sourceFile) {} }
         _ = try sourceFile.tryLock(.shared)
 
+        // Reach the ancestors by appending "..", which lets the kernel resolve links. Going past the root is harmless.
         let names = relative.split(separator: "/")
         let maxDepth = 64
         let ancestors = outputParents.flatMap { parent in
             (0..<maxDepth).map { parent + String(repeating: "/..", count: $0) }
         }
 
+        // An ancestor could be the source or one of its subdirectories, so try each suffix of the file's path:
+        // member/snap/db, then snap/db, then db.
         for ancestor in ancestors {
             for start in names.indices {
                 let path = joinPath(ancestor, names[start...].joined(separator: "/"))
@@ -216,6 +225,7 @@ final class SalvageFiles {
         }
     }
 
+    /// Adds a file as a source, or a directory with all the member files in it.
     private func add(_ path: String, checksHash: Bool) throws {
         guard let status = try disk.status(of: path) else {
             throw CommandFailure("stat \(path): no such file or directory")
@@ -237,11 +247,13 @@ final class SalvageFiles {
         sources.append(source)
     }
 
+    /// Whether this is the name of a database, WAL segment or snapshot, including ones set aside as broken.
     private static func isMemberFile(_ name: String) -> Bool {
         ["db", "db.broken"].contains(name)
             || [".wal", ".wal.broken", ".snap", ".snap.db"].contains(where: name.hasSuffix)
     }
 
+    /// Adds a single WAL segment, database or snapshot as a source.
     private func addFile(_ path: String, checksHash: Bool) throws {
         let name = String(path.split(separator: "/").last ?? "")
         var source = SalvageSource(path)
@@ -251,6 +263,7 @@ final class SalvageFiles {
             source = SalvageSource(parentPath(of: path))
             if let index = sources.firstIndex(where: { $0.name == source.name }) { source = sources.remove(at: index) }
         } else if SavedDatabase.hasDigest(fileSize: content.count), SnapshotFiles.position(named: name) == nil {
+            // This is a backup with a SHA-256 trailer. Strip and check it, but use the file even if it doesn't match.
             let databaseBytes = content.count - SavedDatabase.digestBytes
             let storedDigest = ByteSlice(copying: content.dropFirst(databaseBytes))
             content = content.prefix(databaseBytes)
@@ -281,6 +294,7 @@ final class SalvageFiles {
         return mapping[0..<mapping.count]
     }
 
+    /// Has `open` create a temporary file, and then unlinks it. The file stays usable until it's closed.
     private func withTemporaryPath<File>(_ open: (String) throws -> File) throws -> File {
         let path = joinPath(temporaryDirectory, ".salvage-\(ThisProcess.id)")
         defer { try? disk.remove(path) }
@@ -290,6 +304,7 @@ final class SalvageFiles {
     /// The address space to reserve for a database. It's a generous upper bound: 8 times the sources' size, plus 1 GiB.
     private var reservedBytes: Int { 8 * mappings.reduce(0) { $0 + $1.count } + 1 << 30 }
 
+    /// Runs the recovery, supplying the I/O and randomness that the Salvage module needs.
     func salvage(until revision: Revision?, trustsFreePages: Bool = false) throws(CommandFailure) -> SalvageResult {
         var sources = sources
         for index in sources.indices { sources[index].trustsFreePages = trustsFreePages }
@@ -310,6 +325,7 @@ final class SalvageFiles {
         }
     }
 
+    /// Creates the new data directory from the recovered data.
     func write(_ salvaged: SalvageResult, revisionBump: Int64, with restore: Restore) throws(CommandFailure)
         -> RestoredMember
     {
@@ -319,6 +335,7 @@ final class SalvageFiles {
             let database = try DatabaseFile.open(path, on: FileSystem(), reserving: reservedBytes).get()
             let revision = try salvaged.write(to: database, revisionBump: revisionBump)
 
+            // Save each corrupt value in a numbered file, which the report refers to.
             for (number, key) in zip(1..., salvaged.findings.corruptValues) {
                 try FileSystem().createDirectories(restore.wrongValuesDirectory)
                 try FileSystem().replace(
@@ -342,6 +359,7 @@ private final class Progress {
     private static let clearLine = "\r\u{1B}[K"
 
     private var lastShownTime = SystemClock.monotonicNanoseconds
+    /// Whether the terminal has a progress line that `finish` needs to erase.
     private var isVisible = false
     private let isTerminal = StandardStream.error.isTerminal
 

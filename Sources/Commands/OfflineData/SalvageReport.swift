@@ -16,12 +16,14 @@ internal import Membership
 internal import Salvage
 
 struct SalvageReport {
+    /// The exit code for a salvage that finished, but may have lost data.
     static let possibleDataLossExitCode: Int32 = 6
 
     private let findings: SalvageFindings
     private let files: SalvageFiles
+    /// Whether to print lists in full (`--list-all`).
     private let listsAll: Bool
-    /// Nil after a dry run.
+    /// The member we created, or nil after a dry run.
     var restored: RestoredMember?
 
     init(_ findings: SalvageFindings, _ files: SalvageFiles, listsAll: Bool) {
@@ -30,6 +32,7 @@ struct SalvageReport {
         self.listsAll = listsAll
     }
 
+    /// The report, without the next steps. Each paragraph is built as a list of lines, and empty ones are omitted.
     var findingsText: String {
         let corruption = files.remarks + findings.corruption
         let tornWriteWarning =
@@ -51,6 +54,7 @@ struct SalvageReport {
         paragraphs.append(list(findings.corrected, "wrong in a database, and corrected from another source"))
         paragraphs.append(unverifiedLines)
 
+        // End with the background: what's wrong with the files, and what we can't detect.
         if !corruption.isEmpty {
             paragraphs.append(["Found in the sources:"] + truncatedList(corruption) { $0.exact.printable })
         }
@@ -58,6 +62,7 @@ struct SalvageReport {
         return paragraphs.filter { !$0.isEmpty }.map { $0.joined(separator: "\n") + "\n\n" }.joined()
     }
 
+    /// The one-sentence result: the recovered revision, its key count, and each kind of problem.
     private var headline: String {
         let keys = keyCountText(findings.keyCount)
         let unverified = "\(findings.unverified.count) of the values could not be verified"
@@ -164,6 +169,7 @@ struct SalvageReport {
         return lines
     }
 
+    /// The paragraph about how far the recovered leases, users and roles can be trusted.
     private var leaseAndAuthLines: [String] {
         var lines: [String] = []
         if findings.logTail == .chosen {
@@ -200,6 +206,7 @@ struct SalvageReport {
         return lines
     }
 
+    /// Instructions for putting the new directory into service, with commands that the operator can paste.
     var nextSteps: String {
         guard let restored else { return "This was a dry run, so nothing was written.\n" }
         let settings = restored.settings
@@ -236,6 +243,7 @@ struct SalvageReport {
         return "\(path)-\(number)"
     }
 
+    /// Instructions for bringing back the other members. Empty if there are none.
     private func stepsForOthers(than restored: RestoredMember) -> String {
         guard restored.data.members.peers.count == 1 else {
             return "Salvage the same sources with the same token for each other member of --initial-cluster.\n"
@@ -278,8 +286,10 @@ struct SalvageReport {
 
     // MARK: Lists
 
+    /// How many items a list shows without `--list-all`.
     private static let maxListLength = 20
 
+    /// Lists the keys that have this warning, with details or advice for those whose values are corrupt.
     private func list(_ warning: KeyWarning) -> [String] {
         list(findings.keyWarnings[warning] ?? [], warning.meaning) { key in
             switch warning {
@@ -327,10 +337,12 @@ struct SalvageReport {
             + (items.count > shown.count ? ["    and \(items.count - shown.count) more, which --list-all shows"] : [])
     }
 
+    /// Decodes the key's value as a Kubernetes object, if it is one.
     private static func object(of key: SalvageFindings.Key) -> KubernetesObject? {
         key.value.flatMap { StoredValue(ByteSlice(copying: $0)).object }
     }
 
+    /// The key's printable name, followed by a summary of its Kubernetes object if it has one.
     private static func name(of key: SalvageFindings.Key) -> String {
         key.name.printable + (object(of: key).map { "  \($0.summary)" } ?? "")
     }
@@ -344,6 +356,7 @@ struct SalvageReport {
 }
 
 extension KeyWarning {
+    /// Completes a list heading such as "3 keys are ...".
     fileprivate var meaning: String {
         switch self {
         case .refuted: "proven wrong, and replaced by the newest intact version if there is one"

@@ -35,7 +35,7 @@ package struct SavedDatabase {
 
     private let path: String
     private let mapping: MappedFile
-    /// Valid as long as this value exists: do not read it from a temporary `SavedDatabase`.
+    /// A read-only view of the B+tree. It points into `mapping`, so keep this `SavedDatabase` alive while you use it.
     let version: FrozenVersion
     /// The checksum at the end. Nil for a file that was copied from a data directory.
     private let digest: ByteSlice?
@@ -50,6 +50,7 @@ package struct SavedDatabase {
         "If the cluster has a healthy majority, replace this member. Otherwise, `etcdutl salvage` recovers what the "
         + "file and the WAL still contain."
 
+    /// Locks and maps the file. This doesn't check its contents, which is up to `verify`.
     package init(_ path: String) throws(CommandFailure) {
         self.path = path
         let disk = FileSystem()
@@ -64,6 +65,7 @@ package struct SavedDatabase {
         }
         mapping = try attempt { try Self.lock(path).map(reserving: status.size) }
 
+        // Split off the checksum, if there is one, and open the rest as a B+tree.
         let hasDigest = Self.hasDigest(fileSize: status.size)
         let length = status.size - (hasDigest ? Self.digestBytes : 0)
         digest = hasDigest ? ByteSlice(copying: mapping[length..<status.size]) : nil
@@ -111,6 +113,7 @@ package struct SavedDatabase {
         guard let digest else { return try checkTree() }
         let computed = Digest.sha256.of(mapping[0..<(mapping.count - digest.count)])
         guard computed == digest else {
+            // Print the checksums the way Go prints a byte slice, such as [12 255 7].
             func list(_ bytes: ByteSlice) -> String {
                 "[" + (0..<bytes.count).map { "\(bytes.view[$0])" }.joined(separator: " ") + "]"
             }
@@ -123,6 +126,7 @@ package struct SavedDatabase {
         }
     }
 
+    /// Checks the B+tree's structure, and throws an error that lists the problems.
     func checkTree() throws(CommandFailure) {
         let problems = version.check()
         guard problems.isEmpty else {

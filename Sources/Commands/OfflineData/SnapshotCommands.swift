@@ -29,6 +29,7 @@ extension Command {
         OutputBuffer.write { status.write(to: &$0, as: invocation.format) }
     }
 
+    /// The flags that `snapshot restore` and `salvage` share.
     static let restoreFlags = [
         Flag("data-dir", .text, "the directory to create"),
         Flag("wal-dir", .text, "a separate directory for the WAL"),
@@ -69,6 +70,7 @@ extension Command {
 }
 
 extension SnapshotStatus {
+    /// Prints the status, omitting the storage version if the file has none.
     func write(to output: inout OutputBuffer, as format: OutputFormat) {
         switch format {
         case .fields:
@@ -90,6 +92,7 @@ extension SnapshotStatus {
 }
 
 extension Restore {
+    /// Validates and parses the command line of `snapshot restore`.
     fileprivate init(_ invocation: Invocation) throws(CommandFailure) {
         guard invocation.arguments.count == 1 else {
             throw CommandFailure("snapshot restore requires exactly one argument", .arguments)
@@ -119,13 +122,14 @@ extension Restore {
         revisionBump = bump
         let reserved = invocation.integer("initial-memory-map-size")
 
-        // A process has 2^47 bytes of address space.
+        // Allow up to half of a process's 2^47 bytes of address space.
         guard 0...(1 << 46) ~= reserved else {
             throw CommandFailure("--initial-memory-map-size must be between 0 and 2^46", .arguments)
         }
         reservedBytes = Int(reserved)
         guard invocation.isGiven("until-revision") else { return }
 
+        // The upper bound is far beyond any real revision, and leaves room to add to it without overflow.
         let last = invocation.integer("until-revision")
         let plausibleRevisions: Range<Int64> = 1..<(1 << 61)
         guard plausibleRevisions.contains(last) else {

@@ -47,12 +47,14 @@ extension SavedDatabase {
         while history.isValid {
             let key = ByteSlice(copying: try history.keyValue().key)
 
+            // Later changes replace earlier ones. An empty key is just the marker for a restore's revision bump.
             if !key.isEmpty { keys[key] = history.stored.isTombstone ? nil : history.stored.revision }
             try history.next()
         }
         return keys
     }
 
+    /// Reads the value that was written at a revision. The key bucket is indexed by revision, so it's a single lookup.
     private func value(at revision: KeyRevision) throws -> ByteSlice {
         let bucket = ByteSlice(utf8: "key")
         let key = StoredKey(revision).bytes

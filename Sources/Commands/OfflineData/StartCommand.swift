@@ -27,6 +27,7 @@ func startCommand(
 private func listenURL(_ text: String) -> String {
     guard let url = try? MemberURL(text), !url.isLoopback else { return text }
 
+    // Only an IPv6 address contains colons, and an IPv4 address is all digits and dots.
     let isIPAddress = url.host.contains(":") || url.host.allSatisfy { $0.isNumber || $0 == "." }
     guard !isIPAddress, let port = url.address.split(separator: ":").last else { return text }
     return "\(url.scheme.rawValue)://0.0.0.0:\(port)"

@@ -16,11 +16,14 @@ package struct OptionReader<Failure: Error> {
     /// The words so far that are neither options nor their values. Complete once `nextOption` has returned nil.
     package private(set) var arguments: [String] = []
 
+    /// The words we haven't parsed yet.
     private var rest: ArraySlice<String>
+    /// The current option, which is the one `nextOption` returned last.
     private var option = ""
     /// The text after the `=` of the current option, until the tool has taken it.
     private var attachedValue: String?
     private let allowsDashInArguments: Bool
+    /// Converts a message to the tool's error type.
     private let failure: (String) -> Failure
 
     /// `words` is the command line without the name of the program. With `allowsDashInArguments`, a word with a single
@@ -35,6 +38,7 @@ package struct OptionReader<Failure: Error> {
 
     /// The name of the next option, with its dashes; nil at the end of the command line.
     package mutating func nextOption() throws(Failure) -> String? {
+        // If the tool didn't ask for the previous option's `=value`, that option doesn't take one.
         guard attachedValue == nil else { throw failure("\(option) takes no value") }
         while let word = rest.popFirst(), word != "--" {
             guard isOption(word) else {
@@ -60,6 +64,7 @@ package struct OptionReader<Failure: Error> {
     /// Treats the current option as an argument, for a subcommand that parses its own flags.
     package mutating func keepAsArgument() { arguments.append(option + (attachedValue.take().map { "=" + $0 } ?? "")) }
 
+    /// Parses the current option's value as a decimal integer.
     package mutating func number<Number: FixedWidthInteger>(_: Number.Type) throws(Failure) -> Number {
         let text = try value()
         guard let number = Number(text) else { throw failure("\(option) needs a number, not `\(text)`") }

@@ -23,10 +23,12 @@ internal import HTTP
 package import Protobuf
 package import TLS
 
+/// A client, along with the command line that configured it.
 package struct Connection {
     package let client: EtcdCaller
     package let invocation: Invocation
 
+    /// The global flags for every tool that connects to a cluster.
     package static let flags = [
         Flag("endpoints", .list, initial: "127.0.0.1:2379", "gRPC endpoints"),
         Flag("cacert", .text, "verify certificates of TLS-enabled secure servers using this CA bundle"),
@@ -86,6 +88,7 @@ extension ClientSettings {
     private static let defaultDialTimeout: UInt64 = 20_000_000_000
     private static let minimumKeepaliveTime: UInt64 = 10_000_000_000
 
+    /// Builds the settings from `Connection.flags`. This may query DNS and prompt for a password.
     package init(_ invocation: Invocation) throws(CommandFailure) {
         self.init(endpoints: invocation.list("endpoints"))
         for name in ["cert", "key", "cacert"] where invocation.isGiven(name) && invocation[name].isEmpty {
@@ -93,6 +96,8 @@ extension ClientSettings {
         }
         try discoverEndpoints(invocation)
 
+        // Configure TLS. Setting `skipsVerification` would turn it on for endpoints without a scheme, so we ignore that
+        // flag unless something else has asked for TLS.
         tls = try TLSFiles(invocation)
         if !invocation.isOn("insecure-transport") {
             endpoints = endpoints.map { Self.split($0).scheme.isEmpty ? "https://\($0)" : $0 }
@@ -118,6 +123,7 @@ extension ClientSettings {
                 invocation["user"], password: invocation.isGiven("password") ? invocation["password"] : nil)
         }
 
+        // Print the configuration as environment variables, omitting the login credentials and numbers that are 0.
         if invocation.isOn("debug") {
             let hidden =
                 ["API_VERSION", "AUTH_JWT_TOKEN", "HELP", "VERSION"]
@@ -128,6 +134,7 @@ extension ClientSettings {
         }
     }
 
+    /// Applies the message size flags. A value of 0 keeps the default.
     private mutating func limitSizes(_ invocation: Invocation) throws(CommandFailure) {
         let request = invocation.integer("max-request-bytes")
         let reply = invocation.integer("max-recv-bytes")
@@ -148,6 +155,8 @@ extension ClientSettings {
             endpoints = try DNSEndpoint.all(in: domain, service: invocation["discovery-srv-name"]).map(\.url)
         } catch { throw CommandFailure(error.description) }
 
+        // DNS responses can be forged, so secure discovery only accepts TLS endpoints with a certificate for the
+        // domain.
         guard !invocation.isOn("insecure-discovery") else { return }
         serverName = domain
         endpoints.removeAll { !$0.hasPrefix("https://") }
@@ -205,6 +214,7 @@ extension GRPCStatus {
         message.firstRange(of: "Error while dialing: ").map { message[$0.upperBound...].filter { $0 != "\"" } }
     }
 
+    /// The hint to print below the error: why connecting failed, and what to try next.
     fileprivate var advice: String? {
         let connecting = dialError.map { "The latest attempt to connect failed: \($0)" }
         let lines = [connecting, remedy].compactMap { $0 }
