@@ -73,6 +73,7 @@ public struct BackwardWriter: ~Copyable {
         }
     }
 
+    /// Prepends a varint (Varint.swift), with fast paths for numbers that fit in one byte (7 bits) or two (14 bits).
     @inlinable @inline(__always)
     public mutating func prepend(varint number: UInt64) {
         if number < 0x80 {

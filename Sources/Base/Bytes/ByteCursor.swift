@@ -83,6 +83,7 @@ public struct ByteCursor: Sendable {
         return try readLongVarint()
     }
 
+    /// Decodes seven bits per byte, lowest group first, until it reaches a byte whose top bit is clear.
     @usableFromInline
     mutating func readLongVarint() throws(ByteError) -> UInt64 {
         let start = position

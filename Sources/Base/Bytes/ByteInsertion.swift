@@ -25,6 +25,7 @@ extension ByteBuffer {
         tail += bytes.count
     }
 
+    /// Inserts a number as a varint: seven bits per byte, with the top bit set on all but the last (Varint.swift).
     public mutating func insert(varint number: UInt64, at position: Int) {
         var bytes = ShortBytes()
         var rest = number

@@ -179,6 +179,8 @@ extension ByteView: Equatable, Comparable, Hashable {
     /// The offset of the first occurrence of `pattern` at or after `start`. An empty pattern never matches.
     package func find(_ pattern: ByteView, from start: Int = 0) -> Int? {
         guard !pattern.isEmpty, count - pattern.count >= start else { return nil }
+
+        // Check the first and last bytes before paying for a full comparison.
         let first = pattern[0]
         let last = pattern[pattern.count - 1]
         for index in start...(count - pattern.count) where self[index] == first {

@@ -50,6 +50,8 @@ public enum CRC32C {
                 ^ table[256 + Int(high >> 16 & 0xFF)] ^ table[Int(high >> 24)]
             index += 8
         }
+
+        // Process the last few bytes one at a time.
         while index < bytes.count {
             register = table[Int((register ^ UInt32(bytes[index])) & 0xFF)] ^ register >> 8
             index += 1
@@ -61,11 +63,16 @@ public enum CRC32C {
     private static let tables: [UInt32] = {
         let reversedPolynomial: UInt32 = 0x82F6_3B78
         var table = [UInt32](repeating: 0, count: 8 * 256)
+
+        // Build the first table by long division, one bit at a time. The polynomial's bits are reversed because this
+        // CRC processes the lowest bit first.
         for byte in 0..<256 {
             var register = UInt32(byte)
             for _ in 0..<8 { register = register & 1 == 1 ? register >> 1 ^ reversedPolynomial : register >> 1 }
             table[byte] = register
         }
+
+        // Each further table is the previous one advanced by a zero byte.
         for entry in 256..<(8 * 256) {
             let before = table[entry - 256]
             table[entry] = table[Int(before & 0xFF)] ^ before >> 8

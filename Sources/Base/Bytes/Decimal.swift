@@ -53,8 +53,13 @@ extension ByteBuffer {
     private static func eightDigits(_ number: UInt64) -> UInt64 {
         let (front, back) = number.quotientAndRemainder(dividingBy: 10_000)
         let halves = front | back << 32
+
+        // Split both four-digit lanes into pairs by dividing by 100 (see the file header). The mask removes bits that
+        // were shifted in from the neighboring lane.
         let hundreds = (halves &* 10_486) >> 20 & 0x0000_007F_0000_007F
         let quarters = hundreds | (halves &- hundreds &* 100) << 16
+
+        // Split the four pairs into digits in the same way, dividing by 10.
         let tens = (quarters &* 103) >> 10 & 0x000F_000F_000F_000F
         return tens | (quarters &- tens &* 10) << 8
     }
@@ -64,6 +69,8 @@ extension ByteBuffer {
     public mutating func overwrite(sixDigits number: UInt32, at offset: Int) {
         precondition(number < 1_000_000, "six digits hold no more")
         precondition(offset >= 0 && count - offset >= 6, "Bytes-B1: overwriting outside the buffer")
+
+        // Shift out the first two of the eight digits, which are zeros.
         let digits = (Self.eightDigits(UInt64(number)) | Self.asciiZeros) >> 16
         // SAFETY: the six bytes are readable, checked above.
         unsafe base.storeBytes(

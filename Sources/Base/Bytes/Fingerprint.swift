@@ -32,6 +32,7 @@ extension ByteView {
                 UInt64(littleEndian(at: 0, as: UInt32.self))
                 | UInt64(littleEndian(at: count - 4, as: UInt32.self)) << 32
         } else if count > 0 {
+            // The first, middle and last bytes cover any key of one to three bytes.
             last = UInt64(self[0]) | UInt64(self[count >> 1]) << 8 | UInt64(self[count - 1]) << 16
         } else {
             last = 0

@@ -60,6 +60,7 @@ extension ByteView {
         return lines.joined(separator: "\n") + "\n"
     }
 
+    /// Formats up to sixteen bytes as one line of a dump. Anything but printable ASCII appears as a dot on the right.
     private func dumpLine(address: Int) -> String {
         var line = Self.formatAddress(address) + " "
         for column in 0..<16 {

@@ -140,6 +140,7 @@ public struct PageMemory: ~Copyable {
         unsafe (block - blockHeaderBytes).load(as: Int.self)
     }
 
+    /// Returns a spare block if there's one of the right size, and otherwise allocates a new one.
     private mutating func takeBlock(_ pages: Int) -> UnsafeMutableRawPointer {
         if pages == 1, let block = unsafe spares {
             // SAFETY: the first word of a spare block is the address of the next one.
@@ -158,6 +159,7 @@ public struct PageMemory: ~Copyable {
         return unsafe raw + blockHeaderBytes
     }
 
+    /// Keeps a one-page block as a spare if there's room for it, and frees any other block.
     private mutating func release(_ block: UnsafeMutableRawPointer) {
         // SAFETY: `block` was allocated by `takeBlock`, and a page is large enough for an address.
         let bytes = unsafe byteCount(of: block)

@@ -50,6 +50,7 @@ public enum Poison {
         if isOn { unsafe overwrite(start, count: count) }
     }
 
+    /// Writes the pattern eight bytes at a time, and then the remainder byte by byte.
     @usableFromInline @inline(never) @unsafe
     static func overwrite(_ start: UnsafeMutableRawPointer, count: Int) {
         let patternWord = unsafe word(at: start).littleEndian

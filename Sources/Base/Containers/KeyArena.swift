@@ -42,6 +42,7 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
         }
     }
 
+    /// The chunk table. It has room for `tableCapacity` entries, and the first `chunkCount` are initialized.
     @usableFromInline var chunks: UnsafeMutablePointer<Chunk>
     private var tableCapacity = 64
     @usableFromInline var chunkCount = 0
@@ -91,6 +92,7 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     /// Returns a key's bytes, which stay valid until it's removed.
     @inlinable @inline(__always)
     public func view(_ handle: UInt64) -> ByteView {
+        // Unpack the handle, then split its byte offset into a chunk index and a position within that chunk.
         let count = Int(handle & ((1 << Self.lengthBits) - 1))
         let offset = Int(handle >> Self.lengthBits) << Self.unitShift
         let index = offset >> Self.chunkShift
@@ -127,6 +129,7 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
 
     // MARK: Slots
 
+    /// Converts an offset in units to a pointer.
     private func address(_ unit: UInt64) -> UnsafeMutableRawPointer {
         let offset = Int(unit) << Self.unitShift
         precondition(offset >> Self.chunkShift < chunkCount, "Containers-A1: no such chunk")
@@ -145,6 +148,8 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
             freeLists[units] = unsafe address(unit).load(as: UInt64.self)
             return unit
         }
+
+        // A key never spans chunks. If it doesn't fit, we leave the rest of this one unused and start another.
         if unitsLeft < units {
             let index = addChunk(bytes: 1 << Self.chunkShift)
             nextUnit = index << (Self.chunkShift - Self.unitShift)

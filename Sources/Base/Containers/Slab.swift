@@ -56,6 +56,7 @@ public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
 
     @inlinable @inline(__always)
     func address(_ index: Int) -> UnsafeMutablePointer<Element> {
+        // A negative index becomes a huge unsigned number, so one comparison checks both bounds.
         precondition(UInt(bitPattern: index) < UInt(bitPattern: size), "Containers-L1: no element of this number")
         // SAFETY: index < size, so its chunk exists and the element is initialized.
         return unsafe chunks[index >> Self.chunkShift] + (index & (Self.chunkLength - 1))
@@ -92,6 +93,7 @@ public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
         return first
     }
 
+    /// Allocates the next chunk, first doubling the table of chunk pointers if it's full.
     @usableFromInline
     mutating func addChunk() {
         let next = size >> Self.chunkShift

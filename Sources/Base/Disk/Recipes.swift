@@ -92,6 +92,7 @@ extension Disk {
 
 /// The directory part of a path: `a/b` for `a/b/c`, `.` for `c`, `/` for `/c`.
 package func parentPath(of path: String) -> String {
+    // Ignore trailing slashes, then cut the path at its last remaining slash.
     var end = path.utf8.endIndex
     let bytes = path.utf8
     while end > bytes.startIndex, bytes[bytes.index(before: end)] == UInt8(ascii: "/") {

@@ -45,6 +45,7 @@ package enum GoText {
         "\"": "\\\"", "\\": "\\\\",
     ]
 
+    /// Returns a printable character unchanged, and Go's escape sequence for any other.
     private static func escaped(_ scalar: Unicode.Scalar) -> String {
         if let escape = escapes[scalar] { return escape }
         if scalar.value < 0x20 || scalar.value == 0x7F { return "\\x" + hex(scalar.value, width: 2) }
@@ -118,10 +119,14 @@ package enum GoText {
         let magnitude = nanoseconds.magnitude
         let sign = nanoseconds < 0 ? "-" : ""
         if magnitude == 0 { return "0s" }
+
+        // Below one second, use the smallest unit that keeps the number under 1,000.
         for (unit, size) in [("ns", 1), ("µs", 1_000), ("ms", 1_000_000)] as [(String, UInt64)]
         where magnitude < size * 1_000 {
             return sign + decimal(magnitude, per: size) + unit
         }
+
+        // Otherwise write hours, minutes and seconds, omitting leading units that are zero.
         let (minutes, rest) = magnitude.quotientAndRemainder(dividingBy: 60_000_000_000)
         var text = sign
         if minutes >= 60 { text += "\(minutes / 60)h" }

@@ -16,6 +16,8 @@ package enum GoValues {
         let isNegative = text.hasPrefix("-")
         let digits = isNegative || text.hasPrefix("+") ? String(text.dropFirst()) : text
         guard let magnitude = unsigned(digits) else { return nil }
+
+        // The smallest Int has no positive counterpart, so negate the magnitude before converting it.
         if isNegative { return magnitude <= UInt64(Int.max) + 1 ? Int(truncatingIfNeeded: 0 &- magnitude) : nil }
         return Int(exactly: magnitude)
     }
@@ -28,6 +30,8 @@ package enum GoValues {
             digits = digits.dropFirst(2)
             radix = base
         }
+
+        // As in C, a leading zero also means octal.
         if radix == 10, digits.count > 1, digits.hasPrefix("0") { radix = 8 }
         let withoutUnderscores = digits.filter { $0 != "_" }
         guard !withoutUnderscores.hasPrefix("-"), !withoutUnderscores.hasPrefix("+"), !digits.hasPrefix("_"),
@@ -46,6 +50,7 @@ package enum GoValues {
         }
     }
 
+    /// Microseconds can be written with either the micro sign or the Greek letter mu, which look the same.
     private static let units: [(name: String, nanoseconds: Double)] = [
         ("ns", 1), ("us", 1e3), ("µs", 1e3), ("μs", 1e3), ("ms", 1e6), ("s", 1e9), ("m", 60e9), ("h", 3600e9),
     ]
@@ -57,6 +62,8 @@ package enum GoValues {
         if isNegative || rest.hasPrefix("+") { rest = rest.dropFirst() }
         if rest == "0" { return 0 }
         guard !rest.isEmpty else { return nil }
+
+        // Add up the components, such as "1h" and "30m".
         var sum = 0.0
         while !rest.isEmpty {
             let digits = rest.prefix { $0.isNumber || $0 == "." }

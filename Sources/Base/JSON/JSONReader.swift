@@ -84,6 +84,7 @@ package enum JSONToken: Hashable, Sendable {
 
 /// A position in JSON input.
 package struct JSONReader: Sendable {
+    /// What may come next. The two "first" states follow an opening bracket, so they also allow the closing one.
     private enum State { case value, firstElement, firstKey, key, afterValue }
 
     private let bytes: ByteView
@@ -114,6 +115,7 @@ package struct JSONReader: Sendable {
         self.extents = extents
     }
 
+    /// Returns the next token, checking and skipping any commas, colons and whitespace.
     package mutating func next() throws(JSONError) -> JSONToken {
         tokenCount += 1
         skipWhitespace()
@@ -135,6 +137,8 @@ package struct JSONReader: Sendable {
     package mutating func skipValue() throws(JSONError) -> ByteView? {
         skipWhitespace()
         if openBrackets.isEmpty, position == bytes.count { return nil }
+
+        // Read one token. If it opens a bracket, keep going until we're back at this depth.
         let depth = openBrackets.count
         _ = try next()
         guard openBrackets.count >= depth else { return nil }
@@ -162,6 +166,7 @@ package struct JSONReader: Sendable {
 
     private func invalid(_ location: String) -> JSONError { JSONError(byte: bytes[position], location, at: position) }
 
+    /// Returns the next byte without consuming it. Throws at the end of the input, with `location` as the context.
     private func peek(_ location: String) throws(JSONError) -> UInt8 {
         guard position < bytes.count else { throw JSONError(location, at: position) }
         return bytes[position]
@@ -196,6 +201,7 @@ package struct JSONReader: Sendable {
         }
     }
 
+    /// Consumes an opening bracket, enforcing the depth limit.
     private mutating func begin(_ next: State, _ token: JSONToken) throws(JSONError) -> JSONToken {
         guard openBrackets.count < depthLimit else {
             throw JSONError(byte: bytes[position], "exceeded max depth", at: position, isTooDeep: true)
@@ -207,6 +213,7 @@ package struct JSONReader: Sendable {
         return token
     }
 
+    /// Consumes a closing bracket, which the caller has matched with the innermost open one.
     private mutating func close() -> JSONToken {
         position += 1
         if notesExtents { extents.ended(at: position) }
@@ -282,6 +289,7 @@ package struct JSONReader: Sendable {
 
     // MARK: Strings
 
+    /// Validates a string, starting at its opening quote, and returns its contents with the escapes intact.
     private mutating func readString() throws(JSONError) -> ByteView {
         position += 1
         let start = position
@@ -291,12 +299,14 @@ package struct JSONReader: Sendable {
                 position += 1
                 return bytes[start..<(position - 1)]
             case UInt8(ascii: "\\"): try skipEscape()
+            // Control characters must be escaped.
             case 0..<0x20: throw invalid("in string literal")
             default: position += 1
             }
         }
     }
 
+    /// Validates and skips a backslash followed by either one character, or "u" and four hex digits.
     private mutating func skipEscape() throws(JSONError) {
         position += 1
         let escape = try peek("in string escape code")

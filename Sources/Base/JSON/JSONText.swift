@@ -93,17 +93,21 @@ func utf8Length(_ text: Span<UInt8>, at index: Int) -> Int {
     switch text[index] {
     case 0..<0x80: return 1
     case 0xC2...0xDF: length = 2
+    // Exclude overlong encodings of characters below U+0800.
     case 0xE0:
         length = 3
         minSecondByte = 0xA0
+    // Exclude the surrogates, U+D800 to U+DFFF.
     case 0xED:
         length = 3
         maxSecondByte = 0x9F
     case 0xE1...0xEF: length = 3
+    // Exclude overlong encodings of characters below U+10000.
     case 0xF0:
         length = 4
         minSecondByte = 0x90
     case 0xF1...0xF3: length = 4
+    // Exclude everything above U+10FFFF.
     case 0xF4:
         length = 4
         maxSecondByte = 0x8F

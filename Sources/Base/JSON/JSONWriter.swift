@@ -38,6 +38,7 @@ package struct JSONWriter: ~Copyable {
     /// The open brackets, outermost first: `{` or `[`.
     private var open: [UInt8] = []
     private var needsComma = false
+    /// Whether we've written a key that's still waiting for its value.
     private var hasKey = false
 
     /// Appends to `buffer`.
@@ -205,6 +206,7 @@ package struct JSONWriter: ~Copyable {
         case UInt8(ascii: "\n"): return "\\n"
         case UInt8(ascii: "\r"): return "\\r"
         case UInt8(ascii: "\t"): return "\\t"
+        // Backspace and form feed, then all the other control characters.
         case 0x08 where escaping == .minimal: return "\\b"
         case 0x0C where escaping == .minimal: return "\\f"
         case 0..<0x20: return "\\u" + hex(UInt32(byte), width: 4)

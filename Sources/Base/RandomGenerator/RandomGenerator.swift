@@ -21,6 +21,7 @@ import Bytes
 
 /// A random sequence that depends only on its seed.
 package struct RandomGenerator: RandomNumberGenerator, Sendable {
+    /// The counter's increment: 2^64 divided by the golden ratio, as in SplitMix64.
     private static let step: UInt64 = 0x9E37_79B9_7F4A_7C15
     private var state: UInt64
 

@@ -182,6 +182,7 @@ package struct CompactReader {
 
     private var remaining: Int { record.count - position }
 
+    /// Reads a length-prefixed unsigned number.
     @inline(__always)
     mutating func number() -> UInt64 {
         if let number = record.number(at: &position) { return number }
@@ -189,12 +190,14 @@ package struct CompactReader {
         return 0
     }
 
+    /// Reads a signed number. The lowest bit holds the sign, and the other bits are inverted if it's negative.
     @inline(__always)
     mutating func zigzag() -> Int64 {
         let bits = number()
         return Int64(bitPattern: bits >> 1) ^ -Int64(bitPattern: bits & 1)
     }
 
+    /// Reads an eight-byte little-endian number.
     @inline(__always)
     mutating func fixed() -> UInt64 {
         guard remaining >= 8 else {
@@ -245,6 +248,7 @@ package struct CompactReader {
         Int(shape >> 1) == CompactHeader.manyCauses ? count() : Int(shape >> 1)
     }
 
+    /// Reads a cause, which is stored as its distance back from `sequence`.
     @inline(__always)
     mutating func cause(of sequence: EventSequence) -> EventSequence {
         EventSequence(rawValue: sequence.rawValue &- number())

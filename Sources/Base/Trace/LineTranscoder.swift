@@ -77,6 +77,8 @@ package struct LineTranscoder: ~Copyable {
         guard let row = Event.table.row(header.number) else {
             throw reader.error.map(TraceError.corrupt) ?? .unknownNumber(UInt64(header.number))
         }
+
+        // Write the envelope: time, identity, causes and message.
         let estimatedOverheadBytes = 400  // For the envelope and the field names.
         buffer.reserve(record.count + estimatedOverheadBytes)
         begin(time)
@@ -84,6 +86,8 @@ package struct LineTranscoder: ~Copyable {
         let causes = reader.causes(header.shape)
         if causes > 0 { append(causes: causes, of: header.sequence) }
         if let message = reader.message(header.shape) { append(message) }
+
+        // Write the event's name and fields. The row calls our visitor methods below, once per field.
         buffer.append(row.jsonField.view)
         needsComma = true
         row.transcode(&self)
@@ -176,6 +180,7 @@ private struct LinePrefix {
         identity = ByteSlice(utf8: #""member":"\#(origin.member)","epoch":\#(origin.epoch.rawValue),"seq":"#)
     }
 
+    /// Formats the prefix for a new millisecond. `wall` and `monotonic` are the two clocks in whole milliseconds.
     @inline(never)
     mutating func rebuild(_ time: TraceTime, _ wall: Int64, _ monotonic: UInt64) {
         self.wall = wall
@@ -298,6 +303,7 @@ extension LineTranscoder {
         buffer.append(written.view)
     }
 
+    /// Writes the next byte string in quotes, using the escapes described in TextEncoding.swift.
     @inline(never)
     private mutating func appendEscaped() {
         buffer.append(UInt8(ascii: "\""))

@@ -40,12 +40,16 @@ public struct TraceBytes: Hashable, Sendable {
             long = ByteSlice(copying: view)
             return
         }
+
+        // Copy all the full eight-byte words.
         shortCount = UInt8(count)
         if count >= 8 { word0 = view.littleEndian(at: 0) }
         if count >= 16 { word1 = view.littleEndian(at: 8) }
         if count >= 24 { word2 = view.littleEndian(at: 16) }
         if count >= 32 { word3 = view.littleEndian(at: 24) }
         if count >= 40 { word4 = view.littleEndian(at: 32) }
+
+        // Put the remaining one to seven bytes, if any, in the next word.
         let rest = count & 7
         guard rest > 0 else { return }
         var last: UInt64 = 0

@@ -175,6 +175,8 @@ extension LineReader: FieldVisiting {
     }
     package mutating func group(_ name: StaticString?, _ body: (inout Self) -> Void) {
         guard let inner = readField(name, { $0.members == nil ? nil : $0 }) else { return }
+
+        // Descend into the nested object while `body` reads its fields.
         let outer = object
         object = inner
         body(&self)

@@ -38,8 +38,8 @@ package struct TraceLines: ~Copyable {
     package mutating func feed(_ chunk: ByteView) { buffer.append(chunk) }
 
     /// Finds events by name without parsing any JSON. For each complete line whose event starts with one of `patterns`,
-    /// calls `onMatch` with the index of the first match. Each pattern is an `EventKind.pattern`, and may run on into the
-    /// fields: `fault-injected","fault":"pause`.
+    /// calls `onMatch` with the index of the first match. Each pattern is an `EventKind.pattern`, and may run on into
+    /// the fields: `fault-injected","fault":"pause`.
     package static func scan(_ text: ByteView, for patterns: [ByteSlice], _ onMatch: (Int, ByteView) -> Void) {
         // Group the patterns by their first byte, so that each line is only compared with a few of them.
         var candidates = [[Int]](repeating: [], count: 256)
@@ -71,6 +71,7 @@ package struct TraceLines: ~Copyable {
         _ read: (ByteView) throws(TraceLineError) -> Result
     ) throws(TraceReadError) -> Result? {
         while true {
+            // Look for the next newline, resuming where the previous search stopped.
             let view = buffer.view
             while scanned < view.count, view[scanned] != UInt8(ascii: "\n") { scanned += 1 }
             guard scanned < view.count else {
@@ -86,6 +87,8 @@ package struct TraceLines: ~Copyable {
             lineCount += 1
             let length = scanned
             scanned = 0
+
+            // Consume the line even if it's invalid, so the caller can continue with the next one.
             defer { buffer.consume(length + 1) }
             if length == 0 { continue }
             do {

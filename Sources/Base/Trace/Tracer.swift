@@ -213,6 +213,8 @@ public final class TraceRecorder {
     @inline(__always)
     private func start(_ number: UInt8, _ extraCause: EventSequence, _ message: MessageName?) -> CompactCursor {
         let next = EventSequence(rawValue: sequence.rawValue + 1)
+
+        // Pack the causes so that `second` is only set if there are two different ones.
         let first = cause == .none ? extraCause : cause
         let second = extraCause == first ? .none : extraCause
         precondition(first < next && second < next, "Trace-E3: a cause comes before its effect")

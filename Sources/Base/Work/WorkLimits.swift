@@ -63,5 +63,6 @@ package enum Cost {
 
     /// Parsing or converting this many bytes. At this rate, a turn reads about 250 KB from clients.
     package static func parsing(bytes: Int) -> Int { bytes / 50 }
+    /// Compressing this many bytes: a fixed setup cost, plus twice the cost of parsing them.
     package static func compressing(bytes: Int) -> Int { 100 + bytes / 25 }
 }

@@ -65,7 +65,9 @@ package final class GRPCChannel {
     private let tls: TLSContext?
     private let scratch = TransportScratch()
     private var endpoints: [ChannelEndpoint] = []
+    /// The index at which the next round-robin search starts.
     private var nextEndpoint = 0
+    /// Calls that don't have a stream yet, oldest first.
     private var waiting: [GRPCClientCall] = []
     private(set) var isClosed = false
     /// The error of the last failed attempt to connect, in the wording of Go clients.
@@ -142,12 +144,14 @@ package final class GRPCChannel {
         return call
     }
 
+    /// Queues a new or retried call, and starts it right away if a connection has a free stream.
     func submit(_ call: GRPCClientCall) {
         guard !isClosed else { return call.fail(GRPCStatus(.cancelled, "grpc: the client connection is closing")) }
         waiting.append(call)
         dispatch()
     }
 
+    /// Removes a call that ended while it was still queued.
     func forget(_ call: GRPCClientCall) { waiting.removeAll { $0 === call } }
 
     /// Sends waiting calls on connections that can take another stream. If all endpoints have failed, calls without
@@ -159,11 +163,15 @@ package final class GRPCChannel {
             call.endpoint = endpoint.endpoint
             call.start(on: connection, authority: endpoint.authority, isTLS: isTLS)
         }
+
+        // Any remaining calls need a new connection.
         guard !waiting.isEmpty, !isClosed else { return }
         for endpoint in endpoints {
             if options.addsConnections { endpoint.setAsideIfFull() }
             endpoint.connectIfIdle()
         }
+
+        // If no endpoint is reachable, fail fast instead of letting calls wait for their deadlines.
         guard endpoints.allSatisfy(\.hasFailed) else { return }
         let failed = waiting.filter { !$0.waitsForReady }
         waiting.removeAll { !$0.waitsForReady }
@@ -183,6 +191,7 @@ package final class GRPCChannel {
         return nil
     }
 
+    /// Records a failed connection attempt, which may cause the queued calls to fail.
     func failed(_ endpoint: ChannelEndpoint, _ reason: String, cause: CloseCause?) {
         lastConnectionError = reason
         lastDialCause = cause
@@ -208,6 +217,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         case idle
         case connecting
         case ready
+        /// Backing off after a failed attempt.
         case waiting
         case closed
     }
@@ -243,6 +253,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         stage == .ready && connection?.hasCapacity == true ? connection : olderConnections.first(where: \.hasCapacity)
     }
 
+    /// The value of the `:authority` header, HTTP/2's equivalent of Host.
     var authority: String {
         if let name = channel.options.serverName { return name }
         if case .tcp = endpoint { return endpoint.description }
@@ -269,6 +280,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         }
     }
 
+    /// Tries the host's next address. If that fails, `clientClosed` moves on to the one after it.
     private func connectNext() {
         guard !untried.isEmpty else { return fail("no address for \(endpoint)") }
         do throws(TLSError) {
@@ -278,6 +290,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         }
     }
 
+    /// Gives up on this attempt and schedules another one after the backoff delay.
     private func fail(_ reason: String, cause: CloseCause? = nil) {
         stage = .waiting
         hasFailed = true
@@ -322,6 +335,8 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
 
     func clientHasCapacity(_ client: HTTP2ClientConnection) {
         channel.dispatch()
+
+        // Close an older connection once its last stream has ended.
         if client !== connection, client.openStreams == 0 { client.drain() }
     }
 

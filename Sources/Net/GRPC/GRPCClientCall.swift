@@ -44,6 +44,7 @@ extension GRPCClientHandler {
     package func callDrained(_ call: GRPCClientCall) {}
 }
 
+/// Sends a call's request messages, and passes the response to its handler.
 package final class GRPCClientCall {
     /// The most request data that we keep for resending, in case the server refuses the stream.
     private static let maxResendBytes = 64 * 1024
@@ -62,6 +63,7 @@ package final class GRPCClientCall {
     var endpoint: Endpoint?
     private let path: String
     private let metadata: HeaderList?
+    /// When the call times out, in nanoseconds on the event loop's clock.
     private let deadline: UInt64?
     private weak var channel: GRPCChannel?
     private var handler: (any GRPCClientHandler)?
@@ -78,6 +80,7 @@ package final class GRPCClientCall {
     /// Bytes that were received while `holdsMessages` was set, and were not consumed yet.
     private var heldBytes = 0
     private var sawHead = false
+    /// A refused call is retried only once.
     private var wasRetried = false
     private let maxSendBytes: Int
 
@@ -91,6 +94,8 @@ package final class GRPCClientCall {
         maxSendBytes = channel.options.maxSendBytes
         deframer = GRPCDeframer(limit: channel.options.maxReceiveBytes, encoding: .identity)
         deadline = timeout.map { channel.loop.now &+ $0 }
+
+        // Start the timer before there's a connection (GRPC-G5). If we never get one, the error says why.
         guard let timeout else { return }
         let deadlineTimer = Deadline { [unowned self] in
             var status = GRPCStatus(.deadlineExceeded, "context deadline exceeded")
@@ -122,6 +127,7 @@ package final class GRPCClientCall {
         if let failure { end(failure, trailers: nil, reset: .cancel) }
     }
 
+    /// Appends a message with its prefix. Returns an error status if it's too large, and nil otherwise.
     private func frame(_ write: (inout ByteBuffer) -> Void, into output: inout ByteBuffer) -> GRPCStatus? {
         do throws(GRPCStatus) {
             let length = try GRPCFramer.write(into: &output, write)
@@ -157,6 +163,7 @@ package final class GRPCClientCall {
 
     // MARK: Called by the channel
 
+    /// Opens the call's stream and sends everything that was buffered while it waited for a connection.
     func start(on connection: HTTP2ClientConnection, authority: String, isTLS: Bool) {
         guard !isEnded, let channel else { return }
         let headers = HeaderList()
@@ -169,6 +176,7 @@ package final class GRPCClientCall {
         headers.append("user-agent", channel.options.userAgent)
         headers.append("grpc-accept-encoding", literal: "gzip,identity")
         if let deadline {
+            // Tell the server how much time is left after waiting, but at least one nanosecond.
             let now = channel.loop.now
             headers.append("grpc-timeout", GRPCTimeout.format(deadline > now ? deadline - now : 1))
         }
@@ -182,6 +190,8 @@ package final class GRPCClientCall {
         } catch {
             return fail(GRPCStatus(.unavailable, error.reason))
         }
+
+        // Send the buffered messages. Unless they're large, keep them in case we have to retry.
         if !bufferedRequest.isEmpty { stream?.send(bufferedRequest.view) }
         if bufferedRequest.count > Self.maxResendBytes {
             bufferedRequest = ByteBuffer()
@@ -214,6 +224,8 @@ extension GRPCClientCall: HTTP2StreamHandler {
         let status = headers[":status"]?.decimal ?? 0
         let isGRPC = headers["content-type"].map { $0.starts(with: ByteView(literal: "application/grpc")) } ?? false
         if headers["grpc-status"] != nil, isEnd { return endWithTrailers(headers) }
+
+        // Something other than a gRPC server may have responded, such as a proxy with an error page.
         guard status == 200, isGRPC else {
             return end(GRPCStatus.ofHTTP(status), trailers: nil, reset: .cancel)
         }
@@ -285,6 +297,8 @@ extension GRPCClientCall: HTTP2StreamHandler {
                 return channel.submit(self)
             }
         }
+
+        // The stream ended without a gRPC status, so derive one from the HTTP/2 error code.
         let text = "stream terminated by RST_STREAM with error code: \(code)"
         switch code {
         case .connectionLost: fail(GRPCStatus(.unavailable, "error reading from server: the connection was lost"))

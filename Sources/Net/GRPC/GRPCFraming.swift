@@ -103,6 +103,8 @@ package struct GRPCDeframer: ~Copyable {
                     targetBytes = prefixBytes + (try messageLength(partial.view))
                     if targetBytes > prefixBytes { continue }
                 }
+
+                // The message is complete. Reset the buffer for the next one, and deliver it.
                 let framed = partial.slice()
                 partial = ByteBuffer()
                 targetBytes = prefixBytes
@@ -119,6 +121,7 @@ package struct GRPCDeframer: ~Copyable {
         partial.append(rest)
     }
 
+    /// Validates the prefix at the start of `head` and returns the length it announces.
     private func messageLength(_ head: ByteView) throws(GRPCStatus) -> Int {
         guard head[0] <= 1 else {
             throw GRPCStatus(.internal, "grpc: received unexpected payload format \(head[0])")
@@ -133,6 +136,7 @@ package struct GRPCDeframer: ~Copyable {
         return length
     }
 
+    /// Decompresses the message if necessary, passes it to `body` and returns that closure's result.
     private func deliver(
         _ message: ByteView, isCompressed: Bool, _ body: (ByteView) -> Bool
     ) throws(GRPCStatus) -> Bool {
@@ -164,10 +168,13 @@ package enum GRPCFramer {
     package static func write(
         into output: inout ByteBuffer, encoding: GRPCEncoding = .identity, _ write: (inout ByteBuffer) -> Void
     ) throws(GRPCStatus) -> Int {
+        // We don't know the length yet, so start with a placeholder prefix: uncompressed and empty.
         let start = output.count
         output.append(0)
         let lengthOffset = output.count
         output.append(bigEndian: UInt32(0))
+
+        // An uncompressed message goes straight into the output, but gzip needs a temporary copy to read from.
         var plainLength: Int?
         if encoding == .gzip {
             var plain = ByteBuffer(capacity: 256)
@@ -182,6 +189,8 @@ package enum GRPCFramer {
         } else {
             write(&output)
         }
+
+        // Fill in the length, which counts everything after its own four bytes.
         let length = output.count - lengthOffset - 4
         do throws(GRPCStatus) {
             output.overwrite(bigEndian: try prefixLength(length), at: lengthOffset)

@@ -24,6 +24,7 @@ package enum GRPCTimeout {
 
     /// Returns the timeout in nanoseconds, or nil if the field is malformed.
     package static func parse(_ field: ByteView) -> UInt64? {
+        // Expect one to eight digits, followed by a one-letter unit.
         guard field.count >= 2, field.count <= 9, let number = field.prefix(field.count - 1).decimal,
             let unit = units.first(where: { $0.letter.asciiValue == field[field.count - 1] })
         else { return nil }

@@ -44,6 +44,7 @@ extension GRPCCallHandler {
 /// Creates a call's handler as soon as its head arrives. Throwing rejects the call without waiting for a message.
 package typealias GRPCHandlerFactory = (GRPCServerCall) throws(GRPCStatus) -> any GRPCCallHandler
 
+/// A registered method, with its handler and the counters for its metrics.
 package final class GRPCMethod {
     /// In the form `/package.Service/Method`.
     package let path: ByteSlice
@@ -144,6 +145,7 @@ package final class GRPCServer: HTTPService {
     // MARK: Requests
 
     package func serve(_ exchange: HTTPExchange) {
+        // Fast path: we've already parsed identical headers for an earlier call.
         if let cached = exchange.head.reading as? ParsedHead, cached.server === self {
             return begin(
                 exchange, cached.method, timeout: cached.timeout, encoding: cached.encoding,
@@ -183,6 +185,8 @@ package final class GRPCServer: HTTPService {
         guard isGRPC, exchange.version == .http2 else { return serveOther(exchange, isGRPC: isGRPC) }
         guard isPost else { return exchange.respond(405, [("allow", "POST")]) }
         guard let method = methods[path] else { return reject(exchange, unknownMethodStatus(path)) }
+
+        // Validate the optional timeout and encoding.
         var nanoseconds: UInt64?
         if let timeout {
             nanoseconds = GRPCTimeout.parse(timeout)
@@ -198,6 +202,8 @@ package final class GRPCServer: HTTPService {
         }
 
         let versionIndex = position(ofClientVersion: version)
+
+        // Cache the result for the next call with the same headers.
         if exchange.head.isRepeated {
             exchange.head.reading = ParsedHead(
                 self, method, timeout: nanoseconds, encoding: encoding, versionIndex: versionIndex)
@@ -234,18 +240,22 @@ package final class GRPCServer: HTTPService {
         return type.count == length || type[length] == UInt8(ascii: "+") || type[length] == UInt8(ascii: ";")
     }
 
+    /// Handles any request that isn't gRPC over HTTP/2.
     private func serveOther(_ exchange: HTTPExchange, isGRPC: Bool) {
         if isGRPC { return exchange.respond(505, text: "gRPC needs HTTP/2\n") }
         if let fallback { return fallback.serve(exchange) }
         exchange.respond(404, text: "404 page not found\n")
     }
 
+    /// Says what's wrong with an unregistered path: its syntax, its service or its method.
     private func unknownMethodStatus(_ path: ByteView) -> GRPCStatus {
         guard path.count > 1, path[0] == UInt8(ascii: "/"),
             let slash = path.dropFirst(1).firstIndex(of: UInt8(ascii: "/"))
         else {
             return GRPCStatus(.unimplemented, "malformed method name: \"\(path.lossyText)\"")
         }
+
+        // The path is "/service/method". We searched from its second byte, so the separator is at slash + 1.
         let service = path[1..<(slash + 1)]
         let prefix = path.prefix(slash + 2)
         if methods.keys.contains(where: { $0.starts(with: prefix) }) {

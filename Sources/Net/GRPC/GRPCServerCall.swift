@@ -25,7 +25,9 @@ package import HTTP2Session
 package import Protobuf
 internal import Work
 
+/// Passes a call's request messages to its handler, and sends the handler's response.
 package final class GRPCServerCall {
+    /// The usual response headers, built once and shared by all calls.
     static let head = ImmortalHeaders {
         $0.append(":status", literal: "200")
         $0.append("content-type", literal: "application/grpc")
@@ -62,6 +64,7 @@ package final class GRPCServerCall {
     private var handler: (any GRPCCallHandler)?
     private var deframer: GRPCDeframer
     private let encoding: GRPCEncoding
+    /// The number of request messages received so far.
     private var messageCount = 0
     /// The memory that is held for the request, or for the incomplete message of a stream.
     private var requestBytes = 0
@@ -81,6 +84,7 @@ package final class GRPCServerCall {
         if !method.takesOneMessage { exchange.outputUse = .events }
     }
 
+    /// Creates the call's handler and starts the deadline timer. `timeout` is in nanoseconds.
     func begin(timeout: UInt64?) {
         do throws(GRPCStatus) {
             if method.shared == nil { handler = try method.begin(self) }
@@ -139,6 +143,7 @@ package final class GRPCServerCall {
         var length = 0
         var failure: GRPCStatus?
         exchange.send {
+            // We only learn the size by encoding the message, so an oversized one is removed again (GRPC-G3).
             let start = $0.count
             do throws(GRPCStatus) {
                 length = try GRPCFramer.write(into: &$0, encoding: encoding, write)
@@ -169,6 +174,7 @@ package final class GRPCServerCall {
             responseBytes = length
             missingBytes = length
             exchange.send {
+                // The message prefix: a zero flag for "uncompressed", then the length.
                 $0.append(0)
                 $0.append(bigEndian: prefix)
             }
@@ -266,6 +272,8 @@ package final class GRPCServerCall {
             self.handler = nil
             handler.callEnded(self, status)
         }
+
+        // Update the method's metrics, and report the call if it was slow.
         method.received += UInt64(messageCount)
         if status.code == .ok { method.succeeded += 1 } else { method.failed[status.code, default: 0] += 1 }
         let time = exchange.connection.loop.now &- startedAt
@@ -280,6 +288,7 @@ extension GRPCServerCall: HTTPReceiver {
         if exchange.holdsBody { heldBytes += bytes.count }
     }
 
+    /// Splits the next part of the request body into messages, and buffers an incomplete one at its end.
     private func receiveBody(_ bytes: ByteView) {
         guard !isEnded else { return }
         if let message = deframer.single(in: bytes) { return receive(message) }
@@ -298,6 +307,7 @@ extension GRPCServerCall: HTTPReceiver {
         if mayRefuse, exchange.isRefusedMemory() { finish(.tooManyRequests) }
     }
 
+    /// Sets the request memory charged to the client: `bytes`, plus whatever the handler has queued.
     private func chargeRequestMemory(_ bytes: Int) {
         requestBytes = bytes
         exchange.hold(bytes + queuedBytes, for: .requests)
@@ -326,6 +336,7 @@ extension GRPCServerCall: HTTPReceiver {
         }
     }
 
+    /// Passes one complete message to the handler, enforcing GRPC-G2.
     private func receive(_ message: ByteView) {
         messageCount += 1
         if method.takesOneMessage, messageCount > 1 {

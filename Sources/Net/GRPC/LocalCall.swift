@@ -43,6 +43,7 @@ package final class LocalCall {
         server.serve(exchange)
     }
 
+    /// Adds gRPC's five-byte prefix to a request message and delivers it to the service immediately.
     package func send(_ message: ByteView) {
         var frame = ByteBuffer(capacity: message.count + 5)
         do throws(GRPCStatus) { try GRPCFramer.write(into: &frame) { $0.append(message) } } catch { return end(error) }
@@ -75,6 +76,7 @@ extension LocalCall: ExchangeCarrier {
         if isEnd { finish(exchange, trailers: headers) }
     }
 
+    /// Splits the service's output back into messages for the caller.
     package func send(_ exchange: HTTPExchange, _ write: (inout ByteBuffer) -> Void) {
         var bytes = ByteBuffer()
         write(&bytes)
@@ -86,6 +88,7 @@ extension LocalCall: ExchangeCarrier {
         } catch { end(error) }
     }
 
+    /// Ends the call with the status in the trailers.
     package func finish(_ exchange: HTTPExchange, trailers: HeaderList?) {
         let code = trailers?["grpc-status"]?.decimal.flatMap(GRPCCode.init) ?? .unknown
         end(GRPCStatus(code, trailers?["grpc-message"].map { PercentCoding.decode($0) } ?? ""))

@@ -21,6 +21,7 @@ internal import EventLoop
 internal import TLS
 
 extension Certificate {
+    /// The subject alternative names (SANs) that aren't IP addresses.
     fileprivate var dnsNames: [String] {
         alternativeNames.filter { Endpoint.tcp(host: $0, port: 0).numericAddress == nil }
     }
@@ -63,18 +64,22 @@ final class CertificateNameCheck {
                 check.finishLookup(isMatch: addresses.contains { $0.host == host })
             }
         }
+
+        // Also do one reverse lookup, which is the only way to match a wildcard.
         loop.lookUp("name of \(host)", address.lookUpName) { hostName in
             guard let hostName else { return check.finishLookup(isMatch: false) }
             check.finishLookup(isMatch: names.contains { name($0, covers: hostName) })
         }
     }
 
+    /// Reports success on the first match, or failure once every lookup has finished without one.
     private func finishLookup(isMatch: Bool) {
         pendingLookups -= 1
         guard isMatch || pendingLookups == 0, let done = done.take() else { return }
         done(isMatch ? nil : problem)
     }
 
+    /// Whether a certificate's name matches a host name. "*.example" matches anything that ends in ".example".
     private static func name(_ name: String, covers host: String) -> Bool {
         guard name.hasPrefix("*.") else { return name.exact == host.exact }
         return host.utf8.reversed().starts(with: name.utf8.dropFirst().reversed())

@@ -63,6 +63,7 @@ package struct HTTP1Head {
 
 /// Finds the end of a head (the start line and headers) as it arrives, examining each byte only once.
 package struct HTTP1HeadFinder {
+    /// How many bytes of the current head we've already examined.
     private var scanned = 0
 
     package init() {}
@@ -73,6 +74,8 @@ package struct HTTP1HeadFinder {
             let byte = bytes[scanned]
             if byte == lineFeed {
                 guard scanned > 0, bytes[scanned - 1] == carriageReturn else { throw .bad("a line ends without CR") }
+
+                // Two line endings in a row (CR LF CR LF) end the head.
                 if scanned >= 3, bytes[scanned - 2] == lineFeed {
                     let end = scanned + 1
                     scanned = 0
@@ -94,6 +97,8 @@ package enum HTTP1Parser {
     /// Parses a request's head, up to and including the empty line. Appends its fields to `fields`.
     package static func request(_ bytes: ByteView, into fields: HeaderList) throws(HTTP1Error) -> HTTP1Head {
         var lines = HTTP1Lines(rest: bytes)
+
+        // Split the request line at its two spaces, into the method, target and version.
         guard let line = lines.next(), let first = line.firstIndex(of: space) else { throw .bad("no request line") }
         let method = line.prefix(first)
         let afterMethod = line.dropFirst(first + 1)
@@ -144,6 +149,7 @@ package enum HTTP1Parser {
         return list
     }
 
+    /// Parses the version. An unsupported HTTP version gets status 505, and anything else is a bad request.
     private static func version(_ text: ByteView) throws(HTTP1Error) -> HTTPVersion {
         if text.equals("HTTP/1.1") { return .http11 }
         if text.equals("HTTP/1.0") { return .http10 }
@@ -166,6 +172,7 @@ package enum HTTP1Parser {
         throw .bad("the target is neither a path nor a URL")
     }
 
+    /// Parses "name: value" lines up to the first empty one (HTTP-P2).
     private static func fields(_ lines: inout HTTP1Lines, into list: HeaderList) throws(HTTP1Error) {
         var lowercaseName = ByteBuffer(capacity: 64)
         while let line = lines.next(), !line.isEmpty {
@@ -174,6 +181,8 @@ package enum HTTP1Parser {
             guard isToken(name) else { throw .bad("a field's name is not a token") }
             let value = trimmed(line.dropFirst(colon + 1))
             guard isFieldValue(value) else { throw .bad("a field's value has control characters") }
+
+            // Store names in lowercase, as HTTP/2 does. Setting bit 0x20 lowercases an ASCII letter.
             lowercaseName.removeAll()
             for index in 0..<name.count {
                 let byte = name[index]
@@ -217,6 +226,8 @@ package enum HTTP1Parser {
                 head.expectsContinue = true
             }
         }
+
+        // Reject ambiguous combinations, then decide how the body ends.
         if hostCount > 1 { throw .bad("more than one Host field") }
         if isChunked, length != nil { throw .bad("both Transfer-Encoding and Content-Length") }
         if isChunked {
@@ -247,6 +258,7 @@ package enum HTTP1Parser {
         return view[low..<high]
     }
 
+    /// Whether the bytes form a token, HTTP's syntax for methods and header names (RFC 9110, 5.6.2).
     private static func isToken(_ view: ByteView) -> Bool {
         for index in 0..<view.count where !isTokenByte(view[index]) { return false }
         return !view.isEmpty
@@ -291,8 +303,10 @@ private struct HTTP1Lines {
 /// Decodes a chunked body that arrives in parts. Each chunk has its size in hexadecimal, CR LF, the data, CR LF. A
 /// chunk of size 0 and the trailers end the body.
 package struct ChunkDecoder {
+    /// What the decoder expects next.
     private enum State: Hashable {
         case size
+        /// Optional text after a semicolon on the size line, which we ignore.
         case sizeExtension
         case sizeLF
         case data
@@ -305,8 +319,11 @@ package struct ChunkDecoder {
     private static let sizeLineLimit = 256
     private static let trailerLimit = 8 * 1024
     private var state = State.size
+    /// The chunk's size while we parse it, and then the number of data bytes still to come.
     private var remaining = 0
+    /// How many digits of the size we've read.
     private var digits = 0
+    /// How many bytes of the size line's extension we've skipped.
     private var lineBytes = 0
     private var trailerBytes: [UInt8] = []
     /// Set when the end of the body was reached. Nil if there were no trailers.
@@ -335,6 +352,7 @@ package struct ChunkDecoder {
         return position
     }
 
+    /// Advances the state machine by one byte that isn't chunk data.
     private mutating func stepFraming(_ byte: UInt8) throws(HTTP1Error) {
         switch state {
         case .size: try stepSize(byte)
@@ -376,6 +394,7 @@ package struct ChunkDecoder {
         }
     }
 
+    /// Collects the trailers up to the empty line that ends them, then parses them.
     private mutating func stepTrailers(_ byte: UInt8) throws(HTTP1Error) {
         trailerBytes.append(byte)
         guard trailerBytes.count <= Self.trailerLimit else {
@@ -383,6 +402,8 @@ package struct ChunkDecoder {
         }
         if byte == lineFeed {
             guard trailerBytes.dropLast().last == carriageReturn else { throw .bad("a trailer line ends without CR") }
+
+            // A lone CR LF means there are no trailers.
             if trailerBytes.count == 2 {
                 state = .done
             } else if trailerBytes.suffix(4).elementsEqual("\r\n\r\n".utf8) {

@@ -77,6 +77,7 @@ package final class TransportScratch {
     package init() {}
 }
 
+/// A connection that gives its handler plaintext, whether or not it uses TLS.
 package final class Transport {
     private enum Stage {
         case connecting
@@ -226,6 +227,7 @@ package final class Transport {
         handshakeTimer = nil
     }
 
+    /// Records why the connection is about to close, and reports it to the handler.
     private func reached(_ limit: HTTPLimit, _ explanation: String) {
         closeReason = explanation
         handler?.transport(self, reached: limit, explanation)
@@ -253,6 +255,8 @@ package final class Transport {
         }
     }
 
+    /// Handles a handshake step's result, back on the event loop. We send its output even after an error, since that
+    /// may be an alert for the peer. Then we either open the connection, fail or wait for more input.
     private func finish(_ step: Step) {
         isStepping = false
         guard stage == .handshaking, let session else { return }
@@ -283,6 +287,7 @@ package final class Transport {
         }
     }
 
+    /// Tells the handler that the connection is ready, then delivers anything that arrived with the handshake.
     private func becomeOpen(_ plaintext: ByteSlice) {
         stage = .open
         handshakeInput = ByteBuffer()
@@ -328,6 +333,7 @@ package final class Transport {
 
     // MARK: After the handshake
 
+    /// Decrypts received bytes into the shared scratch buffer and passes them to the handler.
     private func decrypt(_ bytes: ByteView, with session: TLSSession) {
         var plaintext = scratch.incoming.take() ?? ByteBuffer()
         let before = control.count
@@ -341,6 +347,8 @@ package final class Transport {
         plaintext.removeAll()
         plaintext.shrink(to: TransportScratch.retainedIncomingBytes)
         scratch.incoming = consume plaintext
+
+        // Reading can make TLS produce output of its own, such as an alert.
         if control.count > before { wantsFlush() }
         if let failure {
             closeCause = .tls(failure.kind)
@@ -351,6 +359,7 @@ package final class Transport {
         }
     }
 
+    /// Asks the handler for plaintext and appends it to `output`, encrypted. Returns whether the handler has more.
     private func encrypt(
         _ output: inout ByteBuffer, limit: Int, with session: TLSSession
     ) -> Bool {
@@ -364,6 +373,8 @@ package final class Transport {
                 reached(.malformed, "\(error); closed")
                 close()
             }
+
+            // After the last bytes, close_notify tells the peer that the stream wasn't truncated.
             if isEnding, !hasMore, !hasSentCloseNotify {
                 hasSentCloseNotify = true
                 session.close(output: &output)
@@ -432,6 +443,7 @@ extension Transport: SocketHandler {
     }
 
     package func socketClosed(_ socket: Socket, error: SystemError?) {
+        // One failed address doesn't end the transport while the dialer has others to try.
         if error != nil, let other = dialer?.attempt(replacing: socket) { return self.socket = other }
         dialer.take()?.stop(keeping: socket)
         if stage == .connecting, let error { connectFailure = .system(error) }

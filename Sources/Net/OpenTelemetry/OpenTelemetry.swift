@@ -122,8 +122,11 @@ package final class SpanExporter {
 
     // MARK: Exporting
 
+    /// Sends the spans of all finished requests to the collector.
     private func export() {
         let now = SystemClock.monotonicNanoseconds
+
+        // Queue the new spans, dropping those of any request that doesn't fit (OpenTelemetry-T1).
         for request in requests.takeFinished(at: now) {
             let spans = request.spans(until: now, by: name)
             if waiting.count + spans.count <= Self.waitingLimit {
@@ -138,6 +141,8 @@ package final class SpanExporter {
             onClosed.take()?()
             return
         }
+
+        // Send the whole queue. The spans stay in it until we know the result, so a failed export can be retried.
         isExporting = true
         let count = waiting.count
         let lost = lost
@@ -149,7 +154,8 @@ package final class SpanExporter {
         }
     }
 
-    /// Handles the result of exporting the first `count` spans. `hasDroppedSpans` is set if others were dropped meanwhile.
+    /// Handles the result of exporting the first `count` spans. `hasDroppedSpans` is set if others were dropped in the
+    /// meantime.
     private func exported(_ count: Int, _ result: Result<ByteSlice, GRPCStatus>, hasDroppedSpans: Bool) {
         isExporting = false
         switch result {
@@ -172,6 +178,7 @@ package final class SpanExporter {
         }
     }
 
+    /// Reports only the first failure of an outage, to avoid flooding the server's logs.
     private func fail(_ reason: String) {
         if !isFailing { report(.failing(reason)) }
         isFailing = true

@@ -20,7 +20,9 @@ internal import GRPC
 internal import Identifiers
 internal import Protobuf
 
+/// A timed piece of work within a trace.
 struct Span {
+    /// Whether the span is local work, serves a remote call or makes one. The raw values are OTLP's.
     enum Kind: Int32 {
         case `internal` = 1
         case server, client
@@ -179,6 +181,7 @@ struct SpanExport: SpanMessage {
         }
     }
 
+    /// A span as OTLP encodes it, with its times converted to the wall clock.
     private struct TimedSpan: SpanMessage {
         let span: Span
         /// Wall-clock time minus monotonic time.
@@ -196,6 +199,7 @@ struct SpanExport: SpanMessage {
             target.field(1, Self.bytes(span.trace.high, span.trace.low))
         }
 
+        /// Encodes a trace or span ID as big-endian bytes.
         private static func bytes(_ numbers: UInt64...) -> ByteSlice {
             var buffer = ByteBuffer(capacity: 16)
             for number in numbers { buffer.append(bigEndian: number) }

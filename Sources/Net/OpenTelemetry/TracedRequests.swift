@@ -61,6 +61,7 @@ struct TracedRequest {
         self.call = call
     }
 
+    /// Records the time of a step. Repeats, such as a retransmission, don't change it.
     mutating func record(_ step: Step, at time: UInt64) { if times[step] == nil { times[step] = time } }
 
     /// The followers that the entry was sent to.
@@ -68,6 +69,7 @@ struct TracedRequest {
         times.keys.compactMap { if case .sent(let member) = $0 { member } else { nil } }.sorted()
     }
 
+    /// Whether the request has ended and its entry, if any, is durable here and on every follower it was sent to.
     var isFinished: Bool {
         guard times[.ended] != nil else { return false }
         if index == .zero { return true }
@@ -75,6 +77,7 @@ struct TracedRequest {
     }
 }
 
+/// Matches the member's events to the requests being traced.
 struct TracedRequests {
     /// A step that applies to all log entries up to `last`.
     private struct LogStep {
@@ -94,8 +97,10 @@ struct TracedRequests {
 
     /// The request that the member receives next.
     private var expected: TracedRequest?
+    /// Requests that are still collecting steps.
     private var requests: [TracedRequest] = []
     private var finished: [TracedRequest] = []
+    /// Recent log steps, oldest first, for requests whose log index we don't know yet.
     private var history: [LogStep] = []
 
     var isEmpty: Bool { expected == nil && requests.isEmpty }
@@ -114,6 +119,7 @@ struct TracedRequests {
     /// Returns the requests that have finished since the last call.
     mutating func takeFinished(at now: UInt64) -> [TracedRequest] {
         for position in requests.indices.reversed() {
+            // Some steps never happen, for example if a follower is down, so we stop waiting at a deadline.
             let times = requests[position].times
             let deadline =
                 if let endedAt = times[.ended] {
@@ -132,6 +138,7 @@ struct TracedRequests {
 
     // MARK: Events
 
+    /// Records an event as a step in each request it concerns, following the identifiers in the file header.
     mutating func handle(_ event: Event, _ sequence: EventSequence, of member: MemberID, at time: UInt64) {
         switch event {
         case .requestReceived(let event):
@@ -159,6 +166,7 @@ struct TracedRequests {
                 requests[position].record(.readIndexKnown, at: time)
             }
         case .entryApplied(let event):
+            // On a follower, this is where we learn the request's log index.
             guard event.id != 0, let position = requests.firstIndex(where: { $0.entryID == event.id }) else { return }
             Self.setIndex(event.index, of: &requests[position], from: history)
             requests[position].record(.applied, at: time)
@@ -166,6 +174,7 @@ struct TracedRequests {
         }
     }
 
+    /// For an event that reports progress in the log, returns its step and the last index it covers.
     private static func logStep(_ event: Event) -> (Step, LogIndex)? {
         switch event {
         case .entriesAppended(let event): (.appended, event.last)
@@ -180,6 +189,7 @@ struct TracedRequests {
         }
     }
 
+    /// Applies a log step to the requests it covers and adds it to the history, dropping the older half when full.
     private mutating func record(_ step: LogStep) {
         if history.count == Self.historyLimit { history.removeFirst(Self.historyLimit / 2) }
         history.append(step)
@@ -208,6 +218,7 @@ struct TracedRequests {
         }
     }
 
+    /// Updates the request that began with `event`, if we're tracing it.
     private mutating func updateRequest(_ event: EventSequence, _ body: (inout TracedRequest, [LogStep]) -> Void) {
         guard let position = requests.firstIndex(where: { $0.event == event }) else { return }
         body(&requests[position], history)

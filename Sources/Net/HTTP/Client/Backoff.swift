@@ -32,7 +32,8 @@ package struct Backoff: Sendable {
         self.jitter = jitter
     }
 
-    /// Call this after a failure. Returns the pause before the next attempt. `chance` is between 0 and 1.
+    /// Records a failure and returns the pause before the next attempt. `chance` selects the jitter, from 0 for the
+    /// shortest pause to 1 for the longest.
     package mutating func next(chance: Double = .random(in: 0...1)) -> UInt64 {
         var pause = base
         for _ in 0..<min(failures, Self.maxExponent) where pause < limit { pause *= factor }

@@ -52,6 +52,7 @@ package final class HTTP1ClientConnection {
     private static let maxHeadBytes = 64 * 1024
 
     private var transport: Transport!
+    /// The current request's handler, or nil while the connection is idle.
     private var handler: (any HTTP1ResponseHandler)?
     private var output = ByteBuffer()
     private var input = ByteBuffer()
@@ -60,8 +61,10 @@ package final class HTTP1ClientConnection {
     private var chunks: ChunkDecoder?
     /// The bytes left in a body that isn't chunked, or `Int.max` if it lasts until the connection closes.
     private var bodyLeft = 0
+    /// Whether we've parsed the response's head and are now reading its body.
     private var inBody = false
     private var sendsChunks = false
+    /// False while the caller is still streaming the request body.
     private var hasSentAll = true
     private var isHeadRequest = false
     private var keepsAlive = true
@@ -70,6 +73,7 @@ package final class HTTP1ClientConnection {
     private let host: String
     private var receivedAt: UInt64
     private let watchdog = Deadline()
+    /// Whether the previous inactivity check already found the timeout exceeded.
     private var isOverdue = false
     /// How long the server may send nothing, in nanoseconds, or nil for no limit. Setting it restarts the timer.
     package var inactivityTimeout: UInt64? {
@@ -118,6 +122,8 @@ package final class HTTP1ClientConnection {
         chunks = nil
         bodyLeft = 0
         inBody = false
+
+        // Write the request's head, including the header that tells the server where the body ends.
         output.append("\(method) \(target) HTTP/1.1\r\nHost: \(host)\r\n")
         for (name, value) in fields { output.append("\(name): \(value)\r\n") }
         sendsChunks = false
@@ -189,6 +195,7 @@ package final class HTTP1ClientConnection {
 
     // MARK: The response
 
+    /// Parses as much of the buffered response as possible: first its head, then its body.
     private func processInput() throws(HTTP1Error) {
         while let handler, isOpen {
             if !inBody {
@@ -210,6 +217,7 @@ package final class HTTP1ClientConnection {
 
     private var bodyIsRead: Bool { chunks?.isDone ?? (bodyLeft == 0) }
 
+    /// Works out from the response's head how its body will end.
     private func beginBody() {
         inBody = true
         keepsAlive = head.keepsAlive

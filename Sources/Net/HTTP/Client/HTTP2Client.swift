@@ -65,8 +65,11 @@ package final class HTTP2ClientConnection {
     private let keepalive: ClientKeepalive?
     /// How long connecting may take, in nanoseconds, and after that the arrival of SETTINGS.
     private let connectTimeout: UInt64
+    /// Times out the wait for SETTINGS, and afterwards drives the keepalive checks.
     private let watchdog = Deadline()
+    /// When the server last sent anything, on the event loop's clock.
     private var receivedAt: UInt64
+    /// When we sent a keepalive ping. Cleared as soon as any bytes arrive.
     private var pingedAt: UInt64?
     /// Why the connection is closing: a message for the log, and its cause if one fits.
     private var closing: (reason: String, cause: CloseCause?)?
@@ -125,6 +128,7 @@ package final class HTTP2ClientConnection {
         transport.loop.deadlines.arm(watchdog, after: pingedAt == nil ? keepalive.time : keepalive.timeout)
     }
 
+    /// Pings a server that has been silent, and closes the connection if it stays silent.
     private func checkKeepalive() {
         guard let keepalive, stage == .ready || stage == .draining else { return }
         let now = transport.loop.now
@@ -135,6 +139,8 @@ package final class HTTP2ClientConnection {
             }
         } else if now - receivedAt >= keepalive.time, session.openStreams > 0 || keepalive.permitsWithoutStream {
             pingedAt = now
+
+            // The payload is arbitrary, since we never match it with the reply.
             session.ping(1)
         }
         rearm()
@@ -142,6 +148,7 @@ package final class HTTP2ClientConnection {
 }
 
 extension HTTP2ClientConnection: TransportHandler {
+    /// Checks that a TLS server agreed to HTTP/2, sends our preface and starts waiting for the server's SETTINGS.
     package func transportReady(_ transport: Transport) {
         if transport.isTLS, transport.applicationProtocol != "h2" {
             let negotiated = transport.applicationProtocol ?? "none"

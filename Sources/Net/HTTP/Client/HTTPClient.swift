@@ -48,6 +48,7 @@ package final class HTTPClient {
     private let tls: TLSContext?
     private let serverName: String?
     private let scratch = TransportScratch()
+    /// Idle connections, with the most recently used one last.
     private var pool: [HTTP1ClientConnection] = []
     private var isClosed = false
     /// In nanoseconds, including the TLS handshake.
@@ -141,6 +142,7 @@ package final class HTTPClient {
         private let target: String
         private let fields: [(String, String)]
         private let body: ByteSlice?
+        /// Nil once the result has been reported.
         private var done: ((HTTPReply) -> Void)?
         private var connection: HTTP1ClientConnection?
         private var head: HeaderList?
@@ -161,9 +163,11 @@ package final class HTTPClient {
             self.done = done
         }
 
+        /// Starts the timeout, in nanoseconds, which covers the DNS lookup, connecting and any retry.
         func arm(_ loop: EventLoop, _ timeout: UInt64) {
             // The closure retains this object until `finish` releases the closure.
             timeoutTimer.action = { [self] in
+                // If a pooled connection has gone dead, the other idle ones probably have too.
                 if connection?.hasServed == true { client.closeIdleConnections() }
                 finish(.failed("no response to \(method) \(target) within \(timeout / 1_000_000) ms"))
                 connection?.close()
@@ -171,6 +175,7 @@ package final class HTTPClient {
             loop.deadlines.arm(timeoutTimer, after: timeout)
         }
 
+        /// Gets a connection and sends the request. `fresh` marks the one retry, which bypasses the pool.
         func begin(fresh: Bool) {
             if fresh { mayRepeat = false }
             client.connection(fresh: fresh) { [self] result in

@@ -141,6 +141,7 @@ package final class ClientMemory {
         return account
     }
 
+    /// Removes a closed connection's account. Its memory stays in `used` until the owners have released it.
     func close(_ account: MemoryAccount) {
         accounts[account.number] = nil
         closingBytes += account.total
@@ -153,6 +154,7 @@ package final class ClientMemory {
         add(bytes)
     }
 
+    /// Updates the total, closing connections if it's over the limit (M3) and waking waiters if it has dropped.
     private func add(_ bytes: Int) {
         used += bytes
         if used > monitoringThreshold { checkSoon() }
@@ -160,6 +162,7 @@ package final class ClientMemory {
         if bytes < 0, !waiting.isEmpty { wakeSoon() }
     }
 
+    /// Counts an action for the metrics and reports it, subject to `reportInterval`.
     func count(_ action: PressureAction, _ account: MemoryAccount) {
         counts[action, default: 0] += 1
         if let last = reportedAt[action], loop.now - last < Self.reportInterval { return }
@@ -193,6 +196,7 @@ package final class ClientMemory {
 
     /// Starts waiting work in round-robin order, until nothing more fits or the event loop's work budget is used up.
     private func serveWaiting() {
+        // Count the accounts in a row that couldn't start. Once that's all of them, nothing more fits.
         var passedOver = 0
         while passedOver < waiting.count, let account = waiting.popFirst() {
             let hasBegun = account.beginNext()
@@ -201,6 +205,8 @@ package final class ClientMemory {
                 passedOver += 1
             }
             guard hasBegun else { continue }
+
+            // Once the longest-waiting account has its memory, the promise to it is fulfilled.
             if pressure.first === account { pressure = MemoryPressure() }
             moveToEnd(account)
             passedOver = 0

@@ -29,7 +29,9 @@ package import EventLoop
 package struct TokenBucket: Sendable {
     package let burst: Double
     package let perSecond: Double
+    /// The number of tokens in the bucket.
     private var level: Double
+    /// The time of the last refill, in nanoseconds.
     private var filledAt: UInt64 = 0
 
     package init(burst: Double, perSecond: Double) {

@@ -36,6 +36,7 @@ package struct HeldBytes {
     }
 }
 
+/// One connection's share of the client memory budget.
 package final class MemoryAccount {
     package let peer: SocketAddress
     package private(set) var held = HeldBytes()
@@ -116,6 +117,7 @@ package final class MemoryAccount {
     /// The size of the first waiting reservation, or nil if there's none.
     var pendingBytes: Int? { firstWaiter?.pendingReservation?.bytes }
 
+    /// Queues an exchange's reservation, and puts this account in the shared wait queue if it isn't there yet.
     func wait(_ exchange: HTTPExchange) {
         guard !isClosed else { return }
         if firstWaiter == nil { firstWaiter = exchange } else { otherWaiters.append(exchange) }

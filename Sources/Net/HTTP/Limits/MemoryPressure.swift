@@ -63,6 +63,7 @@ struct MemoryPressure {
     /// Call this when a client has read the events of a stream, which frees memory for those that wait.
     mutating func recordDrain() { if checks > 0, first == nil { checks = 0 } }
 
+    /// Sets memory aside for `account`. Switching accounts restarts the countdown to a forced close.
     fileprivate mutating func promise(_ bytes: Int, to account: MemoryAccount?) {
         if account !== first { checks = 0 }
         first = account
@@ -81,6 +82,7 @@ extension ClientMemory {
         let neededBytes = longestWaiting?.pendingBytes ?? 0
         pressure.promise(min(neededBytes, limit / 8), to: longestWaiting)
 
+        // There's no pressure if nobody is starved of memory and at least a sixteenth of the budget is free.
         let isNearlyFull = retainedBytes > limit - limit / 16
         guard longestWaiting != nil || eventsLackMemory || isNearlyFull else {
             pressure = MemoryPressure()

@@ -33,6 +33,8 @@ package final class PacedService: HTTPService {
             loop.count(work: Cost.request)
             return service.serve(exchange)
         }
+
+        // Park the request, with backpressure on its body, until both work budget and memory are available.
         let request = WaitingRequest()
         exchange.receiver = request
         exchange.holdsBody = true
@@ -57,6 +59,8 @@ private final class WaitingRequest: HTTPReceiver {
         exchange.receiver = nil
         exchange.holdsBody = false
         service.serve(exchange)
+
+        // A service that applies its own backpressure releases the buffered bytes itself. Otherwise, we do it below.
         let consumesItself = exchange.holdsBody
         if !body.isEmpty { exchange.deliver(body: body.view) }
         // If the service has switched to another protocol, the bytes of that protocol are still to come.

@@ -44,7 +44,9 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     private var finder = HTTP1HeadFinder()
     private var head = HTTP1Head()
     private var exchange: HTTPExchange?
+    /// The request body bytes still to come, according to its Content-Length.
     private var bodyLeft = 0
+    /// Non-nil if the request body is chunked.
     private var chunks: ChunkDecoder?
     /// Whether the connection carries another protocol until it closes (status 101).
     private var isSwitched = false
@@ -106,17 +108,20 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         if clientEnded, exchange == nil, !isEnded { end() }
     }
 
+    /// Updates the client's memory account with the current size of our buffers.
     private func chargeBuffers() {
         charge[.requests] = input.capacity
         charge[.responses] = output.capacity + chunk.capacity
     }
 
+    /// Takes one step in the cycle shown in the file header. Returns false if it can't continue for now.
     private func parseMore() throws(HTTP1Error) -> Bool {
         if exchange == nil { return try beginRequest() }
         if isResponseComplete, bodyIsRead { return finishExchange() }
         return try readBody()
     }
 
+    /// Parses the next request's head and hands it to the service. Returns false if it hasn't fully arrived.
     private func beginRequest() throws(HTTP1Error) -> Bool {
         // Some old clients send an empty line before a request (RFC 9112, 2.2).
         if input.count >= 2, input.view[0] == UInt8(ascii: "\r"), input.view[1] == UInt8(ascii: "\n") {
@@ -148,6 +153,8 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         let exchange = HTTPExchange(carrier: self, head: fields, version: head.version, connection: info)
         self.exchange = exchange
         if exchange.isRefusedMemory() { owner.service.refuse(exchange) } else { owner.service.serve(exchange) }
+
+        // The client is waiting for permission to send its body. Grant it unless the service has already responded.
         if head.expectsContinue, !exchange.hasStarted, !exchange.isEnded, !bodyIsRead {
             output.append(literal: "HTTP/1.1 100 Continue\r\n\r\n")
             owner.wantsFlush()
@@ -156,11 +163,13 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         return true
     }
 
+    /// Whether we're done with the request body, because it's either complete or abandoned.
     private var bodyIsRead: Bool {
         if abandonsBody { return true }
         return !isSwitched && bodyLeft == 0 && (chunks?.isDone ?? true)
     }
 
+    /// Passes buffered body bytes to the service. Returns false if there are none, or the service is too far behind.
     private func readBody() throws(HTTP1Error) -> Bool {
         guard let exchange, !bodyIsRead, !input.isEmpty, heldBytes < Self.pipelineBytes else { return false }
         let available = input.slice()
@@ -238,6 +247,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         // A client that has closed its sending side still receives the responses to its pipelined requests.
         if clientEnded, input.isEmpty { closesAfterResponse = true }
 
+        // Write the status line and the headers, leaving out pseudo-headers such as ":status".
         output.append(literal: "HTTP/1.1 ")
         output.append(decimal: status)
         output.append(UInt8(ascii: " "))
@@ -286,6 +296,8 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         for index in 0..<name.count {
             let byte = name[index]
             let needsCapital = startsWord && byte >= UInt8(ascii: "a") && byte <= UInt8(ascii: "z")
+
+            // Clearing bit 0x20 converts an ASCII letter to uppercase.
             output.append(needsCapital ? byte & ~0x20 : byte)
             startsWord = byte == UInt8(ascii: "-")
         }
@@ -331,6 +343,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     func finish(_ exchange: HTTPExchange, trailers: HeaderList?) {
         guard exchange === self.exchange, !isResponseComplete else { return }
         if sendsChunks, !suppressesBody {
+            // Flush the remaining data, then end the body with an empty chunk and the trailers.
             writeChunk(into: &output, limit: .max)
             chunk = ByteBuffer()
             output.append(literal: "0\r\n")
@@ -345,6 +358,9 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         isResponseComplete = true
         // The client waits for the announced length. Closing the connection is the only way to end this wait.
         if let left = responseBytesLeft, left > 0, !suppressesBody { closesAfterResponse = true }
+
+        // The service responded before the request body was complete. Reusing the connection means reading the rest
+        // (HTTP-N1), so we close it instead if the rest is large or may never be sent.
         if !bodyIsRead, bodyLeft > Self.pipelineBytes || closesAfterResponse || head.expectsContinue {
             closesAfterResponse = true
             abandonsBody = true
@@ -353,6 +369,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         applyBackpressure()
     }
 
+    /// Ends the completed exchange. Returns whether the connection stays open for another request.
     private func finishExchange() -> Bool {
         let done = exchange
         exchange = nil
@@ -379,6 +396,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
 
     // MARK: Sending and closing
 
+    /// Moves pending output into `buffer`, followed by the current chunk. Returns whether there's more to send.
     func produce(into buffer: inout ByteBuffer, limit: Int) -> Bool {
         defer { chargeBuffers() }
         let part = output.view.prefix(min(output.count, limit))
@@ -410,6 +428,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         end()
     }
 
+    /// Stops processing requests, and closes the connection once its output has been sent.
     private func end() {
         guard !isEnded else { return }
         isEnded = true
@@ -417,6 +436,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         owner.finish()
     }
 
+    /// Closes the connection after the current request, or now if it's idle.
     func drain() {
         closesAfterResponse = true
         if exchange == nil { end() }

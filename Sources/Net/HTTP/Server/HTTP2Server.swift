@@ -29,6 +29,7 @@ internal import EventLoop
 internal import HTTP2Session
 internal import Work
 
+/// Turns each stream into an exchange for the service. Timestamps are nanoseconds on the event loop's clock.
 final class HTTP2ServerConnection {
     private unowned let owner: ServerConnection
     private var session: HTTP2Session!
@@ -44,11 +45,14 @@ final class HTTP2ServerConnection {
     private var idleSince: UInt64
     /// When the last bytes from the client arrived.
     private var receivedAt: UInt64
+    /// When the current header block started to arrive, or nil if none is incomplete.
     private var headerBlockSince: UInt64?
     /// How many streams nghttp2 has visited for the SETTINGS frames of the current read.
     private var adjustedStreams = 0
+    /// How many of the client's pings came too early (`countPing`).
     private var pingStrikes = 0
     private var lastPing: UInt64?
+    /// When we sent our keepalive ping, or nil if none is outstanding.
     private var keepalivePingAt: UInt64?
     /// While the reply to a measuring PING is held back: the value of `sentBodyBytes` at which it is due.
     private var heldPingDue: UInt64?
@@ -94,6 +98,8 @@ final class HTTP2ServerConnection {
         owner.wantsFlush()
     }
 
+    /// Feeds bytes to nghttp2, which calls the delegate methods below. If the turn's input budget runs out, the
+    /// remaining bytes are postponed.
     func receive(_ bytes: ByteView) {
         receivedAt = loop.now
         adjustedStreams = 0
@@ -112,6 +118,7 @@ final class HTTP2ServerConnection {
         owner.transport.socket.postpone { [self] in receive(rest.view) }
     }
 
+    /// Appends pending frames to `output`, and returns whether there are more to send.
     func produce(into output: inout ByteBuffer, limit: Int) -> Bool {
         let hasMore = session.produce(into: &output, limit: limit)
         // A small message costs a few microseconds, much more than its bytes.
@@ -169,6 +176,8 @@ final class HTTP2ServerConnection {
         } else if now - bodyProgress.at > limits.writeTime {
             return end(.writeTime, "read none of \(session.outgoingBytes) waiting bytes", "slow_reader")
         }
+
+        // An idle connection releases its spare memory, and is eventually closed.
         if session.openStreams == 0 { session.trim() }
         if session.openStreams == 0, now - max(idleSince, receivedAt) > limits.idleTime {
             owner.count(.idleTime)
@@ -179,6 +188,7 @@ final class HTTP2ServerConnection {
         checkKeepalive(at: now)
     }
 
+    /// Pings a client that has been silent, and closes the connection if it doesn't answer in time.
     private func checkKeepalive(at now: UInt64) {
         guard let pings = limits.pings, let interval = pings.serverInterval else { return }
         if let sent = keepalivePingAt {
@@ -233,6 +243,8 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
         // Charge every frame to the event loop's input budget, since two tiny frames can make a whole request.
         loop.count(input: Cost.frame)
         if !loop.admitsInput { session.isPausing = true }
+
+        // Flow control already limits real data. Other frames count toward the limits in the file header.
         if case .data = frame.kind, frame.length > 0 { return }
         let now = loop.now
         switch frame.kind {

@@ -44,6 +44,7 @@ package final class HTTPExchange {
     private var charge: MemoryCharge
     /// What the service has reported with `hold`.
     private var held = HeldBytes()
+    /// A reservation that hasn't been granted yet, and the closure to call when it is.
     private var waitingWork: (bytes: Int, use: MemoryUse, begin: () -> Void)?
 
     init(stream: HTTP2Stream, head: HeaderList, connection: ConnectionInfo) {
@@ -117,6 +118,8 @@ package final class HTTPExchange {
         updateCharge(use)
     }
 
+    /// Recomputes the memory charged for `use`. What the service holds already includes the send buffer, so we take the
+    /// larger of the two instead of adding them.
     private func updateCharge(_ use: MemoryUse) {
         let buffer = use == outputUse ? stream?.bufferBytes ?? 0 : 0
         charge[use] = max(held[use], buffer) + (use == .requests ? overheadBytes : 0)

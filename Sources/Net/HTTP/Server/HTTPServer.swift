@@ -50,6 +50,7 @@ package final class HTTPServer {
     private var connections: [ObjectIdentifier: ServerConnection] = [:]
     /// How many connections each host has. Clients on a Unix socket have no host.
     private var countsByHost: [String?: Int] = [:]
+    /// The callback passed to `shutdown`. Non-nil while a shutdown is in progress.
     private var whenEnded: (() -> Void)?
     private let graceTimer = Deadline()
 
@@ -82,6 +83,7 @@ package final class HTTPServer {
         return listener.address
     }
 
+    /// Starts serving a new connection, unless we're shutting down or have no room for it.
     package func accept(_ socket: Socket, tls: TLSContext? = nil, acceptsPlain: Bool = false) {
         counters.accepted += 1
         guard whenEnded == nil, connections.count < limits.connections || makeRoom(for: socket.peer.host) else {
@@ -93,6 +95,7 @@ package final class HTTPServer {
         }
         var session: TLSSession?
         if let tls {
+            // Pick up rotated certificate files, so that renewing them doesn't require a restart.
             let refresh = tls.refresh()
             if case .unchanged = refresh {} else { reportFiles?(refresh) }
             do throws(TLSError) {
@@ -127,6 +130,7 @@ package final class HTTPServer {
         return true
     }
 
+    /// Removes a closed connection. If it was the last one, that completes a pending shutdown.
     func forget(_ connection: ServerConnection) {
         connections[ObjectIdentifier(connection)] = nil
         let host = connection.account.peer.host
@@ -138,6 +142,7 @@ package final class HTTPServer {
 
     func count(_ limit: HTTPLimit) { counters.limits[limit, default: 0] += 1 }
 
+    /// Counts a limit that a client has hit, and reports it for the server's logs.
     func reached(_ limit: HTTPLimit, _ peer: SocketAddress, _ explanation: String) {
         count(limit)
         report?(HTTPEvent(limit: limit, peer: peer, explanation: explanation))

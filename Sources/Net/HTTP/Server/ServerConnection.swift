@@ -17,6 +17,7 @@ internal import EventLoop
 internal import HTTP2Session
 internal import TLS
 
+/// Owns an accepted connection's transport, and passes its bytes to HTTP/1.1 or HTTP/2.
 final class ServerConnection {
     private static let preface = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8)
     private static let tlsHandshakeByte: UInt8 = 0x16
@@ -59,6 +60,7 @@ final class ServerConnection {
 
     private func rearm() { transport.loop.deadlines.arm(watchdog, after: server.checkInterval) }
 
+    /// Whether we've yet to detect the protocol.
     private var isUndecided: Bool { http1 == nil && http2 == nil }
 
     private var hasOutput: Bool { transport.socket.queuedBytes > 0 || (http2?.outgoingBytes ?? 0) > 0 }
@@ -78,9 +80,12 @@ final class ServerConnection {
 
     // MARK: Timeouts
 
+    /// Enforces the timeouts that apply to both protocols, then lets the protocol check its own.
     private func check() {
         guard !isClosed else { return }
         let now = transport.loop.now
+
+        // If the amount of queued output stays the same for too long, the client has stopped reading.
         let waiting = transport.socket.queuedBytes
         if waiting == 0 || waiting != queued.bytes { queued = (waiting, now) }
         let writeTimeout = server.limits.writeTime
@@ -110,6 +115,8 @@ final class ServerConnection {
 
     private func detectProtocol(_ bytes: ByteView) {
         firstBytes += bytes.array
+
+        // As long as the bytes match the start of the HTTP/2 preface, wait for the rest of it.
         let common = min(firstBytes.count, Self.preface.count)
         if firstBytes[..<common] == Self.preface[..<common] {
             guard common == Self.preface.count else { return }
@@ -122,6 +129,8 @@ final class ServerConnection {
         } else {
             http1 = HTTP1ServerConnection(owner: self, limits: server.limits, info: info)
         }
+
+        // Replay everything we've collected to the chosen protocol.
         let all = ByteSlice(firstBytes)
         firstBytes = []
         http1?.receive(all.view)

@@ -54,6 +54,7 @@ package struct WebSocketCloseReason: Error, Hashable, Sendable {
     /// Everything was sent.
     package static let complete = WebSocketCloseReason(code: 1000, reason: "")
 
+    /// The client broke the protocol, which the RFC assigns code 1002.
     static func violation(_ reason: String) -> WebSocketCloseReason { WebSocketCloseReason(code: 1002, reason: reason) }
 
     /// Whether a close frame may contain this code. Some are reserved for reports within a program, such as 1006 for a
@@ -66,6 +67,7 @@ package struct WebSocketCloseReason: Error, Hashable, Sendable {
     }
 }
 
+/// The kind of frame. The RFC calls these numbers opcodes.
 package enum WebSocketFrame: UInt8, Sendable {
     case continuation = 0
     case text = 1
@@ -125,6 +127,8 @@ package struct WebSocketReader: ~Copyable {
                 guard kind == nil else { throw .violation("a message begins before the last one is complete") }
                 kind = frame
             }
+
+            // A message in a single frame needs no buffering. Otherwise, collect its fragments until the last one.
             if isLast, message.isEmpty { return try complete(payload) }
             message.append(payload)
             if isLast { return try complete(message.slice()) }
@@ -132,6 +136,7 @@ package struct WebSocketReader: ~Copyable {
         return nil
     }
 
+    /// Validates a fully assembled message and resets the reader for the next one.
     private mutating func complete(_ bytes: ByteSlice) throws(WebSocketCloseReason) -> WebSocketEvent {
         if kind == .text, bytes.utf8Text == nil {
             throw WebSocketCloseReason(code: WebSocketCloseReason.invalidPayloadCode, reason: "the text is not UTF-8")
@@ -157,6 +162,7 @@ package struct WebSocketReader: ~Copyable {
     private func takeFrame(
         from input: inout ByteBuffer
     ) throws(WebSocketCloseReason) -> (WebSocketFrame, isLast: Bool, payload: ByteSlice)? {
+        // Validate the first two bytes, which every frame has.
         let bytes = input.view
         guard bytes.count >= 2 else { return nil }
         guard bytes[0] & FrameLayout.reservedBits == 0,
@@ -188,6 +194,7 @@ package struct WebSocketReader: ~Copyable {
                 code: WebSocketCloseReason.tooLargeCode, reason: "the message exceeds \(limit) bytes")
         }
 
+        // Once the whole payload has arrived, unmask it by XORing it with the repeating key.
         let payloadStart = keyStart + FrameLayout.keyBytes
         let end = payloadStart + Int(length)
         guard bytes.count >= end else { return nil }
