@@ -27,8 +27,10 @@ struct RawMessage {
     private static let varintWireType: UInt8 = 0
     private static let lengthDelimitedWireType: UInt8 = 2
 
-    private var numbers: [UInt32: UInt64] = [:]
-    private var views: [UInt32: [ByteView]] = [:]
+    /// The last value of each varint field.
+    private var varints: [UInt32: UInt64] = [:]
+    /// Every occurrence of each length-delimited field: strings, nested messages and packed numbers.
+    private var byteFields: [UInt32: [ByteView]] = [:]
 
     init() {}
 
@@ -36,33 +38,33 @@ struct RawMessage {
         var reader = WireReader(bytes)
         while let field = try reader.next() {
             switch field.wireType {
-            case Self.varintWireType: numbers[field.number] = try reader.bits(field)
-            case Self.lengthDelimitedWireType: views[field.number, default: []].append(try reader.view(field))
+            case Self.varintWireType: varints[field.number] = try reader.bits(field)
+            case Self.lengthDelimitedWireType: byteFields[field.number, default: []].append(try reader.view(field))
             default: try reader.skip(field)
             }
         }
     }
 
-    func number(_ field: UInt32) -> UInt64? { numbers[field] }
-    func flag(_ field: UInt32) -> Bool { numbers[field] == 1 }
-    func texts(_ field: UInt32) -> [String] { (views[field] ?? []).map { String(wire: $0) } }
+    func number(_ field: UInt32) -> UInt64? { varints[field] }
+    func flag(_ field: UInt32) -> Bool { varints[field] == 1 }
+    func texts(_ field: UInt32) -> [String] { (byteFields[field] ?? []).map { String(wire: $0) } }
     func text(_ field: UInt32) -> String { texts(field).last ?? "" }
 
     func messages<Result>(
         _ field: UInt32, _ read: (RawMessage) throws(WireError) -> Result
     ) throws(WireError) -> [Result] {
         var results: [Result] = []
-        for view in views[field] ?? [] { results.append(try read(try RawMessage(view))) }
+        for view in byteFields[field] ?? [] { results.append(try read(try RawMessage(view))) }
         return results
     }
 
-    /// The options of an element. Empty if the element has no options.
-    func options(_ field: UInt32) throws(WireError) -> RawMessage { try messages(field) { $0 }.last ?? RawMessage() }
+    /// Decodes a nested message, such as an element's options. Returns an empty message if the field is absent.
+    func nested(_ field: UInt32) throws(WireError) -> RawMessage { try messages(field) { $0 }.last ?? RawMessage() }
 
     /// Repeated numbers in the packed encoding.
     func packed(_ field: UInt32) throws(ByteError) -> [UInt64] {
         var numbers: [UInt64] = []
-        for view in views[field] ?? [] {
+        for view in byteFields[field] ?? [] {
             var cursor = ByteCursor(view)
             while !cursor.isAtEnd { numbers.append(try cursor.readVarint()) }
         }
@@ -78,6 +80,28 @@ protocol TypeDescriptor {
 }
 
 struct FileDescriptor {
+    /// Field numbers in FileDescriptorProto.
+    private enum FieldNumber {
+        static let name: UInt32 = 1
+        static let package: UInt32 = 2
+        static let messages: UInt32 = 4
+        static let enums: UInt32 = 5
+        static let services: UInt32 = 6
+        static let sourceInfo: UInt32 = 9
+        static let syntax: UInt32 = 12
+    }
+
+    /// Field numbers in SourceCodeInfo.Location.
+    private enum LocationField {
+        static let path: UInt32 = 1
+        static let leadingComment: UInt32 = 3
+    }
+
+    /// Field numbers in SourceCodeInfo.
+    private enum SourceInfoField {
+        static let locations: UInt32 = 1
+    }
+
     let name: String
     /// The name of the Swift file, without its extension.
     var swiftName: String { upperCamel(String(name.prefix { $0 != "." })) }
@@ -90,25 +114,53 @@ struct FileDescriptor {
 
     /// Reads a FileDescriptorSet.
     static func all(in bytes: ByteView) throws -> [FileDescriptor] {
-        try RawMessage(bytes).messages(1) { $0 }.map(FileDescriptor.init)
+        let filesField: UInt32 = 1
+        return try RawMessage(bytes).messages(filesField) { $0 }.map(FileDescriptor.init)
     }
 
     private init(_ raw: RawMessage) throws {
-        name = raw.text(1)
-        package = raw.text(2)
-        isProto3 = raw.text(12) == "proto3"
-        messages = try raw.messages(4, MessageDescriptor.init)
-        enums = try raw.messages(5, EnumDescriptor.init)
-        services = try raw.messages(6, ServiceDescriptor.init)
+        name = raw.text(FieldNumber.name)
+        package = raw.text(FieldNumber.package)
+        isProto3 = raw.text(FieldNumber.syntax) == "proto3"
+        messages = try raw.messages(FieldNumber.messages, MessageDescriptor.init)
+        enums = try raw.messages(FieldNumber.enums, EnumDescriptor.init)
+        services = try raw.messages(FieldNumber.services, ServiceDescriptor.init)
 
-        // The source info lists locations, each with a path (field 1) and possibly a leading comment (field 3).
-        for location in try raw.options(9).messages(1, { $0 }) {
-            if let comment = location.texts(3).last { comments[try location.packed(1)] = comment }
+        // The source info lists locations, each with an element's path and possibly the comment above it.
+        let sourceInfo = try raw.nested(FieldNumber.sourceInfo)
+        for location in try sourceInfo.messages(SourceInfoField.locations, { $0 }) {
+            if let comment = location.texts(LocationField.leadingComment).last {
+                comments[try location.packed(LocationField.path)] = comment
+            }
         }
     }
 }
 
 struct MessageDescriptor: TypeDescriptor {
+    /// Field numbers in DescriptorProto.
+    private enum FieldNumber {
+        static let name: UInt32 = 1
+        static let fields: UInt32 = 2
+        static let nestedMessages: UInt32 = 3
+        static let nestedEnums: UInt32 = 4
+        static let options: UInt32 = 7
+        static let oneofs: UInt32 = 8
+    }
+
+    /// Our extensions to MessageOptions.
+    private enum Option {
+        static let view: UInt32 = 50001
+        static let typeName: UInt32 = 50002
+        static let event: UInt32 = 50003
+        static let frequent: UInt32 = 50004
+        static let encodableView: UInt32 = 50005
+    }
+
+    /// Field numbers in OneofDescriptorProto.
+    private enum OneofField {
+        static let name: UInt32 = 1
+    }
+
     let name: String
     let fields: [FieldDescriptor]
     let messages: [MessageDescriptor]
@@ -123,21 +175,43 @@ struct MessageDescriptor: TypeDescriptor {
     let isFrequent: Bool
 
     init(_ raw: RawMessage) throws(WireError) {
-        name = raw.text(1)
-        fields = try raw.messages(2, FieldDescriptor.init)
-        messages = try raw.messages(3, MessageDescriptor.init)
-        enums = try raw.messages(4, EnumDescriptor.init)
-        oneofs = try raw.messages(8) { $0.text(1) }
-        let options = try raw.options(7)
-        hasView = options.flag(50001)
-        hasEncodableView = options.flag(50005)
-        swiftName = options.texts(50002).last
-        event = options.number(50003)
-        isFrequent = options.flag(50004)
+        name = raw.text(FieldNumber.name)
+        fields = try raw.messages(FieldNumber.fields, FieldDescriptor.init)
+        messages = try raw.messages(FieldNumber.nestedMessages, MessageDescriptor.init)
+        enums = try raw.messages(FieldNumber.nestedEnums, EnumDescriptor.init)
+        oneofs = try raw.messages(FieldNumber.oneofs) { $0.text(OneofField.name) }
+        let options = try raw.nested(FieldNumber.options)
+        hasView = options.flag(Option.view)
+        hasEncodableView = options.flag(Option.encodableView)
+        swiftName = options.texts(Option.typeName).last
+        event = options.number(Option.event)
+        isFrequent = options.flag(Option.frequent)
     }
 }
 
 struct FieldDescriptor {
+    /// Field numbers in FieldDescriptorProto.
+    private enum FieldNumber {
+        static let name: UInt32 = 1
+        static let number: UInt32 = 3
+        static let label: UInt32 = 4
+        static let type: UInt32 = 5
+        static let typeName: UInt32 = 6
+        static let options: UInt32 = 8
+        static let oneofIndex: UInt32 = 9
+        static let jsonName: UInt32 = 10
+        static let proto3Optional: UInt32 = 17
+    }
+
+    /// Field numbers in FieldOptions. All but the first are our extensions.
+    private enum Option {
+        static let packed: UInt32 = 2
+        static let type: UInt32 = 50001
+        static let name: UInt32 = 50002
+        static let implicit: UInt32 = 50003
+        static let absentAsEmpty: UInt32 = 50004
+    }
+
     /// protoc's numbers for the types of fields. Only the types that we support are listed.
     enum Kind: UInt64 {
         case int64 = 3
@@ -179,24 +253,49 @@ struct FieldDescriptor {
     let isAbsentAsEmpty: Bool
 
     init(_ raw: RawMessage) throws(WireError) {
-        name = raw.text(1)
-        jsonName = raw.text(10)
-        number = UInt32(raw.number(3) ?? 0)
-        label = raw.number(4).flatMap(Label.init) ?? .optional
-        kind = raw.number(5).flatMap(Kind.init)
-        typeName = raw.text(6)
-        isProto3Optional = raw.flag(17)
-        oneof = isProto3Optional ? nil : raw.number(9).map { Int($0) }
-        let options = try raw.options(8)
-        isPacked = options.number(2).map { $0 == 1 }
-        swiftType = options.texts(50001).last
-        swiftName = options.texts(50002).last
-        isImplicit = options.flag(50003)
-        isAbsentAsEmpty = options.flag(50004)
+        name = raw.text(FieldNumber.name)
+        jsonName = raw.text(FieldNumber.jsonName)
+        number = UInt32(raw.number(FieldNumber.number) ?? 0)
+        label = raw.number(FieldNumber.label).flatMap(Label.init) ?? .optional
+        kind = raw.number(FieldNumber.type).flatMap(Kind.init)
+        typeName = raw.text(FieldNumber.typeName)
+        isProto3Optional = raw.flag(FieldNumber.proto3Optional)
+        oneof = isProto3Optional ? nil : raw.number(FieldNumber.oneofIndex).map { Int($0) }
+        let options = try raw.nested(FieldNumber.options)
+        isPacked = options.number(Option.packed).map { $0 == 1 }
+        swiftType = options.texts(Option.type).last
+        swiftName = options.texts(Option.name).last
+        isImplicit = options.flag(Option.implicit)
+        isAbsentAsEmpty = options.flag(Option.absentAsEmpty)
     }
 }
 
 struct EnumDescriptor: TypeDescriptor {
+    /// Field numbers in EnumDescriptorProto.
+    private enum FieldNumber {
+        static let name: UInt32 = 1
+        static let values: UInt32 = 2
+        static let options: UInt32 = 3
+    }
+
+    /// Our extensions to EnumOptions.
+    private enum Option {
+        static let prefix: UInt32 = 50001
+        static let enumName: UInt32 = 50002
+    }
+
+    /// Field numbers in EnumValueDescriptorProto.
+    private enum ValueField {
+        static let name: UInt32 = 1
+        static let number: UInt32 = 2
+        static let options: UInt32 = 3
+    }
+
+    /// Our extension to EnumValueOptions.
+    private enum ValueOption {
+        static let caseName: UInt32 = 50001
+    }
+
     struct Value {
         let name: String
         let number: Int32
@@ -209,19 +308,44 @@ struct EnumDescriptor: TypeDescriptor {
     let swiftName: String?
 
     init(_ raw: RawMessage) throws(WireError) {
-        name = raw.text(1)
-        values = try raw.messages(2) { (value) throws(WireError) in
-            Value(
-                name: value.text(1), number: Int32(truncatingIfNeeded: value.number(2) ?? 0),
-                swiftName: try value.options(3).texts(50001).last)
+        name = raw.text(FieldNumber.name)
+        values = try raw.messages(FieldNumber.values) { (value) throws(WireError) in
+            let valueOptions = try value.nested(ValueField.options)
+            return Value(
+                name: value.text(ValueField.name),
+                number: Int32(truncatingIfNeeded: value.number(ValueField.number) ?? 0),
+                swiftName: valueOptions.texts(ValueOption.caseName).last)
         }
-        let options = try raw.options(3)
-        prefix = options.text(50001)
-        swiftName = options.texts(50002).last
+        let options = try raw.nested(FieldNumber.options)
+        prefix = options.text(Option.prefix)
+        swiftName = options.texts(Option.enumName).last
     }
 }
 
 struct ServiceDescriptor {
+    /// Field numbers in ServiceDescriptorProto.
+    private enum FieldNumber {
+        static let name: UInt32 = 1
+        static let methods: UInt32 = 2
+    }
+
+    /// Field numbers in MethodDescriptorProto.
+    private enum MethodField {
+        static let name: UInt32 = 1
+        static let inputType: UInt32 = 2
+        static let outputType: UInt32 = 3
+        static let options: UInt32 = 4
+        static let clientStreaming: UInt32 = 5
+        static let serverStreaming: UInt32 = 6
+    }
+
+    /// Our extensions to MethodOptions.
+    private enum MethodOption {
+        static let gateway: UInt32 = 50001
+        static let served: UInt32 = 50002
+        static let permission: UInt32 = 50003
+    }
+
     struct Call {
         let name: String
         let request: String
@@ -237,13 +361,18 @@ struct ServiceDescriptor {
     let calls: [Call]
 
     init(_ raw: RawMessage) throws(WireError) {
-        name = raw.text(1)
-        calls = try raw.messages(2) { (call) throws(WireError) in
-            let options = try call.options(4)
+        name = raw.text(FieldNumber.name)
+        calls = try raw.messages(FieldNumber.methods) { (call) throws(WireError) in
+            let options = try call.nested(MethodField.options)
             return Call(
-                name: call.text(1), request: call.text(2), response: call.text(3), clientStreams: call.flag(5),
-                serverStreams: call.flag(6), gateway: options.texts(50001), served: options.texts(50002).last,
-                permission: options.texts(50003).last)
+                name: call.text(MethodField.name),
+                request: call.text(MethodField.inputType),
+                response: call.text(MethodField.outputType),
+                clientStreams: call.flag(MethodField.clientStreaming),
+                serverStreams: call.flag(MethodField.serverStreaming),
+                gateway: options.texts(MethodOption.gateway),
+                served: options.texts(MethodOption.served).last,
+                permission: options.texts(MethodOption.permission).last)
         }
     }
 }

@@ -55,7 +55,7 @@ extension Field {
 
 extension Message {
     /// Whether the message only stands for a type that exists in Swift already.
-    fileprivate var isNamedType: Bool { fields.isEmpty }
+    fileprivate var isPlaceholder: Bool { fields.isEmpty }
     fileprivate var isEvent: Bool { descriptor.event != nil }
     fileprivate var isGeneric: Bool { descriptor.isFrequent && fields.contains { $0.type == "TraceBytes" } }
     private var eventName: String { words(of: swiftName).joined(separator: "-") }
@@ -89,6 +89,7 @@ extension Message {
                 text.line("\(access) var \(field.declaration(in: self))")
             }
             text.line()
+
             text.line("\(inlinable)\(access) init() {}")
             text.block("\(inlinable)\(access) init(", end: ") {") { text in
                 for field in fields {
@@ -98,6 +99,7 @@ extension Message {
             text.indented { text in for field in fields { text.line("self.\(field.name) = \(escaped(field.name))") } }
             text.line("}")
             text.line()
+
             if descriptor.isFrequent { text.line("@inlinable @inline(__always)") }
             text.block("\(access) mutating func fields(_ visitor: inout some FieldVisitor) {") { text in
                 for field in fields { text.line(field.visit) }
@@ -108,7 +110,7 @@ extension Message {
     /// The section about this message on the reference page.
     fileprivate var section: [String] {
         let head = ["", "### \(isEvent ? eventName : swiftName)", "", comment.paragraph]
-        return isNamedType ? head : head + ["", "| field | value | meaning |", "|---|---|---|"] + fields.map(\.row)
+        return isPlaceholder ? head : head + ["", "| field | value | meaning |", "|---|---|---|"] + fields.map(\.row)
     }
 
     /// Writes the enum `Event`, which has a case for each event.
@@ -189,16 +191,19 @@ extension String {
 
 /// Generates the Swift files of a module that declares trace events, and the reference page.
 func generateEvents(_ model: Model) throws -> [GeneratedFile] {
-    let all = try model.files.flatMap { try model.messages(of: $0) }
-    try checkEvents(in: all)
-    let publicTypes = Set(all.filter(\.descriptor.isFrequent).flatMap { $0.fields.map(\.type) })
+    let allMessages = try model.files.flatMap { try model.messages(of: $0) }
+    try checkEvents(in: allMessages)
+
+    // Frequent events are public, so the enums they use must be public too.
+    let publicTypes = Set(allMessages.filter(\.descriptor.isFrequent).flatMap { $0.fields.map(\.type) })
     var generated: [GeneratedFile] = []
     var page = ["# The events of a trace", "", "<!-- Made by MessageGenerator from the files in Protos. -->"]
-    var values = ["", "## Values"]
+    var valueSections = ["", "## Values"]
+
     for file in model.files {
         let messages = try model.messages(of: file)
         let enums = try model.enumerations(of: file)
-        values += messages.filter { !$0.isEvent }.flatMap(\.section) + enums.flatMap(\.section)
+        valueSections += messages.filter { !$0.isEvent }.flatMap(\.section) + enums.flatMap(\.section)
         guard messages.contains(where: \.isEvent) else { continue }
         page += ["", "## \(file.swiftName)"] + messages.filter(\.isEvent).flatMap(\.section)
         var text = SourceWriter(
@@ -208,13 +213,13 @@ func generateEvents(_ model: Model) throws -> [GeneratedFile] {
         for enumeration in enums {
             enumeration.writeTraceEnum(isPublic: publicTypes.contains(enumeration.swiftName), to: &text)
         }
-        for message in messages where !message.isNamedType { message.writeEvent(to: &text) }
+        for message in messages where !message.isPlaceholder { message.writeEvent(to: &text) }
         generated.append(GeneratedFile(name: "\(file.swiftName)Events.swift", text: text.text))
     }
     var text = SourceWriter(
         "Event", "every kind of event, as one enum.", change: " from the files in Protos; change those instead.")
-    Message.writeEventEnum(all, to: &text)
-    let lines = page + values
+    Message.writeEventEnum(allMessages, to: &text)
+    let lines = page + valueSections
     return generated + [
         GeneratedFile(name: "Event.swift", text: text.text),
         GeneratedFile(name: "Events.md", text: lines.joined(separator: "\n") + "\n"),
@@ -223,13 +228,13 @@ func generateEvents(_ model: Model) throws -> [GeneratedFile] {
 
 /// Throws unless each event has a field and its own number, from 1 to 255.
 private func checkEvents(in messages: [Message]) throws(GeneratorError) {
-    var owners: [UInt64: String] = [:]
+    var eventsByNumber: [UInt64: String] = [:]
     for message in messages {
         guard let number = message.descriptor.event else { continue }
         guard !message.fields.isEmpty else {
             throw GeneratorError(description: "\(message.fullName): an event needs at least one field")
         }
-        let other = owners.updateValue(message.fullName, forKey: number)
+        let other = eventsByNumber.updateValue(message.fullName, forKey: number)
         guard other == nil, (1...255).contains(number) else {
             let reason =
                 other.map { "\($0) has the number \(number), too" } ?? "\(number) is not a number from 1 to 255"

@@ -67,6 +67,7 @@ private func write(_ file: FileDescriptor, _ messages: [Message], _ enums: [Enum
         text.line("package import Identifiers")
     }
     text.line("package import Protobuf")
+
     for enumeration in enums where enumeration.scope.isEmpty {
         text.line()
         enumeration.write(to: &text)

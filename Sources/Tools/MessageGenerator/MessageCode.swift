@@ -29,12 +29,12 @@ extension Field {
         case .bool: return "false"
         default:
             if type.hasSuffix("ID") { return ".none" }
-            return isNamedNumber ? ".zero" : "0"
+            return hasWrapperType ? ".zero" : "0"
         }
     }
 
     /// Whether the field uses a wrapper type such as `Revision` instead of a plain integer.
-    private var isNamedNumber: Bool { descriptor.swiftType != nil }
+    private var hasWrapperType: Bool { descriptor.swiftType != nil }
 
     /// The name of the function that measures or writes the field.
     var encodingFunction: String {
@@ -62,6 +62,7 @@ extension Field {
         if presence == .repeated || presence == .packed {
             return ["try reader.append(field, to: &\(name)\(isNumber || isText ? "" : owner))"]
         }
+
         let statement = isMessage ? "try reader.merge(field, into: &\(name)\(owner))" : "\(escaped(name)) = \(value)"
         let isEmptyAbsent = presence == .emptyWhenAbsent
         return [statement] + (isEmptyAbsent ? ["if \(name)?.isEmpty == true { \(name) = nil }"] : [])
@@ -81,12 +82,12 @@ extension Message {
 
     /// The properties of the struct, in the order of field numbers. A oneof appears at the position of its first field.
     private var properties: [(name: String, type: String, defaultValue: String, comment: String)] {
-        var seen: Set<String> = []
+        var seenOneofs: Set<String> = []
         return fields.compactMap { field in
             guard let oneof = field.oneof else {
                 return (field.name, field.propertyType, field.defaultValue, field.comment)
             }
-            guard seen.insert(oneof).inserted else { return nil }
+            guard seenOneofs.insert(oneof).inserted else { return nil }
             let comment = oneofs.first { $0.name == oneof }?.comment ?? ""
             return (lowerCamel(oneof), enumName(oneof) + "?", "nil", comment)
         }
@@ -196,6 +197,7 @@ extension Message {
                 rest = rest.dropFirst()
                 continue
             }
+
             let run = rest.prefix { $0.oneof == oneof }
             text.line("switch \(escaped(lowerCamel(oneof))) {")
             for member in run {

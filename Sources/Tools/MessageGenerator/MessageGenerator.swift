@@ -30,6 +30,9 @@ import Protobuf
 
 @main
 struct MessageGenerator {
+    /// The descriptors of all our messages take 200 KB, so a much larger file is the wrong one.
+    private static let maxDescriptorBytes = 64 * 1024 * 1024
+
     static func main() {
         do {
             try run(ThisProcess.commandLine)
@@ -45,12 +48,15 @@ struct MessageGenerator {
         guard arguments.count == 4 else {
             throw GeneratorError(description: "usage: MessageGenerator <module> <descriptors> <folder for Swift>")
         }
+        let module = arguments[1]
+        let descriptorsPath = arguments[2]
+        let outputDirectory = arguments[3]
+
         let files = FileSystem()
-        // The descriptors of all our messages take 200 KB, so a much larger file is the wrong one.
-        let descriptors = try files.contents(of: arguments[2], limit: 1 << 26)
-        for file in try generate(module: arguments[1], from: descriptors) {
+        let descriptors = try files.contents(of: descriptorsPath, limit: maxDescriptorBytes)
+        for file in try generate(module: module, from: descriptors) {
             let text = ByteSlice(utf8: file.text)
-            try files.replace(joinPath(arguments[3], file.name), with: text.view, permissions: .shared)
+            try files.replace(joinPath(outputDirectory, file.name), with: text.view, permissions: .shared)
         }
     }
 }

@@ -108,23 +108,23 @@ private enum PathField {
 extension FileDescriptor {
     /// All messages and enums of the file. Each message is followed by those nested in it.
     fileprivate var declarations: (messages: [Declaration<MessageDescriptor>], enums: [Declaration<EnumDescriptor>]) {
-        var found: [Declaration<MessageDescriptor>] = []
+        var allMessages: [Declaration<MessageDescriptor>] = []
         var enums = self.enums.enumerated().map { Declaration($1, in: self, nil, [PathField.fileEnums, UInt64($0)]) }
         func add(_ message: Declaration<MessageDescriptor>) {
-            found.append(message)
-            let inner = message.descriptor.messages
-            let innerEnums = message.descriptor.enums
-            enums += innerEnums.enumerated().map {
+            allMessages.append(message)
+            let nestedMessages = message.descriptor.messages
+            let nestedEnums = message.descriptor.enums
+            enums += nestedEnums.enumerated().map {
                 Declaration($1, in: self, message, [PathField.nestedEnums, UInt64($0)])
             }
-            for (index, nested) in inner.enumerated() {
+            for (index, nested) in nestedMessages.enumerated() {
                 add(Declaration(nested, in: self, message, [PathField.nestedMessages, UInt64(index)]))
             }
         }
         for (index, message) in messages.enumerated() {
             add(Declaration(message, in: self, nil, [PathField.fileMessages, UInt64(index)]))
         }
-        return (found, enums)
+        return (allMessages, enums)
     }
 }
 
@@ -134,6 +134,7 @@ struct Model {
 
     init(_ files: [FileDescriptor]) throws(GeneratorError) {
         self.files = files
+
         for file in files {
             let (messages, enums) = file.declarations
             for message in messages {
@@ -151,9 +152,9 @@ struct Model {
         }
 
         // Swift names omit the protobuf package, so two types could collide.
-        var seen: [String: String] = [:]
+        var fullNamesBySwiftName: [String: String] = [:]
         for (fullName, type) in types.sorted(by: { $0.key < $1.key }) {
-            if let other = seen.updateValue(fullName, forKey: type.swiftName) {
+            if let other = fullNamesBySwiftName.updateValue(fullName, forKey: type.swiftName) {
                 throw GeneratorError(
                     description: "\(other) and \(fullName) would both be \(type.swiftName): set swift.type_name on one"
                 )
@@ -163,47 +164,48 @@ struct Model {
 
     /// The messages of a file. Each is followed by those nested in it.
     func messages(of file: FileDescriptor) throws(GeneratorError) -> [Message] {
-        var found: [Message] = []
+        var resolved: [Message] = []
         for declaration in file.declarations.messages {
             let descriptor = declaration.descriptor
             let fullName = declaration.fullName
             var fields: [Field] = []
             for (index, field) in descriptor.fields.enumerated() {
-                let location = declaration.path + [PathField.messageFields, UInt64(index)]
-                fields.append(try resolve(field, of: descriptor, named: fullName, file, location))
+                let commentPath = declaration.path + [PathField.messageFields, UInt64(index)]
+                fields.append(try resolve(field, of: descriptor, named: fullName, file, commentPath))
             }
+
             var oneofs: [(name: String, comment: String)] = []
             for (index, name) in descriptor.oneofs.enumerated() where fields.contains(where: { $0.oneof == name }) {
-                let location = declaration.path + [PathField.oneofs, UInt64(index)]
-                oneofs.append((name, try comment(at: location, of: "\(fullName).\(name)", in: file)))
+                let commentPath = declaration.path + [PathField.oneofs, UInt64(index)]
+                oneofs.append((name, try comment(at: commentPath, of: "\(fullName).\(name)", in: file)))
             }
-            found.append(
+            resolved.append(
                 Message(
                     descriptor: descriptor, fullName: fullName, swiftName: declaration.swiftName,
                     comment: try comment(at: declaration.path, of: fullName, in: file),
                     fields: fields.sorted { $0.number < $1.number }, oneofs: oneofs))
         }
-        return found
+        return resolved
     }
 
     /// The enums of a file, including those nested in messages.
     func enumerations(of file: FileDescriptor) throws(GeneratorError) -> [Enumeration] {
-        var found: [Enumeration] = []
+        var resolved: [Enumeration] = []
         for declaration in file.declarations.enums {
             let descriptor = declaration.descriptor
             let fullName = declaration.fullName
             var cases: [(name: String, number: Int32, comment: String)] = []
             for (index, value) in descriptor.values.enumerated() {
-                let location = declaration.path + [PathField.enumValues, UInt64(index)]
-                let text = try comment(at: location, of: "\(fullName).\(value.name)", in: file)
+                let commentPath = declaration.path + [PathField.enumValues, UInt64(index)]
+                let text = try comment(at: commentPath, of: "\(fullName).\(value.name)", in: file)
                 cases.append((caseName(value, prefix: descriptor.prefix), value.number, text))
             }
-            found.append(
+            resolved.append(
                 Enumeration(
                     descriptor: descriptor, fullName: fullName, swiftName: declaration.swiftName,
                     comment: try comment(at: declaration.path, of: fullName, in: file), cases: cases))
         }
-        return found
+        return resolved
     }
 
     private func comment(at path: Path, of name: String, in file: FileDescriptor) throws(GeneratorError) -> String {
@@ -224,6 +226,7 @@ struct Model {
         guard let kind = field.kind else {
             throw GeneratorError(description: "\(location) has a type that is not supported (see options.proto)")
         }
+
         var type = field.swiftType ?? ""
         var zeroCase: String?
         if kind == .message || kind == .enumeration {
@@ -235,15 +238,16 @@ struct Model {
             if message.hasView, kind == .message, !named.hasView {
                 throw GeneratorError(description: "\(location): \(type) has no view, so \(fullName) cannot have one")
             }
-        } else if let wanted = field.swiftType {
-            let unsigned = ["Term", "LogIndex", "MemberID", "ClusterID"].contains(wanted)
-            let signed = ["Revision", "LeaseID"].contains(wanted)
-            guard unsigned && kind == .uint64 || signed && kind == .int64 else {
-                throw GeneratorError(description: "\(location) cannot be a \(wanted)")
+        } else if let wrapperType = field.swiftType {
+            let wrapsUInt64 = ["Term", "LogIndex", "MemberID", "ClusterID"].contains(wrapperType)
+            let wrapsInt64 = ["Revision", "LeaseID"].contains(wrapperType)
+            guard wrapsUInt64 && kind == .uint64 || wrapsInt64 && kind == .int64 else {
+                throw GeneratorError(description: "\(location) cannot be a \(wrapperType)")
             }
         } else {
             type = swiftScalar(kind)
         }
+
         let presence = try presence(of: field, kind, file, location)
         if message.hasView, presence == .packed || (presence == .repeated && kind.isNumber) {
             throw GeneratorError(description: "\(location): a message with repeated numbers cannot have a view")

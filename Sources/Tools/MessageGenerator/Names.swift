@@ -16,7 +16,7 @@
 // READ NEXT  SourceWriter.swift
 
 /// Abbreviations that are written in capitals, unless they begin the name of a property or case.
-private let capitals = ["id": "ID", "ids": "IDs", "url": "URL", "urls": "URLs", "ttl": "TTL", "kv": "KV", "kvs": "KVs"]
+private let acronyms = ["id": "ID", "ids": "IDs", "url": "URL", "urls": "URLs", "ttl": "TTL", "kv": "KV", "kvs": "KVs"]
 
 /// Splits a name into words, in lowercase.
 func words(of name: String) -> [String] {
@@ -46,7 +46,7 @@ func lowerCamel(_ name: String) -> String {
 func upperCamel(_ name: String) -> String { words(of: name).map(capitalized).joined() }
 
 private func capitalized(_ word: String) -> String {
-    capitals[word] ?? (word.prefix(1).uppercased() + word.dropFirst())
+    acronyms[word] ?? (word.prefix(1).uppercased() + word.dropFirst())
 }
 
 /// Adds backticks if the name is a Swift keyword.
@@ -57,7 +57,7 @@ func escaped(_ name: String) -> String {
 
 /// The name of the Swift case for an enum value.
 func caseName(_ value: EnumDescriptor.Value, prefix: String) -> String {
-    if let given = value.swiftName { return given }
+    if let explicitName = value.swiftName { return explicitName }
     let rest = value.name.hasPrefix(prefix) ? String(value.name.dropFirst(prefix.count)) : value.name
     return lowerCamel(rest)
 }

@@ -38,6 +38,7 @@ struct SchemaGenerator {
             return
         }
         text.line("package static let \(name): [\(type)] = [")
+
         let comma = rows.count > 1 ? "," : ""
         for row in rows { text.line("    \(row)\(comma)") }
         text.line("]")

@@ -55,6 +55,7 @@ struct SourceWriter {
             String(row.first == " " ? row.dropFirst() : row)
         }
         while rows.last == "" { rows.removeLast() }
+
         for row in rows {
             var rest = Substring(row)
             let limit = width - depth * indentation.count - "/// ".count

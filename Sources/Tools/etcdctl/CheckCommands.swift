@@ -25,18 +25,21 @@ let checkCommands = Command(
     [
         Command(
             "perf", "Check the performance of the etcd cluster",
-            flags: flags("/etcdctl-check-perf/") + [Flag("duration", .duration, initial: "60s", "how long to write")],
-            formats: OutputFormat.etcdFormats, example: "etcdctl check perf --load=s", run: checkSpeed),
+            flags: checkFlags("/etcdctl-check-perf/") + [
+                Flag("duration", .duration, initial: "60s", "how long to write")
+            ],
+            formats: OutputFormat.etcdFormats, example: "etcdctl check perf --load=s", run: checkPerformance),
         Command(
             "datascale", "Check the memory usage of holding data for different workloads on a given server endpoint.",
-            flags: flags("/etcdctl-check-datascale/"), formats: OutputFormat.etcdFormats,
+            flags: checkFlags("/etcdctl-check-datascale/"), formats: OutputFormat.etcdFormats,
             example: "etcdctl check datascale --load=s", run: checkMemory),
     ])
 
 private let nanosecondsPerSecond = 1e9
 private let cleanupTimeoutNanoseconds: UInt64 = 60_000_000_000
 
-private func flags(_ prefix: String) -> [Flag] {
+/// The flags that both checks share. `prefix` is the default for --prefix.
+private func checkFlags(_ prefix: String) -> [Flag] {
     [
         Flag("load", .text, initial: "s", "the workload: s(small), m(medium), l(large), xl(xLarge)"),
         Flag("prefix", .text, initial: prefix, "the prefix of the keys that the check writes and then deletes"),
@@ -46,10 +49,10 @@ private func flags(_ prefix: String) -> [Flag] {
 }
 
 /// Returns the workload that --load selects, by its short or long name.
-private func load<Load>(_ loads: [String: Load], _ invocation: Invocation) throws(CommandFailure) -> Load {
-    let names = ["small": "s", "medium": "m", "large": "l", "xlarge": "xl"]
+private func selectWorkload<Load>(_ loads: [String: Load], _ invocation: Invocation) throws(CommandFailure) -> Load {
+    let shortNames = ["small": "s", "medium": "m", "large": "l", "xlarge": "xl"]
     let name = invocation["load"].lowercased()
-    guard let load = loads[names[name] ?? name] else {
+    guard let load = loads[shortNames[name] ?? name] else {
         throw CommandFailure("unknown load option \(invocation["load"])", .unsupported)
     }
     return load
@@ -88,20 +91,23 @@ private final class WriteLoad {
         let startTime = client.loop.now
         let timer = Deadline()
         _ = client.wait { (done: @escaping (Bool) -> Void) in
-            func startDue() {
+            // Starts the writes that should have been sent by now, up to the concurrency limit. It runs again whenever
+            // a write completes, and on a timer if we're waiting for the next one to become due.
+            func startDueWrites() {
                 let elapsed = Double(client.loop.now - startTime) / nanosecondsPerSecond
                 let due = min(total, rate.map { Int(elapsed * Double($0)) + 1 } ?? total)
                 while started < due, inFlight < clients {
                     write { [self] in
-                        if started == total, inFlight == 0 { done(true) } else { startDue() }
+                        if started == total, inFlight == 0 { done(true) } else { startDueWrites() }
                     }
                 }
                 if started < total, started >= due { client.loop.deadlines.arm(timer, after: Self.pollNanoseconds) }
             }
-            timer.action = startDue
-            startDue()
+            timer.action = startDueWrites
+            startDueWrites()
         }
         client.loop.deadlines.cancel(timer)
+
         if StandardStream.error.isTerminal { StandardStream.error.write("\r\u{1B}[K") }
     }
 
@@ -140,9 +146,15 @@ private enum PassCriteria {
     static let maxDeviationSeconds = 0.1
 }
 
-private func checkSpeed(_ invocation: Invocation) throws(CommandFailure) {
-    let (rate, clients) = try load(
-        ["s": (150, 50), "m": (1000, 200), "l": (8000, 500), "xl": (15000, 1000)], invocation)
+/// Runs `check perf`: writes 1 KiB values at the workload's rate (per second), and grades the result by `PassCriteria`.
+private func checkPerformance(_ invocation: Invocation) throws(CommandFailure) {
+    let (rate, clients) = try selectWorkload(
+        [
+            "s": (rate: 150, clients: 50),
+            "m": (rate: 1000, clients: 200),
+            "l": (rate: 8000, clients: 500),
+            "xl": (rate: 15000, clients: 1000),
+        ], invocation)
     let connection = try Connection(invocation)
     try requireNoKeys(connection)
     let duration = Double(invocation.duration("duration")) / nanosecondsPerSecond
@@ -180,6 +192,7 @@ private func checkSpeed(_ invocation: Invocation) throws(CommandFailure) {
 /// Formats a non-negative number with six decimal places.
 private func sixDecimals(_ number: Double) -> String {
     let millionths = Int(number * 1e6 + 0.5)
+
     return "\(millionths / 1_000_000).\(String(String(1_000_000 + millionths % 1_000_000).dropFirst()))"
 }
 
@@ -215,23 +228,30 @@ private func cleanUp(_ connection: Connection, thenPrint result: (inout OutputBu
 // MARK: - datascale
 
 private func checkMemory(_ invocation: Invocation) throws(CommandFailure) {
-    let (count, clients) = try load(
-        ["s": (10_000, 50), "m": (100_000, 200), "l": (1_000_000, 500), "xl": (3_000_000, 1000)], invocation)
+    let (count, clients) = try selectWorkload(
+        [
+            "s": (keys: 10_000, clients: 50),
+            "m": (keys: 100_000, clients: 200),
+            "l": (keys: 1_000_000, clients: 500),
+            "xl": (keys: 3_000_000, clients: 1000),
+        ], invocation)
     var settings = try ClientSettings(invocation)
     settings.endpoints = Array(settings.endpoints.prefix(1))
     let connection = try Connection(invocation, to: settings)
     try requireNoKeys(connection)
-    let before = try memory(connection)
+    let bytesBefore = try residentMemory(connection)
     OutputBuffer.write {
         $0.line(
             "Start data scale check for work load [\(count) key-value pairs, 1024 bytes per key-value, \(clients) concurrent clients]."
         )
     }
+
     let writes = WriteLoad(connection, valueBytes: 512, clients: clients)
     writes.run(total: count, rate: nil)
 
     // Format the growth in megabytes with two decimal places.
-    let hundredths = Int((try memory(connection) - before) / 1e4)
+    let bytesPerHundredthMB = 1e4
+    let hundredths = Int((try residentMemory(connection) - bytesBefore) / bytesPerHundredthMB)
     let megabytes = "\(hundredths / 100).\(String(String(100 + abs(hundredths % 100)).dropFirst()))"
     try cleanUp(connection) { output in
         if writes.errors.isEmpty { output.line("PASS: Approximate system memory used : \(megabytes) MB.") }
@@ -242,7 +262,7 @@ private func checkMemory(_ invocation: Invocation) throws(CommandFailure) {
 }
 
 /// Reads the server's resident memory, in bytes, from its metrics endpoint.
-private func memory(_ connection: Connection) throws(CommandFailure) -> Double {
+private func residentMemory(_ connection: Connection) throws(CommandFailure) -> Double {
     let settings = connection.client.settings
     let tls = try attempt(failingAs: .arguments) { try settings.tlsContext(for: "http/1.1") }
     let client = HTTPClient(

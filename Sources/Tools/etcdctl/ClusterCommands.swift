@@ -75,7 +75,7 @@ private let listFormats: [OutputFormat] = [.simple, .fields, .json, .table]
 
 // MARK: - member
 
-private func member(_ invocation: Invocation) throws(CommandFailure) -> MemberID {
+private func memberIDArgument(_ invocation: Invocation) throws(CommandFailure) -> MemberID {
     let text = try name(invocation, "member ID is not provided")
     do throws(GoNumberError) { return MemberID(rawValue: try GoValues.unsignedNumber(text, radix: 16)) } catch {
         throw CommandFailure(
@@ -85,7 +85,7 @@ private func member(_ invocation: Invocation) throws(CommandFailure) -> MemberID
 }
 
 /// Validates peer URLs locally, since the server's error wouldn't say which URL is invalid or why.
-private func check(_ urls: [String]) throws(CommandFailure) {
+private func validatePeerURLs(_ urls: [String]) throws(CommandFailure) {
     guard !urls.isEmpty else { throw CommandFailure("member peer urls not provided", .arguments) }
     do throws(MemberURLError) { _ = try MemberURL.list(urls) } catch { throw CommandFailure(error.description) }
 }
@@ -101,20 +101,23 @@ private func addMember(_ invocation: Invocation) throws(CommandFailure) {
     } else if !others.isEmpty {
         throw CommandFailure("too many arguments", .arguments)
     }
-    try check(urls)
+    try validatePeerURLs(urls)
     let request = MemberAddRequest(peerURLs: urls, isLearner: invocation.isOn("learner"))
     let advice =
         "If a member has failed, remove it first. Otherwise wait until all have been connected for 5 seconds, and try again."
     let connection = try Connection(invocation)
-    let namesLearner = request.isLearner && (try? connection.call(StatusRequest()))?.hasNewOutput == true
+
+    // etcdctl has said "as learner" since 3.6, so we check the server's version.
+    let printsLearnerRole = request.isLearner && (try? connection.call(StatusRequest()))?.hasNewOutput == true
     let reply = try connection.call(request) { $0 == APIError.unhealthy.text ? "\($0)\n\(advice)" : $0 }
     invocation.show(reply, reply.header) { output in
         for member in reply.members { output.fields(of: member) }
     } simple: { output in
         let id = reply.member?.id ?? .none
-        let role = namesLearner ? " as learner" : ""
+        let role = printsLearnerRole ? " as learner" : ""
         output.line("Member \(paddedID(id)) added\(role) to cluster \(paddedID(reply.header?.clusterID ?? .none))")
         output.line()
+
         let cluster = reply.members.flatMap { member in
             member.peerURLs.map { "\(member.id == id ? name : member.name)=\($0)" }
         }
@@ -126,7 +129,7 @@ private func addMember(_ invocation: Invocation) throws(CommandFailure) {
 }
 
 private func removeMember(_ invocation: Invocation) throws(CommandFailure) {
-    let id = try member(invocation)
+    let id = try memberIDArgument(invocation)
     let connection = try Connection(invocation)
     do throws(CommandFailure) {
         let reply = try connection.call(MemberRemoveRequest(id: id))
@@ -137,9 +140,11 @@ private func removeMember(_ invocation: Invocation) throws(CommandFailure) {
 /// Returns a hint if the cluster has lost quorum because a new member was never started. In that state no member can be
 /// removed, not even the new one. We can still diagnose it, since a serializable member list needs no quorum.
 private func unstartedMemberHint(_ client: EtcdCaller) -> String? {
-    let list = try? client.call(MemberListRequest(linearizable: false), timeout: 1_000_000_000)
+    let timeoutNanoseconds: UInt64 = 1_000_000_000
+    let list = try? client.call(MemberListRequest(linearizable: false), timeout: timeoutNanoseconds)
     let voters = list?.members.filter { !$0.isLearner } ?? []
     let majority = voters.count / 2 + 1
+
     let unstarted = voters.filter(\.name.isEmpty)
     guard let first = unstarted.first, voters.count - unstarted.count < majority else { return nil }
     return
@@ -149,15 +154,15 @@ private func unstartedMemberHint(_ client: EtcdCaller) -> String? {
 }
 
 private func updateMember(_ invocation: Invocation) throws(CommandFailure) {
-    let id = try member(invocation)
+    let id = try memberIDArgument(invocation)
     let urls = invocation.list("peer-urls")
-    try check(urls)
+    try validatePeerURLs(urls)
     let reply = try Connection(invocation).call(MemberUpdateRequest(id: id, peerURLs: urls))
     show(reply, reply.header, "Member \(paddedID(id)) updated in cluster", invocation)
 }
 
 private func promoteMember(_ invocation: Invocation) throws(CommandFailure) {
-    let id = try member(invocation)
+    let id = try memberIDArgument(invocation)
     let reply = try Connection(invocation).call(MemberPromoteRequest(id: id))
     show(reply, reply.header, "Member \(paddedID(id)) promoted in cluster", invocation)
 }
@@ -276,8 +281,8 @@ extension Connection {
         let startTime = EventLoop.preciseNow
         for (index, endpointClient) in clients.enumerated() {
             endpointClient.call(request, timeout: timeout) {
-                let time = EventLoop.preciseNow - startTime
-                replies.put((index, EndpointReply(endpoint: endpoints[index], result: $0, nanoseconds: time)))
+                let latency = EventLoop.preciseNow - startTime
+                replies.put((index, EndpointReply(endpoint: endpoints[index], result: $0, nanoseconds: latency)))
             }
         }
         return clients.map { _ in replies.next() }.sorted { $0.index < $1.index }.map(\.reply)
@@ -302,6 +307,7 @@ private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
     // Only ask the healthy endpoints for alarms. The rest would probably time out again, doubling the wait.
     let reachable = zip(endpoints, problems).filter { _, problem in problem.isEmpty }.map { endpoint, _ in endpoint }
     var alarms = try connection.ask(AlarmRequest(action: .get), reachable)[...]
+
     let rows = zip(reads, problems).map { read, problem in
         var problem = problem
         if problem.isEmpty, case .success(let reply)? = alarms.popFirst()?.result, !reply.alarms.isEmpty {
@@ -383,27 +389,27 @@ extension AlarmType {
 }
 
 /// Prints the errors of the endpoints that did not reply, and returns the other replies.
-private func replies<Reply>(
-    _ all: [EndpointReply<Reply>], _ subject: String
-) -> (found: [(endpoint: String, reply: Reply)], failure: GRPCStatus?) {
-    var found: [(String, Reply)] = []
+private func reportFailures<Reply>(
+    _ outcomes: [EndpointReply<Reply>], _ subject: String
+) -> (successes: [(endpoint: String, reply: Reply)], failure: GRPCStatus?) {
+    var successes: [(String, Reply)] = []
     var failure: GRPCStatus?
-    for outcome in all {
+    for outcome in outcomes {
         switch outcome.result {
-        case .success(let reply): found.append((outcome.endpoint, reply))
+        case .success(let reply): successes.append((outcome.endpoint, reply))
         case .failure(let status):
             failure = status
             StandardStream.error.write(
                 "Failed to get the \(subject) of endpoint \(outcome.endpoint) (\(status.text))\n")
         }
     }
-    return (found, failure)
+    return (successes, failure)
 }
 
 private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
-    let (found, failure) = replies(try connection.ask(StatusRequest(), try connection.endpoints()), "status")
-    let hasNewColumns = !found.isEmpty && found.allSatisfy(\.reply.hasNewOutput)
+    let (successes, failure) = reportFailures(try connection.ask(StatusRequest(), try connection.endpoints()), "status")
+    let hasNewColumns = !successes.isEmpty && successes.allSatisfy(\.reply.hasNewOutput)
     func columns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
         statusColumns(endpoint, status).filter { hasNewColumns || !$0.addedIn36 }
     }
@@ -411,11 +417,11 @@ private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
         switch invocation.format {
         case .simple, .table, .protobuf, .yaml:
             let titles = columns("", StatusResponse()).map(\.title)
-            output.rows(titles, found.map { columns($0.endpoint, $0.reply).map(\.cell) }, invocation)
+            output.rows(titles, successes.map { columns($0.endpoint, $0.reply).map(\.cell) }, invocation)
         case .fields:
-            for (endpoint, status) in found { output.fields(of: status, endpoint, hasNewColumns: hasNewColumns) }
+            for (endpoint, status) in successes { output.fields(of: status, endpoint, hasNewColumns: hasNewColumns) }
         case .json:
-            output.list(found) { row, text in
+            output.list(successes) { row, text in
                 text.key("Endpoint")
                 text.string(row.endpoint)
                 text.key("Status")
@@ -436,24 +442,26 @@ private typealias StatusColumn = (title: String, addedIn36: Bool, cell: String)
 private func statusColumns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
     let id = status.header?.memberID ?? .none
     let downgrade = status.downgradeInfo ?? DowngradeInfo()
-    let unused = status.dbSize > 0 ? 100 &- status.dbSizeInUse &* 100 / status.dbSize : 0
+
+    // The sizes come from the server, so use wrapping arithmetic rather than crash on absurd values.
+    let unusedPercent = status.dbSize > 0 ? 100 &- status.dbSizeInUse &* 100 / status.dbSize : 0
     return [
-        ("endpoint", false, endpoint),
-        ("ID", false, "\(id)"),
-        ("version", false, status.version),
-        ("storage version", true, status.storageVersion),
-        ("db size", false, GoText.size(status.dbSize)),
-        ("in use", true, GoText.size(status.dbSizeInUse)),
-        ("percentage not in use", true, "\(unused)%"),
-        ("quota", true, GoText.size(status.dbSizeQuota)),
-        ("is leader", false, "\(status.leader == id)"),
-        ("is learner", false, "\(status.isLearner)"),
-        ("raft term", false, "\(status.raftTerm)"),
-        ("raft index", false, "\(status.raftIndex)"),
-        ("raft applied index", false, "\(status.raftAppliedIndex)"),
-        ("errors", false, status.errors.joined(separator: ", ")),
-        ("downgrade target version", true, downgrade.targetVersion),
-        ("downgrade enabled", true, "\(downgrade.enabled)"),
+        ("endpoint", addedIn36: false, endpoint),
+        ("ID", addedIn36: false, "\(id)"),
+        ("version", addedIn36: false, status.version),
+        ("storage version", addedIn36: true, status.storageVersion),
+        ("db size", addedIn36: false, GoText.size(status.dbSize)),
+        ("in use", addedIn36: true, GoText.size(status.dbSizeInUse)),
+        ("percentage not in use", addedIn36: true, "\(unusedPercent)%"),
+        ("quota", addedIn36: true, GoText.size(status.dbSizeQuota)),
+        ("is leader", addedIn36: false, "\(status.leader == id)"),
+        ("is learner", addedIn36: false, "\(status.isLearner)"),
+        ("raft term", addedIn36: false, "\(status.raftTerm)"),
+        ("raft index", addedIn36: false, "\(status.raftIndex)"),
+        ("raft applied index", addedIn36: false, "\(status.raftAppliedIndex)"),
+        ("errors", addedIn36: false, status.errors.joined(separator: ", ")),
+        ("downgrade target version", addedIn36: true, downgrade.targetVersion),
+        ("downgrade enabled", addedIn36: true, "\(downgrade.enabled)"),
     ]
 }
 
@@ -484,18 +492,18 @@ extension OutputBuffer {
 private func showHashes(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
     let request = HashKVRequest(revision: revision("rev", invocation))
-    let (found, failure) = replies(try connection.ask(request, try connection.endpoints()), "hash")
+    let (successes, failure) = reportFailures(try connection.ask(request, try connection.endpoints()), "hash")
     // Members before 3.6 do not say up to which revision they have hashed.
-    let hasNewColumns = !found.isEmpty && found.allSatisfy { $0.reply.hashRevision != .zero }
+    let hasNewColumns = !successes.isEmpty && successes.allSatisfy { $0.reply.hashRevision != .zero }
     OutputBuffer.write { output in
         switch invocation.format {
         case .simple, .table, .protobuf, .yaml:
-            let rows = found.map {
+            let rows = successes.map {
                 [$0.endpoint, "\($0.reply.hash)"] + (hasNewColumns ? ["\($0.reply.hashRevision)"] : [])
             }
             output.rows(["endpoint", "hash"] + (hasNewColumns ? ["hash revision"] : []), rows, invocation)
         case .fields:
-            for (endpoint, reply) in found {
+            for (endpoint, reply) in successes {
                 output.header(reply.header)
                 output.field("Endpoint", quoted: endpoint)
                 output.field("Hash", reply.hash)
@@ -503,7 +511,7 @@ private func showHashes(_ invocation: Invocation) throws(CommandFailure) {
                 output.line()
             }
         case .json:
-            output.list(found) { row, text in
+            output.list(successes) { row, text in
                 text.key("Endpoint")
                 text.string(row.endpoint)
                 text.key("HashKV")

@@ -54,23 +54,24 @@ private func history(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
     let (compacted, events) = try allEvents(of: key, connection)
     // Start with the version that existed at the last compaction, unless the events already include it.
-    var first = compacted > .zero ? try connection.call(RangeRequest(key: key, revision: compacted)).kvs.first : nil
-    if first?.modRevision == events.first?.kv?.modRevision { first = nil }
-    guard first != nil || !events.isEmpty else {
+    var baseline = compacted > .zero ? try connection.call(RangeRequest(key: key, revision: compacted)).kvs.first : nil
+    if baseline?.modRevision == events.first?.kv?.modRevision { baseline = nil }
+    guard baseline != nil || !events.isEmpty else {
         throw CommandFailure("the key has no history since the last compaction")
     }
-    if let first {
-        let text = differences(from: nil, to: first.value)
-        OutputBuffer.write { $0.bytes.append("revision \(first.modRevision)  put" + text) }
+    if let baseline {
+        let text = differences(from: nil, to: baseline.value)
+        OutputBuffer.write { $0.bytes.append("revision \(baseline.modRevision)  put" + text) }
     }
-    var before = first?.value
+    var previousValue = baseline?.value
     for event in events {
         let value = event.type == .delete ? nil : event.kv?.value
+
         let putVerb = event.kv?.version == 1 ? "created" : "changed"
         let verb = value == nil ? "deleted" : putVerb
-        let text = value.map { differences(from: before, to: $0) } ?? "\n"
+        let text = value.map { differences(from: previousValue, to: $0) } ?? "\n"
         OutputBuffer.write { $0.bytes.append("revision \(event.kv?.modRevision ?? .zero)  \(verb)" + text) }
-        before = value
+        previousValue = value
     }
 }
 
@@ -94,7 +95,7 @@ private func allEvents(
     var events: [Event] = []
     while true {
         if let newest, start > newest { break }
-        let (oldest, found) = try watch(key, from: start, current, connection.client)
+        let (oldest, replayed) = try replayEvents(key, from: start, current, connection.client)
         if let oldest {
             // Watch again from the oldest revision that still exists.
             compacted = oldest
@@ -102,9 +103,12 @@ private func allEvents(
             events = []
             continue
         }
-        let startsWithDuplicate = found.first?.kv?.modRevision == events.last?.kv?.modRevision
-        events += found.dropFirst(startsWithDuplicate ? 1 : 0)
-        guard let last = found.last?.kv?.modRevision, last != start, last != newest else { break }
+
+        // Each repeated watch begins with the last event we already have, so skip that one. We're done once a watch
+        // finds nothing newer or reaches the key's current version.
+        let startsWithDuplicate = replayed.first?.kv?.modRevision == events.last?.kv?.modRevision
+        events += replayed.dropFirst(startsWithDuplicate ? 1 : 0)
+        guard let last = replayed.last?.kv?.modRevision, last != start, last != newest else { break }
         start = last
     }
     return (compacted, events)
@@ -112,7 +116,7 @@ private func allEvents(
 
 /// Collects events from `start` until the watch reaches the key's current version or reports that it has caught up. If
 /// `start` has been compacted, it returns the oldest available revision instead.
-private func watch(
+private func replayEvents(
     _ key: ByteSlice, from start: Revision, _ current: RangeResponse, _ client: EtcdCaller
 ) throws(CommandFailure) -> (oldest: Revision?, events: [Event]) {
     let responses = Inbox<Result<WatchResponse, GRPCStatus>>(of: client)
@@ -128,6 +132,7 @@ private func watch(
             client.loop.deadlines.arm(progressTimer, after: progressPollNanoseconds)
         }
     }
+
     if current.kvs.isEmpty { client.loop.deadlines.arm(progressTimer, after: 0) }
     defer {
         client.loop.deadlines.cancel(progressTimer)
@@ -170,10 +175,10 @@ private func undelete(_ invocation: Invocation) throws(CommandFailure) {
     }
     let connection = try Connection(invocation)
     let (start, end) = prefixRange(prefix)
-    let present = Set(try connection.call(RangeRequest(key: start, rangeEnd: end, keysOnly: true)).kvs.map(\.key))
-    let old = try connection.call(RangeRequest(key: start, rangeEnd: end, revision: revision)).kvs
+    let currentKeys = Set(try connection.call(RangeRequest(key: start, rangeEnd: end, keysOnly: true)).kvs.map(\.key))
+    let earlierEntries = try connection.call(RangeRequest(key: start, rangeEnd: end, revision: revision)).kvs
     var count = 0
-    for entry in old where !present.contains(entry.key) {
+    for entry in earlierEntries where !currentKeys.contains(entry.key) {
         if !invocation.isOn("dry-run") {
             // Use a transaction, so we don't overwrite a key that another client has created in the meantime.
             let isMissing = Compare(result: .equal, target: .version, key: entry.key, targetUnion: .version(0))
@@ -194,7 +199,9 @@ private func tree(_ invocation: Invocation) throws(CommandFailure) {
     let (start, end) = prefixRange(invocation.arguments.isEmpty ? [] : invocation.bytes(0))
     let reply = try Connection(invocation).call(RangeRequest(key: start, rangeEnd: end, keysOnly: true))
     let depth = Int(max(1, min(invocation.integer("depth"), maxTreeDepth)))
-    OutputBuffer.write { write(reply.kvs.map { pathSegments(in: $0.key, depth: depth)[...] }, "", depth, to: &$0) }
+    OutputBuffer.write {
+        writeDirectory(reply.kvs.map { pathSegments(in: $0.key, depth: depth)[...] }, "", depth, to: &$0)
+    }
 }
 
 /// Splits a key at its first `depth` slashes.
@@ -202,20 +209,23 @@ private func pathSegments(in key: ByteSlice, depth: Int) -> [ArraySlice<UInt8>] 
     key.array.split(separator: UInt8(ascii: "/"), maxSplits: depth, omittingEmptySubsequences: false)
 }
 
-/// Writes the keys below one directory. They are sorted, so the keys of each subdirectory are neighbors.
-private func write(
+/// Prints one directory and, recursively, up to `depth` levels of its contents. Each key is given as its remaining path
+/// segments. The keys are sorted, so those in the same subdirectory are adjacent.
+private func writeDirectory(
     _ keys: [ArraySlice<ArraySlice<UInt8>>], _ indent: String, _ depth: Int, to output: inout OutputBuffer
 ) {
     var rest = keys[...]
-    while let first = rest.first?.first {
-        let group = rest.prefix { $0.first == first }
+    while let segment = rest.first?.first {
+        let group = rest.prefix { $0.first == segment }
         rest = rest.dropFirst(group.count)
-        let below = group.map { $0.dropFirst() }.filter { !$0.isEmpty }
-        let name = ByteSlice(Array(first)).printable
-        if below.count < group.count { output.line(indent + name) }
-        guard !below.isEmpty else { continue }
-        output.line("\(indent)\(name)/  (\(below.count) \(below.count == 1 ? "key" : "keys"))")
-        if depth > 1 { write(Array(below), indent + "    ", depth - 1, to: &output) }
+
+        // A name can be both a key and a directory, as with "a" and "a/b". It's then printed once as each.
+        let descendants = group.map { $0.dropFirst() }.filter { !$0.isEmpty }
+        let name = ByteSlice(Array(segment)).printable
+        if descendants.count < group.count { output.line(indent + name) }
+        guard !descendants.isEmpty else { continue }
+        output.line("\(indent)\(name)/  (\(descendants.count) \(descendants.count == 1 ? "key" : "keys"))")
+        if depth > 1 { writeDirectory(Array(descendants), indent + "    ", depth - 1, to: &output) }
     }
 }
 
@@ -228,6 +238,7 @@ private func top(_ invocation: Invocation) throws(CommandFailure) {
     let (start, end) = prefixRange(invocation.arguments.isEmpty ? [] : invocation.bytes(0))
     let client = try Connection(invocation).client
     let depth = Int(max(1, min(invocation.integer("depth"), .max - 1)))
+
     let responses = Inbox<Result<WatchResponse, GRPCStatus>?>(of: client)
     client.watch(WatchCreateRequest(key: start, rangeEnd: end)) { responses.put($0) }
     let refreshTimer = Deadline()
@@ -246,8 +257,8 @@ private func top(_ invocation: Invocation) throws(CommandFailure) {
 
                 // Group by the first `depth` segments, not counting the empty one before a leading slash.
                 let parts = pathSegments(in: entry.key, depth: depth + 1)
-                let kept = parts.prefix(depth + (parts[0].isEmpty ? 1 : 0))
-                let name = ByteSlice(Array(kept.joined(separator: [UInt8(ascii: "/")])))
+                let groupSegments = parts.prefix(depth + (parts[0].isEmpty ? 1 : 0))
+                let name = ByteSlice(Array(groupSegments.joined(separator: [UInt8(ascii: "/")])))
                 groups[name, default: (0, 0)].writes += 1
                 groups[name, default: (0, 0)].bytes += entry.key.count + entry.value.count
             }
@@ -263,6 +274,7 @@ private func top(_ invocation: Invocation) throws(CommandFailure) {
                     rows.map { [$0.key.printable, "\($0.value.writes)", GoText.size(Int64($0.value.bytes))] })
             }
             groups = [:]
+
             secondsLeft -= 1
             if secondsLeft == 0 { return }
         }

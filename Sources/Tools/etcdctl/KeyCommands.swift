@@ -126,8 +126,8 @@ extension Connection {
     fileprivate func stream(_ request: RangeRequest) throws(CommandFailure) -> RangeResponse {
         var messages: [ByteSlice] = []
         let status: GRPCStatus = client.wait { done in
-            let limit = Deadline { done(GRPCStatus(.deadlineExceeded, APIError.contextDeadline.text)) }
-            client.loop.deadlines.arm(limit, after: client.settings.requestTimeout)
+            let timeoutTimer = Deadline { done(GRPCStatus(.deadlineExceeded, APIError.contextDeadline.text)) }
+            client.loop.deadlines.arm(timeoutTimer, after: client.settings.requestTimeout)
             client.stream("/etcdserverpb.KV/RangeStream", request) {
                 messages.append(ByteSlice(copying: $0))
             } ended: {
@@ -136,9 +136,9 @@ extension Connection {
         }
         guard status.code == .ok else { throw CommandFailure(status) }
         let chunks = try attempt { try messages.compactMap { try RangeStreamResponse(decoding: $0).rangeResponse } }
-        var whole = chunks.last ?? RangeResponse()
-        whole.kvs = chunks.flatMap(\.kvs)
-        return whole
+        var combined = chunks.last ?? RangeResponse()
+        combined.kvs = chunks.flatMap(\.kvs)
+        return combined
     }
 }
 
@@ -208,6 +208,7 @@ func rangeRequest(_ invocation: Invocation) throws(CommandFailure) -> RangeReque
     guard let target = targets[invocation["sort-by"].uppercased()] else {
         throw CommandFailure("bad sort target \(invocation["sort-by"])", .unsupported)
     }
+
     for (name, minimum, maximum) in [
         ("Create", request.minCreateRevision, request.maxCreateRevision),
         ("Mod", request.minModRevision, request.maxModRevision),

@@ -91,7 +91,6 @@ private func timeToLive(_ invocation: Invocation) throws(CommandFailure) {
         output.field("GrantedTTL", reply.grantedTTL)
         for key in reply.keys { output.field("Key", quoted: key) }
     } simple: { output in
-
         // The server reports a TTL of -1 for a lease that doesn't exist.
         if reply.ttl == -1, reply.grantedTTL == 0 { return output.line("lease \(id.padded) already expired") }
         output.bytes.append("lease \(id.padded) granted with TTL(\(reply.grantedTTL)s), remaining(\(reply.ttl)s)")
@@ -150,6 +149,7 @@ private func keepAlive(_ invocation: Invocation) throws(CommandFailure) {
             if invocation.isOn("once") { return }
         case .failure(let status):
             if invocation.isOn("once") { throw CommandFailure(status, .connection) }
+
             guard status.apiError == .leaseNotFound || status == .leaseNotRenewed else { throw CommandFailure(status) }
             if invocation.format == .simple { OutputBuffer.write { $0.line("lease \(id.padded) expired or revoked.") } }
             return

@@ -61,6 +61,7 @@ private func elect(_ invocation: Invocation) throws(CommandFailure) {
 /// Prints each leader until the command is interrupted.
 private func observe(_ connection: Connection, _ name: ByteSlice) throws(CommandFailure) {
     let client = connection.client
+
     let replies = Inbox<Result<ByteSlice, GRPCStatus>?>(of: client)
     let signals = [Signal.interrupt, .terminate].map { SignalWatch($0, on: client.loop) { replies.put(nil) } }
     defer { withExtendedLifetime(signals) {} }
@@ -113,11 +114,15 @@ private final class Candidate {
 
     init(_ connection: Connection, ttl: Int64) throws(CommandFailure) {
         self.connection = connection
-        let sent = connection.client.loop.now
+
+        // Count the TTL from when we send the request. The server starts counting later, so our estimate of the expiry
+        // errs on the safe side.
+        let requestTime = connection.client.loop.now
         let granted = try connection.call(LeaseGrantRequest(ttl: ttl))
         lease = granted.id
         events = Inbox(of: connection.client)
-        let expiry = sent + UInt64(max(0, granted.ttl)) * 1_000_000_000
+        let ttlNanoseconds = UInt64(max(0, granted.ttl)) * 1_000_000_000
+        let expiry = requestTime + ttlNanoseconds
         keeper = connection.client.keepAlive(lease, until: expiry) { [events] in
             if case .failure(let status) = $0 { events.put(.leaseLost(status)) }
         }
@@ -153,6 +158,7 @@ private final class Candidate {
         guard !stored.kvs.isEmpty else {
             throw CommandFailure("the lease expired while the command waited for the lock")
         }
+
         if connection.invocation.arguments.count == 1 || connection.invocation.command?.name == "elect" {
             connection.show(stored)
         }

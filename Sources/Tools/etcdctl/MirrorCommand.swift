@@ -50,15 +50,18 @@ private final class Mirror {
     private static let keysPerPage: Int64 = 1000
 
     private let source: Connection
-    private let target: Connection
+    private let destination: Connection
     private let prefix: ByteSlice
-    private let targetPrefix: ByteSlice
+    /// Replaces `prefix` in every mirrored key.
+    private let destinationPrefix: ByteSlice
     private let maxTxnOperations: Int
-    private var copied = 0
+    /// The number of puts and deletes applied to the destination so far.
+    private var mirroredCount = 0
     private let reportTimer = Deadline()
 
     init(_ invocation: Invocation) throws(CommandFailure) {
         source = try Connection(invocation)
+
         var settings = source.client.settings
         let endpoint = invocation.arguments[0]
         let hasScheme = !ClientSettings.split(endpoint).scheme.isEmpty
@@ -72,23 +75,27 @@ private final class Mirror {
         settings.tls = try TLSFiles(invocation, prefix: "dest-")
         settings.user = try ClientSettings.user(
             invocation["dest-user"], password: invocation.isGiven("dest-password") ? invocation["dest-password"] : nil)
-        target = try Connection(invocation, to: settings, besides: source.client)
+        destination = try Connection(invocation, to: settings, besides: source.client)
         prefix = ShellWords.bytes(invocation["prefix"])
         if invocation.isOn("no-dest-prefix") {
-            targetPrefix = []
+            destinationPrefix = []
         } else {
-            targetPrefix = invocation["dest-prefix"].isEmpty ? prefix : ShellWords.bytes(invocation["dest-prefix"])
+            destinationPrefix = invocation["dest-prefix"].isEmpty ? prefix : ShellWords.bytes(invocation["dest-prefix"])
         }
         maxTxnOperations = max(1, Int(invocation.integer("max-txn-ops")))
     }
 
     func run() throws(CommandFailure) {
         scheduleReport()
-        let first = revision("rev", source.invocation)
-        let next = first.rawValue > 1 ? first : try copyAll().next
+
+        // With a --rev above 1 (the revision of an empty store), skip the initial copy and only replay changes.
+        let requestedRevision = revision("rev", source.invocation)
+        let startRevision = requestedRevision.rawValue > 1 ? requestedRevision : try copyAll().next
         let (key, end) = prefixRange(prefix)
         let responses = Inbox<Result<WatchResponse, GRPCStatus>>(of: source.client)
-        source.client.watch(WatchCreateRequest(key: key, rangeEnd: end, startRevision: next)) { responses.put($0) }
+        source.client.watch(WatchCreateRequest(key: key, rangeEnd: end, startRevision: startRevision)) {
+            responses.put($0)
+        }
         while true {
             switch responses.next() {
             case .success(let response): try apply(response.events)
@@ -100,7 +107,7 @@ private final class Mirror {
     /// Prints the number of copied keys every 30 seconds.
     private func scheduleReport() {
         reportTimer.action = { [unowned self] in
-            OutputBuffer.write { $0.line("\(copied)") }
+            OutputBuffer.write { $0.line("\(mirroredCount)") }
             scheduleReport()
         }
         source.client.loop.deadlines.arm(reportTimer, after: Self.reportIntervalNanoseconds)
@@ -112,6 +119,7 @@ private final class Mirror {
         var request = RangeRequest(key: start, rangeEnd: end, limit: Self.keysPerPage)
         while true {
             let reply = try source.call(request)
+
             if request.revision == .zero { request.revision = reply.header?.revision ?? .zero }
             try write(reply.kvs.map { .requestPut(PutRequest(key: destinationKey($0.key), value: $0.value)) })
             guard reply.more, let last = reply.kvs.last else { return request.revision }
@@ -140,14 +148,14 @@ private final class Mirror {
     }
 
     private func destinationKey(_ key: ByteSlice) -> ByteSlice {
-        ByteSlice(targetPrefix.array + key.array.dropFirst(prefix.count))
+        ByteSlice(destinationPrefix.array + key.array.dropFirst(prefix.count))
     }
 
     private func write(_ operations: [RequestOp.Request]) throws(CommandFailure) {
         for first in stride(from: 0, to: operations.count, by: maxTxnOperations) {
             let batch = operations[first..<min(first + maxTxnOperations, operations.count)]
-            try target.call(TxnRequest(success: batch.map { RequestOp(request: $0) }))
+            try destination.call(TxnRequest(success: batch.map { RequestOp(request: $0) }))
         }
-        copied += operations.count
+        mirroredCount += operations.count
     }
 }

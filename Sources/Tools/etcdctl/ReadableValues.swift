@@ -104,21 +104,22 @@ private struct LineDifference {
 
     init(from old: [ByteSlice], to new: [ByteSlice]) {
         // Trim the common prefix and suffix. What remains is a correct diff, though maybe not a minimal one.
-        let start = zip(old, new).prefix { $0 == $1 }.count
-        let end = zip(old[start...].reversed(), new[start...].reversed()).prefix { $0 == $1 }.count
-        removed = Array(old[start...].dropLast(end))
-        added = Array(new[start...].dropLast(end))
+        let prefixLength = zip(old, new).prefix { $0 == $1 }.count
+        let suffixLength = zip(old[prefixLength...].reversed(), new[prefixLength...].reversed()).prefix { $0 == $1 }
+            .count
+        removed = Array(old[prefixLength...].dropLast(suffixLength))
+        added = Array(new[prefixLength...].dropLast(suffixLength))
 
         // Try to minimize it, within a budget of comparisons.
         guard abs(removed.count - added.count) <= Self.maxChanges else { return }
         var comparisonsLeft = Self.maxChanges * Self.maxChanges + 2 * removed.count
-        let fewest = added.difference(from: removed) { one, other in
+        let minimalDiff = added.difference(from: removed) { one, other in
             comparisonsLeft -= 1
             // The search cannot be canceled, but it ends quickly if all remaining lines seem equal.
             return comparisonsLeft < 0 || one == other
         }
         guard comparisonsLeft >= 0 else { return }
-        removed = fewest.removals.compactMap { if case .remove(_, let line, _) = $0 { line } else { nil } }
-        added = fewest.insertions.compactMap { if case .insert(_, let line, _) = $0 { line } else { nil } }
+        removed = minimalDiff.removals.compactMap { if case .remove(_, let line, _) = $0 { line } else { nil } }
+        added = minimalDiff.insertions.compactMap { if case .insert(_, let line, _) = $0 { line } else { nil } }
     }
 }

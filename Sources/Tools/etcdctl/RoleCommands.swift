@@ -119,6 +119,7 @@ func showRole(_ role: String, _ connection: Connection) throws(CommandFailure) {
             for permission in reply.perm where permission.permType != excludedKind {
                 let key = permission.key
                 let end = permission.rangeEnd
+
                 let isPrefix = !key.isEmpty && !end.isEmpty && prefixRange(key).end == end
                 output.line(
                     "\t" + (end.isEmpty ? key.lossyText : interval(key, end))

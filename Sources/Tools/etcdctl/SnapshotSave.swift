@@ -34,9 +34,9 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
         throw CommandFailure("snapshot save expects one argument", .arguments)
     }
     // The final rename replaces the target. If root named a device such as /dev/null, that would break it system-wide.
-    let target = invocation.arguments[0]
-    guard !["/dev", "/dev/fd"].contains(parentPath(of: target)) else {
-        throw CommandFailure("\(target) is not a regular file, so a snapshot cannot replace it", .arguments)
+    let path = invocation.arguments[0]
+    guard !["/dev", "/dev/fd"].contains(parentPath(of: path)) else {
+        throw CommandFailure("\(path) is not a regular file, so a snapshot cannot replace it", .arguments)
     }
     let connection = try Connection(invocation, loginFailure: .interrupted)
     let endpoints = connection.client.settings.endpoints
@@ -45,7 +45,7 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
             "snapshot must be requested to one selected node, not multiple [\(endpoints.joined(separator: " "))]",
             .interrupted)
     }
-    let path = invocation.arguments[0]
+
     let disk = FileSystem()
     let temporaryPath = path + ".part"
     let file = try attempt(failingAs: .interrupted) {

@@ -31,6 +31,7 @@ let txnCommand = Command(
 ) { (invocation) throws(CommandFailure) in
     guard invocation.arguments.isEmpty else { throw CommandFailure("txn command does not accept argument", .arguments) }
     var lines = InputLines()
+
     func read<Item>(
         _ title: String, _ parse: (String) throws(CommandFailure) -> Item
     ) throws(CommandFailure) -> [Item] {
@@ -43,9 +44,9 @@ let txnCommand = Command(
         }
         throw CommandFailure("EOF", .input, hint: "Each of the three lists must end with an empty line.")
     }
-    func request(_ line: String) throws(CommandFailure) -> RequestOp { try operation(line, invocation) }
+    func request(_ line: String) throws(CommandFailure) -> RequestOp { try parseOperation(line, invocation) }
     var transaction = TxnRequest()
-    transaction.compare = try read("compares:", comparison)
+    transaction.compare = try read("compares:", parseComparison)
     transaction.success = try read("success requests (get, put, del):", request)
     transaction.failure = try read("failure requests (get, put, del):", request)
     let reply = try Connection(invocation).call(transaction)
@@ -87,21 +88,23 @@ private func writeFields(of part: ResponseOp, to output: inout OutputBuffer) {
 }
 
 /// Parses a line such as `put color blue --lease=7`.
-private func operation(_ line: String, _ invocation: Invocation) throws(CommandFailure) -> RequestOp {
+private func parseOperation(_ line: String, _ invocation: Invocation) throws(CommandFailure) -> RequestOp {
     guard let words = ShellWords.split(line) else {
         throw CommandFailure("invalid txn request: \(line) (a quote is not closed)", .input)
     }
     guard words.count > 1 else {
         throw CommandFailure("invalid txn compare request: \(line)", .input)
     }
+
     let commands = [putCommand, getCommand, deleteCommand].filter { $0.name.hasPrefix(words[0]) }
-    guard commands.count == 1, let inner = try? invocation.nested(commands[0], Array(words.dropFirst())) else {
+    guard commands.count == 1, let nestedInvocation = try? invocation.nested(commands[0], Array(words.dropFirst()))
+    else {
         throw CommandFailure("invalid txn request: \(line)", .input)
     }
     switch commands[0].name {
-    case "put": return RequestOp(request: .requestPut(try putRequest(inner)))
-    case "get": return RequestOp(request: .requestRange(try rangeRequest(inner)))
-    default: return RequestOp(request: .requestDeleteRange(try deleteRequest(inner)))
+    case "put": return RequestOp(request: .requestPut(try putRequest(nestedInvocation)))
+    case "get": return RequestOp(request: .requestRange(try rangeRequest(nestedInvocation)))
+    default: return RequestOp(request: .requestDeleteRange(try deleteRequest(nestedInvocation)))
     }
 }
 
@@ -110,7 +113,7 @@ private func operation(_ line: String, _ invocation: Invocation) throws(CommandF
 private struct ComparisonParts {
     let target: Substring
     var key = ByteSlice()
-    var sign: Substring = ""
+    var operatorText: Substring = ""
     var value = ByteSlice()
     var isComplete = false
 
@@ -122,9 +125,9 @@ private struct ComparisonParts {
 
         guard rest.first == ")" else { return }
         rest = rest.dropFirst().drop { $0 == " " }
-        sign = rest.prefix { $0 != " " }
+        operatorText = rest.prefix { $0 != " " }
 
-        rest = rest.dropFirst(sign.count).drop { $0 == " " }
+        rest = rest.dropFirst(operatorText.count).drop { $0 == " " }
         guard let quotedValue = GoText.takeQuoted(&rest) else { return }
         value = quotedValue
         isComplete = true
@@ -132,22 +135,24 @@ private struct ComparisonParts {
 }
 
 /// Parses a line such as `version("color") > "3"`.
-private func comparison(_ line: String) throws(CommandFailure) -> Compare {
+private func parseComparison(_ line: String) throws(CommandFailure) -> Compare {
     let parts = ComparisonParts(line)
     guard parts.isComplete else {
-        let found = "\(parts.target)(\(GoText.quoted(parts.key.view))) \(parts.sign) \(GoText.quoted(parts.value.view))"
-        throw CommandFailure("malformed comparison: \(line); got \(found)", .input)
+        let parsedSoFar =
+            "\(parts.target)(\(GoText.quoted(parts.key.view))) \(parts.operatorText) \(GoText.quoted(parts.value.view))"
+        throw CommandFailure("malformed comparison: \(line); got \(parsedSoFar)", .input)
     }
-    let signs: [Substring: Compare.CompareResult] = ["=": .equal, "!=": .notEqual, ">": .greater, "<": .less]
-    guard let result = signs[parts.sign] else {
+    let operators: [Substring: Compare.CompareResult] = ["=": .equal, "!=": .notEqual, ">": .greater, "<": .less]
+    guard let result = operators[parts.operatorText] else {
         throw CommandFailure(
-            "malformed comparison: \(line) (unknown operator \(parts.sign); use =, !=, < or >)", .input)
+            "malformed comparison: \(line) (unknown operator \(parts.operatorText); use =, !=, < or >)", .input)
     }
     func number(radix: Int = 10) throws(CommandFailure) -> Int64 {
         do throws(GoNumberError) { return try GoValues.number(parts.value.lossyText, radix: radix) } catch {
             throw CommandFailure("invalid txn compare request: \(line) (\(error))", .input)
         }
     }
+
     var compare = Compare(result: result, key: parts.key)
     switch parts.target {
     case "ver", "version":

@@ -44,7 +44,7 @@ let userCommands = [
             Command(
                 "add", taking: "<user name or user:password>", "Adds a new user",
                 flags: [
-                    interactive, Flag("no-password", "create a user without password (CN based auth only)"),
+                    interactiveFlag, Flag("no-password", "create a user without password (CN based auth only)"),
                     Flag("new-user-password", .text, "supply password from the command line flag"),
                 ], example: "etcdctl user add alice", run: addUser),
             Command("delete", taking: "<user name>", "Deletes a user", example: "etcdctl user delete alice") {
@@ -66,7 +66,7 @@ let userCommands = [
                 invocation.show(reply, reply.header) { output in for name in reply.users { output.line(name) } }
             },
             Command(
-                "passwd", taking: "<user name>", "Changes password of user", flags: [interactive],
+                "passwd", taking: "<user name>", "Changes password of user", flags: [interactiveFlag],
                 example: "etcdctl user passwd alice"
             ) { (invocation) throws(CommandFailure) in
                 let name = try name(invocation, "user passwd command requires user name as its argument")
@@ -96,7 +96,7 @@ let userCommands = [
         ]), roleCommands,
 ]
 
-private let interactive = Flag(
+private let interactiveFlag = Flag(
     "interactive", .boolean, initial: "true", "ask for the password twice; otherwise read it from standard input")
 
 /// Returns the command's only argument, or fails with `usage` if there isn't exactly one.

@@ -35,8 +35,8 @@ let watchCommand = Command(
         ETCD_WATCH_EVENT_TYPE and ETCD_WATCH_REVISION.
         """
 ) { (invocation) throws(CommandFailure) in
-    let watch = invocation.isOn("interactive") ? nil : try WatchedRange(invocation)
-    try WatchSession(try Connection(invocation)).run(watch)
+    let range = invocation.isOn("interactive") ? nil : try WatchedRange(invocation)
+    try WatchSession(try Connection(invocation)).run(range)
 }
 
 /// What to watch, and the program to run for each event.
@@ -45,9 +45,11 @@ private struct WatchedRange {
     let program: [String]
 
     init(_ invocation: Invocation) throws(CommandFailure) {
-        let split = invocation.separator ?? invocation.arguments.count
-        var keys = Array(invocation.arguments[..<split])
-        program = Array(invocation.arguments[split...])
+        // The arguments before "--" are the key and range end, and the ones after it are the program.
+        let programStart = invocation.separator ?? invocation.arguments.count
+        var keys = Array(invocation.arguments[..<programStart])
+        program = Array(invocation.arguments[programStart...])
+
         let variables = ThisProcess.environment
         if let key = variables.first(where: { $0.name == "ETCDCTL_WATCH_KEY" && !$0.value.isEmpty })?.value {
             guard keys.isEmpty else {
@@ -98,6 +100,7 @@ private final class WatchSession {
             case .events(let response, let program): try handle(response, program)
             case .end(let status, let watcherIndex):
                 report(status, watchers[watcherIndex].lastResponse)
+
                 if range != nil { throw CommandFailure("watch is canceled by the server", .interrupted) }
             case .input(.bytes(let bytes)):
                 lines.append(bytes)

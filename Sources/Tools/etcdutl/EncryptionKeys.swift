@@ -53,6 +53,7 @@ struct EncryptionKeys {
             let plaintext =
                 value.provider == "aescbc"
                 ? AES.decryptCBC(ciphertext, key: key) : AES.decryptGCM(ciphertext, key: key, associated: etcdKey)
+
             if let object = plaintext.flatMap({ StoredValue($0).object }) { return object }
         }
         throw CommandFailure(

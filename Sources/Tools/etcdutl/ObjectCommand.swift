@@ -30,21 +30,25 @@ extension Command {
         }
         let path = invocation.arguments[0]
         let key = invocation.bytes(1)
-        let saved = try SavedDatabase(path)
-        try saved.verify()
-        let limit = invocation.integer("rev") > 0 ? Revision(rawValue: invocation.integer("rev")) : nil
-        guard let version = try attempt({ try saved.lastVersion(of: key, upTo: limit) }) else {
+
+        // Find the key's last value in the snapshot, ignoring anything after --rev.
+        let snapshot = try SavedDatabase(path)
+        try snapshot.verify()
+        let maxRevision = invocation.integer("rev") > 0 ? Revision(rawValue: invocation.integer("rev")) : nil
+        guard let version = try attempt({ try snapshot.lastVersion(of: key, upTo: maxRevision) }) else {
             throw CommandFailure(
-                "\(path) has no value of \(key.printable)" + (limit.map { " up to revision \($0)" } ?? ""),
+                "\(path) has no value of \(key.printable)" + (maxRevision.map { " up to revision \($0)" } ?? ""),
                 hint: "`\(commandLine(["etcdutl", "db", "keys", path]))` lists the keys. "
                     + "If a compaction has removed it, use an older snapshot.")
         }
+
         let object = try object(in: version.value, of: key, configuration: invocation["encryption-provider-config"])
         guard let manifest = Manifest(object) else {
             throw CommandFailure(
                 "the fields of \(object.summary) (\(object.apiVersion.exact.printable)) are unknown to etcdutl",
                 hint: "Restore the snapshot to a new directory, and read the object with an API server that uses it.")
         }
+
         var report = "\(object.summary), written at revision \(version.written)"
         if let deleted = version.deleted { report += ", deleted at revision \(deleted)" }
         if !manifest.omittedFields.isEmpty {

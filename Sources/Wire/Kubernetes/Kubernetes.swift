@@ -95,6 +95,7 @@ package struct EncryptedValue: Sendable {
 
     init?(_ bytes: ByteSlice) {
         guard bytes.view.starts(with: "k8s:enc:") else { return nil }
+
         let head = bytes.prefix(min(bytes.count, Self.maxHeaderBytes)).array
         let parts = head.split(separator: UInt8(ascii: ":"), maxSplits: 5, omittingEmptySubsequences: false)
         guard parts.count == 6 else { return nil }

@@ -110,30 +110,30 @@ struct YAMLScalar {
     /// Whether the string looks like `12:30` or `1:20:30.5`, which YAML 1.1 parsers read as a number in base 60.
     private var isBase60Number: Bool {
         var scanner = TextScanner(text)
-        _ = scanner.take(oneOf: "+-")
-        guard scanner.take(oneOf: "0123456789") else { return false }
+        _ = scanner.consume(oneOf: "+-")
+        guard scanner.consume(oneOf: "0123456789") else { return false }
         scanner.skip(anyOf: "0123456789_")
 
-        guard scanner.take(oneOf: ":") else { return false }
+        guard scanner.consume(oneOf: ":") else { return false }
         repeat {
-            guard scanner.takeNumber(in: 0...59) != nil else { return false }
-        } while scanner.take(oneOf: ":")
+            guard scanner.consumeNumber(in: 0...59) != nil else { return false }
+        } while scanner.consume(oneOf: ":")
 
-        if scanner.take(oneOf: ".") { scanner.skip(anyOf: "0123456789_") }
+        if scanner.consume(oneOf: ".") { scanner.skip(anyOf: "0123456789_") }
         return scanner.isAtEnd
     }
 
     /// Whether the string is a timestamp, such as `2026-1-31`, `2026-01-31 12:00:00` or `2026-01-31T12:00:00.5+01:00`.
     private var isDate: Bool {
         var scanner = TextScanner(text)
-        guard scanner.takeDate() else { return false }
+        guard scanner.consumeDate() else { return false }
 
         // The time is optional. It needs a time zone if it follows a "T", and can't have one if it follows spaces.
-        if scanner.take(oneOf: "Tt") {
-            guard scanner.takeTimeOfDay(), scanner.takeTimeZone() else { return false }
-        } else if scanner.take(oneOf: " ") {
+        if scanner.consume(oneOf: "Tt") {
+            guard scanner.consumeTimeOfDay(), scanner.consumeTimeZone() else { return false }
+        } else if scanner.consume(oneOf: " ") {
             scanner.skip(anyOf: " ")
-            guard scanner.takeTimeOfDay() else { return false }
+            guard scanner.consumeTimeOfDay() else { return false }
         }
         return scanner.isAtEnd
     }
@@ -209,18 +209,18 @@ private struct TextScanner {
 
     var isAtEnd: Bool { rest.isEmpty }
 
-    mutating func take(oneOf choices: String) -> Bool {
+    mutating func consume(oneOf choices: String) -> Bool {
         guard let first = rest.first, choices.utf8.contains(first) else { return false }
         rest = rest.dropFirst()
         return true
     }
 
     mutating func skip(anyOf choices: String) {
-        while take(oneOf: choices) {}
+        while consume(oneOf: choices) {}
     }
 
     /// Consumes a decimal number. Returns nil if it has too few digits or is out of range.
-    mutating func takeNumber(in range: ClosedRange<Int>, digits length: ClosedRange<Int> = 1...2) -> Int? {
+    mutating func consumeNumber(in range: ClosedRange<Int>, digits length: ClosedRange<Int> = 1...2) -> Int? {
         let asciiDigits = UInt8(ascii: "0")...UInt8(ascii: "9")
         let digits = rest.prefix(length.upperBound).prefix { asciiDigits.contains($0) }
         rest = rest.dropFirst(digits.count)
@@ -229,31 +229,31 @@ private struct TextScanner {
     }
 
     /// Consumes a valid calendar date, such as "2026-01-31".
-    mutating func takeDate() -> Bool {
-        guard let year = takeNumber(in: 0...9_999, digits: 4...4), take(oneOf: "-") else { return false }
-        guard let month = takeNumber(in: 1...12), take(oneOf: "-") else { return false }
+    mutating func consumeDate() -> Bool {
+        guard let year = consumeNumber(in: 0...9_999, digits: 4...4), consume(oneOf: "-") else { return false }
+        guard let month = consumeNumber(in: 1...12), consume(oneOf: "-") else { return false }
         let isLeapYear = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
         let monthLengths = [31, isLeapYear ? 29 : 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
-        return takeNumber(in: 1...monthLengths[month - 1]) != nil
+        return consumeNumber(in: 1...monthLengths[month - 1]) != nil
     }
 
     /// Consumes hours, minutes, seconds and an optional fraction, such as "12:00:00.5".
-    mutating func takeTimeOfDay() -> Bool {
-        guard takeNumber(in: 0...23) != nil, take(oneOf: ":") else { return false }
-        guard takeNumber(in: 0...59) != nil, take(oneOf: ":") else { return false }
-        guard takeNumber(in: 0...59) != nil else { return false }
-        if take(oneOf: ".,") {
-            guard take(oneOf: "0123456789") else { return false }
+    mutating func consumeTimeOfDay() -> Bool {
+        guard consumeNumber(in: 0...23) != nil, consume(oneOf: ":") else { return false }
+        guard consumeNumber(in: 0...59) != nil, consume(oneOf: ":") else { return false }
+        guard consumeNumber(in: 0...59) != nil else { return false }
+        if consume(oneOf: ".,") {
+            guard consume(oneOf: "0123456789") else { return false }
             skip(anyOf: "0123456789")
         }
         return true
     }
 
     /// Consumes "Z" or a UTC offset such as "+01:00". Like Go, this allows 24 hours and 60 minutes.
-    mutating func takeTimeZone() -> Bool {
-        if take(oneOf: "Z") { return true }
-        guard take(oneOf: "+-"), takeNumber(in: 0...24, digits: 2...2) != nil else { return false }
-        return take(oneOf: ":") && takeNumber(in: 0...60, digits: 2...2) != nil
+    mutating func consumeTimeZone() -> Bool {
+        if consume(oneOf: "Z") { return true }
+        guard consume(oneOf: "+-"), consumeNumber(in: 0...24, digits: 2...2) != nil else { return false }
+        return consume(oneOf: ":") && consumeNumber(in: 0...60, digits: 2...2) != nil
     }
 }
 

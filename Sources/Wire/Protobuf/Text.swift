@@ -43,10 +43,10 @@ extension String {
 
     /// The encoded length in bytes.
     public var wireSize: Int {
-        let plain = utf8.count
-        guard hasEscapedBytes else { return plain }
+        let utf8Size = utf8.count
+        guard hasEscapedBytes else { return utf8Size }
         // Each escape character takes four bytes in UTF-8 and represents one byte.
-        return plain - 3 * unicodeScalars.count { $0.value >= firstEscapeScalar }
+        return utf8Size - 3 * unicodeScalars.count { $0.value >= firstEscapeScalar }
     }
 
     /// The original bytes, for a string with escape characters.
@@ -73,17 +73,17 @@ private func escapingInvalidBytes(_ view: ByteView) -> String {
     var position = 0
     while true {
         let length: Int
-        var isKept = false
+        var isOrdinaryCharacter = false
         switch parser.parseScalar(from: &input) {
         case .valid(let character):
             length = character.count
-            isKept = length < 4 || UTF8.decode(character).value < firstEscapeScalar
+            isOrdinaryCharacter = length < 4 || UTF8.decode(character).value < firstEscapeScalar
         case .error(let count): length = count
         case .emptyInput: return String(decoding: text, as: UTF8.self)
         }
+
         for byte in bytes[position..<(position + length)] {
-            // The UTF-8 of an escape character. Its last eight bits are those of the byte.
-            if isKept {
+            if isOrdinaryCharacter {
                 text.append(byte)
             } else {
                 text += [escapeLeadByte, 0x8F, 0xBC | byte >> 6, 0x80 | byte & 0x3F]

@@ -122,11 +122,11 @@ extension WireReader {
     ) throws(WireError) {
         guard field.wireType == WireType.lengthDelimited else { return list.append(try number(field)) }
         let length = try self.length(field)
-        let stop = position + length
-        while position < stop {
+        let packedEnd = position + length
+        while position < packedEnd {
             let bits = try varint(field: field.number, from: position)
             // The last number must not extend past the length of the packed field.
-            guard position <= stop else { throw WireError(.truncated, at: stop, field: field.number) }
+            guard position <= packedEnd else { throw WireError(.truncated, at: packedEnd, field: field.number) }
             list.append(Number(wireBits: bits))
         }
     }
@@ -161,6 +161,7 @@ extension WireReader {
         _ field: WireField, into message: inout Message?, in owner: ByteSlice
     ) throws(WireError) {
         var merged = message ?? Message()
+
         message = nil
         try merge(field, into: &merged, in: owner)
         message = merged

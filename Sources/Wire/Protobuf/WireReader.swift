@@ -98,6 +98,7 @@ public struct WireReader: Sendable {
     @inlinable
     public mutating func next() throws(WireError) -> WireField? {
         guard let field = try nextTag() else { return nil }
+
         guard field.number != 0, field.number < 1 << 31 else { throw WireError(.badFieldNumber, at: field.offset) }
         return field
     }
@@ -108,6 +109,7 @@ public struct WireReader: Sendable {
         guard position < end else { return nil }
         let offset = position
         let tag = try varint(field: 0, from: offset)
+
         return WireField(number: UInt32(truncatingIfNeeded: tag >> 3), wireType: UInt8(tag & 7), offset: offset)
     }
 
@@ -216,15 +218,21 @@ public struct WireReader: Sendable {
             // Read eight bytes at once. The first byte without its top bit set ends the number, and the bytes after it
             // are masked out.
             let word = input.littleEndian(at: position, as: UInt64.self)
-            let stops = ~word & 0x8080_8080_8080_8080
-            number = WireReader.joinSevenBitGroups(stops == 0 ? word : word & (stops ^ (stops - 1)))
-            if stops != 0 {
-                position += (stops.trailingZeroBitCount + 1) >> 3
+            let stopBits = ~word & 0x8080_8080_8080_8080
+
+            // The first marked byte ends the number, so mask out everything after it. x ^ (x - 1) sets all bits up to
+            // and including the lowest set bit of x.
+            let varintBytes = stopBits == 0 ? word : word & (stopBits ^ (stopBits - 1))
+            number = WireReader.joinSevenBitGroups(varintBytes)
+            if stopBits != 0 {
+                position += (stopBits.trailingZeroBitCount + 1) >> 3
                 return number
             }
+
             position += 8
             shift = 56
         }
+
         while position < end {
             let byte = input[position]
             position += 1

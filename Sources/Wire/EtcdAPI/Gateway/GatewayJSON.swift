@@ -78,6 +78,7 @@ package struct GatewayJSON: Sendable {
         _ message: ByteSlice, as name: String, style: Style = .gateway, into text: inout ByteBuffer
     ) throws(WireError) {
         guard let codec = codecs[name] else { preconditionFailure("EtcdAPI-K3: there is no message \(name)") }
+
         let canonical = try codec.recode(message)
         var writer = GatewayWriter(self, style)
         try writer.write(canonical.view, as: schema(name))
