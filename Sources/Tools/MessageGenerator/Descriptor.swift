@@ -12,7 +12,7 @@
 // (fields), index 0.
 //
 // These numbers come from protobuf's descriptor schema. Our custom options are extensions, which options.proto numbers
-// from 50001.
+// from 50001, separately for each kind of element.
 //
 // READ NEXT  Model.swift
 
@@ -50,6 +50,7 @@ struct RawMessage {
     func texts(_ field: UInt32) -> [String] { (byteFields[field] ?? []).map { String(wire: $0) } }
     func text(_ field: UInt32) -> String { texts(field).last ?? "" }
 
+    /// Decodes each element of a repeated message field and converts it with `read`.
     func messages<Result>(
         _ field: UInt32, _ read: (RawMessage) throws(WireError) -> Result
     ) throws(WireError) -> [Result] {
@@ -79,6 +80,7 @@ protocol TypeDescriptor {
     var swiftName: String? { get }
 }
 
+/// One `.proto` file and its top-level declarations.
 struct FileDescriptor {
     /// Field numbers in FileDescriptorProto.
     private enum FieldNumber {
@@ -110,6 +112,7 @@ struct FileDescriptor {
     let messages: [MessageDescriptor]
     let enums: [EnumDescriptor]
     let services: [ServiceDescriptor]
+    /// The comment above each element that has one.
     private(set) var comments: [Path: String] = [:]
 
     /// Reads a FileDescriptorSet.
@@ -136,6 +139,7 @@ struct FileDescriptor {
     }
 }
 
+/// A message declaration, including the types nested in it.
 struct MessageDescriptor: TypeDescriptor {
     /// Field numbers in DescriptorProto.
     private enum FieldNumber {
@@ -165,8 +169,11 @@ struct MessageDescriptor: TypeDescriptor {
     let fields: [FieldDescriptor]
     let messages: [MessageDescriptor]
     let enums: [EnumDescriptor]
+    /// The names of its oneofs. Fields refer to them by index.
     let oneofs: [String]
+    /// Whether to generate a zero-copy view as well (ViewCode.swift).
     let hasView: Bool
+    /// Whether that view can be encoded without first being copied into a message.
     let hasEncodableView: Bool
     let swiftName: String?
     /// The event's number if the message declares a trace event (option `swift.event`).
@@ -189,6 +196,7 @@ struct MessageDescriptor: TypeDescriptor {
     }
 }
 
+/// A field declaration.
 struct FieldDescriptor {
     /// Field numbers in FieldDescriptorProto.
     private enum FieldNumber {
@@ -246,10 +254,14 @@ struct FieldDescriptor {
     let oneof: Int?
     /// Whether the field is declared as `optional` in proto3. protoc then puts it in a oneof of its own.
     let isProto3Optional: Bool
+    /// Nil if the declaration doesn't say, in which case the default for proto2 or proto3 applies.
     let isPacked: Bool?
+    /// A wrapper type such as `Revision` to use instead of a plain integer.
     let swiftType: String?
     let swiftName: String?
+    /// Whether this proto2 field behaves as in proto3: it isn't an Optional, and is omitted when zero or empty.
     let isImplicit: Bool
+    /// Whether this required message is an Optional in Swift, with nil encoded as an empty message.
     let isAbsentAsEmpty: Bool
 
     init(_ raw: RawMessage) throws(WireError) {
@@ -270,6 +282,7 @@ struct FieldDescriptor {
     }
 }
 
+/// An enum declaration.
 struct EnumDescriptor: TypeDescriptor {
     /// Field numbers in EnumDescriptorProto.
     private enum FieldNumber {
@@ -304,6 +317,7 @@ struct EnumDescriptor: TypeDescriptor {
 
     let name: String
     let values: [Value]
+    /// The prefix shared by the value names, which the Swift cases leave out.
     let prefix: String
     let swiftName: String?
 
@@ -322,6 +336,7 @@ struct EnumDescriptor: TypeDescriptor {
     }
 }
 
+/// A gRPC service and its methods.
 struct ServiceDescriptor {
     /// Field numbers in ServiceDescriptorProto.
     private enum FieldNumber {
@@ -348,12 +363,16 @@ struct ServiceDescriptor {
 
     struct Call {
         let name: String
+        /// The full name of the request message, with a leading dot. `response` has the same form.
         let request: String
         let response: String
         let clientStreams: Bool
         let serverStreams: Bool
+        /// The paths at which the JSON gateway serves the call.
         let gateway: [String]
+        /// How the server handles the call, as the name of a `CallSchema.Serving` case.
         let served: String?
+        /// Who may make the call, as the name of a `CallSchema.Permission` case.
         let permission: String?
     }
 

@@ -7,6 +7,7 @@
 // READ NEXT  SchemaGenerator.swift
 
 extension Enumeration {
+    /// Writes the enum, inside an extension of its message if it's nested.
     func write(to text: inout SourceWriter) {
         text.declaration(in: scope) { text in writeEnum(to: &text) }
     }
@@ -29,6 +30,8 @@ extension Enumeration {
         }
     }
 
+    /// Writes the conversions from and to the wire number. Swift can't synthesize them, because `unrecognized` has a
+    /// payload.
     private func writeNumbers(to text: inout SourceWriter) {
         text.line("@inlinable")
         text.block("package init(rawValue: Int32) {") { text in

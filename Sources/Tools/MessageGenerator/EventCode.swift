@@ -24,11 +24,13 @@ extension Field {
         }
     }
 
+    /// The property's name, type and default value, such as "term: Term = .zero".
     fileprivate func declaration(in event: Message) -> String {
         let (type, defaultValue) = swiftType(in: event)
         return isList ? "\(escaped(name)): [\(type)] = []" : "\(escaped(name)): \(type) = \(defaultValue)"
     }
 
+    /// The field's parameter in the memberwise initializer.
     fileprivate func parameter(in event: Message) -> String {
         hasDefault ? declaration(in: event) : "\(escaped(name)): \(swiftType(in: event).type)"
     }
@@ -43,6 +45,7 @@ extension Field {
         "| `\(descriptor.name)` | \(isList ? "list of " : "")\(documentedType) | \(comment.paragraph) |"
     }
 
+    /// The type as the reference page shows it. Named types link to their own section.
     private var documentedType: String {
         switch kind {
         case .int64, .uint64: "number"
@@ -57,7 +60,10 @@ extension Message {
     /// Whether the message only stands for a type that exists in Swift already.
     fileprivate var isPlaceholder: Bool { fields.isEmpty }
     fileprivate var isEvent: Bool { descriptor.event != nil }
+    /// Whether the struct is generic over its key type, so that a frequent event can borrow keys instead of copying
+    /// them.
     fileprivate var isGeneric: Bool { descriptor.isFrequent && fields.contains { $0.type == "TraceBytes" } }
+    /// The event's name in traces: lowercase words joined by hyphens.
     private var eventName: String { words(of: swiftName).joined(separator: "-") }
     private var eventCase: String { lowerCamel(swiftName) }
 
@@ -90,6 +96,7 @@ extension Message {
             }
             text.line()
 
+            // Write an empty initializer and a memberwise one.
             text.line("\(inlinable)\(access) init() {}")
             text.block("\(inlinable)\(access) init(", end: ") {") { text in
                 for field in fields {
@@ -100,6 +107,7 @@ extension Message {
             text.line("}")
             text.line()
 
+            // Write the function that passes each field to a visitor.
             if descriptor.isFrequent { text.line("@inlinable @inline(__always)") }
             text.block("\(access) mutating func fields(_ visitor: inout some FieldVisitor) {") { text in
                 for field in fields { text.line(field.visit) }
@@ -200,6 +208,8 @@ func generateEvents(_ model: Model) throws -> [GeneratedFile] {
     var page = ["# The events of a trace", "", "<!-- Made by MessageGenerator from the files in Protos. -->"]
     var valueSections = ["", "## Values"]
 
+    // Each `.proto` file with events gets a Swift file and a section of the page. Field groups and enums are documented
+    // together at the end.
     for file in model.files {
         let messages = try model.messages(of: file)
         let enums = try model.enumerations(of: file)

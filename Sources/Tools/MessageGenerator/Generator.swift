@@ -58,6 +58,7 @@ func generate(module: String, from descriptors: ByteSlice) throws -> [GeneratedF
     return generated
 }
 
+/// Generates the Swift file for one `.proto` file, importing only the modules it uses.
 private func write(_ file: FileDescriptor, _ messages: [Message], _ enums: [Enumeration]) -> GeneratedFile {
     var text = SourceWriter(
         file.swiftName + "Proto", "the messages of \(file.name) as Swift.",
@@ -68,6 +69,7 @@ private func write(_ file: FileDescriptor, _ messages: [Message], _ enums: [Enum
     }
     text.line("package import Protobuf")
 
+    // Top-level enums come first. A nested enum follows the message that contains it.
     for enumeration in enums where enumeration.scope.isEmpty {
         text.line()
         enumeration.write(to: &text)

@@ -8,6 +8,7 @@
 // READ NEXT  ViewCode.swift
 
 extension Field {
+    /// The type of the generated property, including any Optional or array around the value's type.
     var propertyType: String {
         switch presence {
         case .implicit, .required, .member: type
@@ -16,6 +17,7 @@ extension Field {
         }
     }
 
+    /// The Swift expression for the property's value when the field is absent.
     var defaultValue: String {
         switch presence {
         case .optional, .emptyWhenAbsent: return "nil"
@@ -28,6 +30,7 @@ extension Field {
         case .string: return "\"\""
         case .bool: return "false"
         default:
+            // ID types such as `MemberID` call their zero value `none`.
             if type.hasSuffix("ID") { return ".none" }
             return hasWrapperType ? ".zero" : "0"
         }
@@ -63,6 +66,7 @@ extension Field {
             return ["try reader.append(field, to: &\(name)\(isNumber || isText ? "" : owner))"]
         }
 
+        // If a field occurs twice, protobuf merges nested messages, while any other value replaces the earlier one.
         let statement = isMessage ? "try reader.merge(field, into: &\(name)\(owner))" : "\(escaped(name)) = \(value)"
         let isEmptyAbsent = presence == .emptyWhenAbsent
         return [statement] + (isEmptyAbsent ? ["if \(name)?.isEmpty == true { \(name) = nil }"] : [])
@@ -93,6 +97,7 @@ extension Message {
         }
     }
 
+    /// Writes the message's struct, its encoding and decoding functions, and its view if it has one.
     func write(to text: inout SourceWriter) {
         text.declaration(in: scope) { text in writeStruct(to: &text) }
         text.line()
@@ -155,6 +160,7 @@ extension Message {
         }
         text.line()
         text.block("package func write(to writer: inout WireWriter) {") { text in
+            // Messages are encoded back to front, so a nested message's length is known by the time it's needed.
             writeFields(fields.reversed(), "writer", to: &text)
         }
     }
@@ -198,6 +204,8 @@ extension Message {
                 continue
             }
 
+            // Fields must stay in numeric order, so a oneof that's interleaved with other fields takes several
+            // switches. Each of those covers only some of its cases and needs a default.
             let run = rest.prefix { $0.oneof == oneof }
             text.line("switch \(escaped(lowerCamel(oneof))) {")
             for member in run {

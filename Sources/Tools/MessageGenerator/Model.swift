@@ -19,6 +19,7 @@ struct NamedType {
     let hasView: Bool
 }
 
+/// A field with its Swift name and type resolved.
 struct Field {
     /// When a field is written. The cases are those of `FieldSchema.Presence`, and `member` for the fields of a oneof.
     enum Presence { case implicit, optional, required, emptyWhenAbsent, repeated, packed, member }
@@ -43,6 +44,7 @@ struct Field {
     var isNumber: Bool { kind.isNumber }
 }
 
+/// A message that's ready for code generation. Its fields are sorted by number.
 struct Message: SwiftDeclaration {
     let descriptor: MessageDescriptor
     /// For example, "etcdserverpb.PutRequest".
@@ -56,6 +58,7 @@ struct Message: SwiftDeclaration {
     func members(of oneof: String) -> [Field] { fields.filter { $0.oneof == oneof } }
 }
 
+/// An enum that's ready for code generation, with the Swift names of its cases.
 struct Enumeration: SwiftDeclaration {
     let descriptor: EnumDescriptor
     let fullName: String
@@ -84,7 +87,8 @@ private struct Declaration<Descriptor: TypeDescriptor> {
     let swiftName: String
     let path: Path
 
-    /// `outer` is the message that contains this type.
+    /// `outer` is the enclosing message, if any, and `location` is this type's path relative to that message or the
+    /// file.
     init(_ descriptor: Descriptor, in file: FileDescriptor, _ outer: Declaration<MessageDescriptor>?, _ location: Path)
     {
         self.descriptor = descriptor
@@ -128,13 +132,16 @@ extension FileDescriptor {
     }
 }
 
+/// All the `.proto` files of one module, and an index of the types they declare.
 struct Model {
+    /// Keyed by full name with a leading dot, which is how a field's descriptor refers to its type.
     private(set) var types: [String: NamedType] = [:]
     let files: [FileDescriptor]
 
     init(_ files: [FileDescriptor]) throws(GeneratorError) {
         self.files = files
 
+        // Index every type. A field's default is zero, so each enum needs a case for that number.
         for file in files {
             let (messages, enums) = file.declarations
             for message in messages {
@@ -174,6 +181,8 @@ struct Model {
                 fields.append(try resolve(field, of: descriptor, named: fullName, file, commentPath))
             }
 
+            // Skip the synthetic oneofs that protoc creates for optional proto3 fields. None of our fields refers to
+            // them.
             var oneofs: [(name: String, comment: String)] = []
             for (index, name) in descriptor.oneofs.enumerated() where fields.contains(where: { $0.oneof == name }) {
                 let commentPath = declaration.path + [PathField.oneofs, UInt64(index)]
@@ -208,6 +217,7 @@ struct Model {
         return resolved
     }
 
+    /// Returns an element's comment. Every element must have one, since it becomes the generated documentation.
     private func comment(at path: Path, of name: String, in file: FileDescriptor) throws(GeneratorError) -> String {
         guard let comment = file.comments[path] else {
             throw GeneratorError(description: "\(file.name): \(name) has no comment: say what it means")
@@ -227,6 +237,7 @@ struct Model {
             throw GeneratorError(description: "\(location) has a type that is not supported (see options.proto)")
         }
 
+        // The Swift type is a message or enum from this module, a wrapper chosen by an option, or a plain scalar.
         var type = field.swiftType ?? ""
         var zeroCase: String?
         if kind == .message || kind == .enumeration {
@@ -248,6 +259,7 @@ struct Model {
             type = swiftScalar(kind)
         }
 
+        // Views support fewer kinds of fields than messages do.
         let presence = try presence(of: field, kind, file, location)
         if message.hasView, presence == .packed || (presence == .repeated && kind.isNumber) {
             throw GeneratorError(description: "\(location): a message with repeated numbers cannot have a view")
@@ -261,6 +273,8 @@ struct Model {
             oneof: field.oneof.map { message.oneofs[$0] })
     }
 
+    /// Decides when a field is written, from its label, its options and the file's syntax (see the table in
+    /// options.proto).
     private func presence(
         of field: FieldDescriptor, _ kind: FieldDescriptor.Kind, _ file: FileDescriptor, _ location: String
     ) throws(GeneratorError) -> Field.Presence {

@@ -4,6 +4,7 @@
 //
 // READ NEXT  EventCode.swift
 
+/// Generates the run-time description of one module's messages and services.
 struct SchemaGenerator {
     /// The argument length at which a field's row is wrapped, to keep the generated code within 120 columns.
     private static let fieldWrapThreshold = 96
@@ -13,6 +14,7 @@ struct SchemaGenerator {
     let enums: [Enumeration]
     let services: [(package: String, service: ServiceDescriptor)]
 
+    /// Writes the module's schema: four lists, followed by a private constant for each message and enum.
     func write(to text: inout SourceWriter) {
         text.line("/// Every message, enum and call of \(module), as tables.")
         text.block("package enum \(module)Schema {") { text in
@@ -29,6 +31,7 @@ struct SchemaGenerator {
         }
     }
 
+    /// Writes a documented array constant with one element per row.
     private func writeArray(
         _ name: String, _ type: String, _ comment: String, _ rows: [String], to text: inout SourceWriter
     ) {
@@ -39,6 +42,7 @@ struct SchemaGenerator {
         }
         text.line("package static let \(name): [\(type)] = [")
 
+        // Follow the formatter's style, which has no trailing comma in a list with a single element.
         let comma = rows.count > 1 ? "," : ""
         for row in rows { text.line("    \(row)\(comma)") }
         text.line("]")
@@ -58,6 +62,7 @@ struct SchemaGenerator {
         writeArray("codecs", "MessageCodec", "Decoding and encoding of every message.", rows, to: &text)
     }
 
+    /// Writes a `CallSchema` for each gRPC method. protoc puts a dot before each type name, which we drop.
     private func writeCalls(to text: inout SourceWriter) {
         var rows: [String] = []
         for (package, service) in services {
@@ -92,6 +97,7 @@ struct SchemaGenerator {
         }
     }
 
+    /// The name of the call's `CallSchema.Kind` case.
     private func kind(_ call: ServiceDescriptor.Call) -> String {
         switch (call.clientStreams, call.serverStreams) {
         case (false, false): "unary"
@@ -101,6 +107,7 @@ struct SchemaGenerator {
         }
     }
 
+    /// Writes the constant that holds a message's `MessageSchema`.
     private func write(_ message: Message, to text: inout SourceWriter) {
         text.line()
         guard !message.fields.isEmpty else {
@@ -113,6 +120,8 @@ struct SchemaGenerator {
         text.line("    [")
         let comma = message.fields.count > 1 ? "," : ""
         for field in message.fields {
+            // Leave out the arguments that have their default value. In the schema, a oneof's field is simply an
+            // optional field that names its oneof.
             let name = field.descriptor.name
             let json = field.descriptor.jsonName == name ? "" : " json: \"\(field.descriptor.jsonName)\","
             let oneof = field.presence == .member ? ", oneof: \"\(field.oneof ?? "")\"" : ""
@@ -130,6 +139,7 @@ struct SchemaGenerator {
         text.line("    ])")
     }
 
+    /// The Swift expression for the field's `FieldSchema.Kind`.
     private func kind(_ field: Field) -> String {
         switch field.kind {
         case .enumeration: ".enumeration(\"\(field.descriptor.typeName.dropFirst())\")"
@@ -138,6 +148,7 @@ struct SchemaGenerator {
         }
     }
 
+    /// Writes the constant that holds an enum's `EnumSchema`.
     private func write(_ enumeration: Enumeration, to text: inout SourceWriter) {
         text.line()
         text.line("private static let \(constantName(enumeration.swiftName)) = EnumSchema(")

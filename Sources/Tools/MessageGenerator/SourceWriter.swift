@@ -6,6 +6,7 @@
 
 struct SourceWriter {
     private var lines: [String] = []
+    /// The current indentation level.
     private var depth = 0
     /// The maximum length of a line that `swift format` accepts.
     private let width = 120
@@ -13,7 +14,8 @@ struct SourceWriter {
 
     var text: String { lines.joined(separator: "\n") + "\n" }
 
-    /// Begins a generated file with a comment. `change` names what to change instead of this file.
+    /// Starts a file with its header. `about` is the summary, and `change` completes the sentence "Made by
+    /// MessageGenerator" by saying what to edit instead of this file.
     init(_ name: String, _ about: String, change: String) {
         line("// \(name).swift: \(about)")
         line("//")
@@ -21,6 +23,7 @@ struct SourceWriter {
         line()
     }
 
+    /// Appends a line at the current indentation.
     mutating func line(_ text: String = "") {
         lines.append(text.isEmpty ? "" : String(repeating: indentation, count: depth) + text)
     }
@@ -51,11 +54,13 @@ struct SourceWriter {
     /// Writes a comment from a `.proto` file as a documentation comment. Line breaks stay as they are, so that drawings
     /// and tables remain intact; only lines that would be too long are wrapped.
     mutating func document(_ comment: String) {
+        // protoc strips the slashes from a comment, but leaves the space after them and the final line break.
         var rows = comment.split(separator: "\n", omittingEmptySubsequences: false).map { row in
             String(row.first == " " ? row.dropFirst() : row)
         }
         while rows.last == "" { rows.removeLast() }
 
+        // Break each long line at the last space that fits.
         for row in rows {
             var rest = Substring(row)
             let limit = width - depth * indentation.count - "/// ".count

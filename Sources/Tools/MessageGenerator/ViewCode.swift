@@ -6,11 +6,13 @@
 // READ NEXT  EnumCode.swift
 
 extension Field {
+    /// The type of one value in a view.
     var viewType: String {
         if isMessage { return type + ".View" }
         return isBytes || isText ? "ByteView" : type
     }
 
+    /// The type of the view's property. Lists are lazily decoded sequences instead of arrays.
     var viewPropertyType: String {
         switch presence {
         case .implicit, .required, .member: viewType
@@ -81,6 +83,7 @@ extension Message {
         }
     }
 
+    /// Writes the body of the copying initializer: an assignment for each plain field and a switch for each oneof.
     private func writeCopying(to text: inout SourceWriter) {
         for field in fields where field.oneof == nil { text.line("\(escaped(field.name)) = \(field.copyOfProperty)") }
         for (name, _) in oneofs {

@@ -64,6 +64,7 @@ private final class WriteLoad {
     private static let pollNanoseconds: UInt64 = 5_000_000
     /// 2^64 divided by the golden ratio. Multiplying by it scatters consecutive numbers (Fibonacci hashing).
     private static let hashMultiplier: UInt64 = 0x9E37_79B9_7F4A_7C15
+    /// The length that each key is padded to, not counting the prefix.
     private static let keySuffixBytes = 256
     private static let writesPerProgressUpdate = 100
 
@@ -72,6 +73,7 @@ private final class WriteLoad {
     private let valueBytes: Int
     /// The maximum number of requests in flight.
     private let clients: Int
+    /// The number of writes sent so far, including the ones still in flight.
     private var started = 0
     private var inFlight = 0
     /// The latency of each successful write, in seconds.
@@ -108,9 +110,11 @@ private final class WriteLoad {
         }
         client.loop.deadlines.cancel(timer)
 
+        // Erase the progress counter from the terminal.
         if StandardStream.error.isTerminal { StandardStream.error.write("\r\u{1B}[K") }
     }
 
+    /// Sends one put, records its latency or error, and then calls `ended`.
     private func write(_ ended: @escaping () -> Void) {
         started += 1
         inFlight += 1
@@ -193,9 +197,11 @@ private func checkPerformance(_ invocation: Invocation) throws(CommandFailure) {
 private func sixDecimals(_ number: Double) -> String {
     let millionths = Int(number * 1e6 + 0.5)
 
+    // Adding a million and dropping the leading 1 pads the fraction with zeros.
     return "\(millionths / 1_000_000).\(String(String(1_000_000 + millionths % 1_000_000).dropFirst()))"
 }
 
+/// Fails if the prefix is already in use, because the cleanup would delete the user's keys along with ours.
 private func requireNoKeys(_ connection: Connection) throws(CommandFailure) {
     let prefix = connection.invocation["prefix"]
     let (start, end) = prefixRange(ShellWords.bytes(prefix))
@@ -227,6 +233,7 @@ private func cleanUp(_ connection: Connection, thenPrint result: (inout OutputBu
 
 // MARK: - datascale
 
+/// Runs `check datascale`: writes keys as fast as possible, and reports how much the first endpoint's memory grew.
 private func checkMemory(_ invocation: Invocation) throws(CommandFailure) {
     let (count, clients) = try selectWorkload(
         [
@@ -246,6 +253,7 @@ private func checkMemory(_ invocation: Invocation) throws(CommandFailure) {
         )
     }
 
+    // The 1024 bytes in the message above are nominal. Each pair is a 512-byte value and a padded key.
     let writes = WriteLoad(connection, valueBytes: 512, clients: clients)
     writes.run(total: count, rate: nil)
 

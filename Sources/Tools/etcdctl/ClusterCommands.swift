@@ -90,6 +90,7 @@ private func validatePeerURLs(_ urls: [String]) throws(CommandFailure) {
     do throws(MemberURLError) { _ = try MemberURL.list(urls) } catch { throw CommandFailure(error.description) }
 }
 
+/// Adds a member, and prints the environment variables that it has to be started with.
 private func addMember(_ invocation: Invocation) throws(CommandFailure) {
     guard let name = invocation.arguments.first else { throw CommandFailure("member name not provided", .arguments) }
     var urls = invocation.list("peer-urls")
@@ -118,6 +119,7 @@ private func addMember(_ invocation: Invocation) throws(CommandFailure) {
         output.line("Member \(paddedID(id)) added\(role) to cluster \(paddedID(reply.header?.clusterID ?? .none))")
         output.line()
 
+        // The cluster doesn't learn the new member's name until it starts, so we fill that in ourselves.
         let cluster = reply.members.flatMap { member in
             member.peerURLs.map { "\(member.id == id ? name : member.name)=\($0)" }
         }
@@ -145,6 +147,7 @@ private func unstartedMemberHint(_ client: EtcdCaller) -> String? {
     let voters = list?.members.filter { !$0.isLearner } ?? []
     let majority = voters.count / 2 + 1
 
+    // A member has no name until it starts and publishes one.
     let unstarted = voters.filter(\.name.isEmpty)
     guard let first = unstarted.first, voters.count - unstarted.count < majority else { return nil }
     return
@@ -294,6 +297,7 @@ extension GRPCStatus {
     var text: String { CommandFailure(self).message }
 }
 
+/// Runs `endpoint health`. An endpoint is healthy if it can serve a linearizable read and reports no alarms.
 private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
     // A failed login marks an endpoint as unhealthy instead of ending the command. Without a quorum, all logins fail.
     let connection = try Connection(invocation, loginFailure: nil)
@@ -308,6 +312,7 @@ private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
     let reachable = zip(endpoints, problems).filter { _, problem in problem.isEmpty }.map { endpoint, _ in endpoint }
     var alarms = try connection.ask(AlarmRequest(action: .get), reachable)[...]
 
+    // The alarm replies are in endpoint order, so each endpoint without a problem takes the next one.
     let rows = zip(reads, problems).map { read, problem in
         var problem = problem
         if problem.isEmpty, case .success(let reply)? = alarms.popFirst()?.result, !reply.alarms.isEmpty {
@@ -332,6 +337,7 @@ private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
 
 private struct EndpointHealth {
     let endpoint: String
+    /// The read's latency, formatted for display.
     let took: String
     /// Empty if the endpoint is healthy.
     let problem: String
@@ -439,6 +445,7 @@ extension StatusResponse {
 
 private typealias StatusColumn = (title: String, addedIn36: Bool, cell: String)
 
+/// One endpoint's row in `endpoint status`, with the columns of every version.
 private func statusColumns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
     let id = status.header?.memberID ?? .none
     let downgrade = status.downgradeInfo ?? DowngradeInfo()
@@ -489,6 +496,7 @@ extension OutputBuffer {
     }
 }
 
+/// Prints each endpoint's hash of its key-value history, for checking that the members have the same data.
 private func showHashes(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
     let request = HashKVRequest(revision: revision("rev", invocation))

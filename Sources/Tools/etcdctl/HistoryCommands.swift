@@ -46,9 +46,12 @@ let historyCommands = [
 
 // MARK: - history
 
+/// The pause between progress requests while we replay a deleted key's history.
 private let progressPollNanoseconds: UInt64 = 100_000_000
+/// How many progress notifications without any events it takes to conclude that there are none.
 private let maxProgressPolls = 5
 
+/// Prints each surviving version of a key, oldest first, as a diff against the one before.
 private func history(_ invocation: Invocation) throws(CommandFailure) {
     let key = ShellWords.bytes(try name(invocation, "history command needs a key as its argument"))
     let connection = try Connection(invocation)
@@ -67,6 +70,7 @@ private func history(_ invocation: Invocation) throws(CommandFailure) {
     for event in events {
         let value = event.type == .delete ? nil : event.kv?.value
 
+        // A key's version restarts at 1 whenever it's created.
         let putVerb = event.kv?.version == 1 ? "created" : "changed"
         let verb = value == nil ? "deleted" : putVerb
         let text = value.map { differences(from: previousValue, to: $0) } ?? "\n"
@@ -133,6 +137,7 @@ private func replayEvents(
         }
     }
 
+    // We only need progress notifications for a deleted key. Otherwise its current revision tells us when to stop.
     if current.kvs.isEmpty { client.loop.deadlines.arm(progressTimer, after: 0) }
     defer {
         client.loop.deadlines.cancel(progressTimer)
@@ -165,6 +170,7 @@ private func replayEvents(
 
 // MARK: - undelete
 
+/// Restores the keys that existed at --rev but are missing now. They get their old values, but not their leases.
 private func undelete(_ invocation: Invocation) throws(CommandFailure) {
     let prefix = ShellWords.bytes(try name(invocation, "undelete command needs a prefix as its argument"))
     let revision = revision("rev", invocation)
@@ -234,11 +240,13 @@ private func writeDirectory(
 private let topRefreshNanoseconds: UInt64 = 1_000_000_000
 private let maxTopRows = 20
 
+/// Watches a prefix, and prints a table of the last second's writes, grouped by leading path segments.
 private func top(_ invocation: Invocation) throws(CommandFailure) {
     let (start, end) = prefixRange(invocation.arguments.isEmpty ? [] : invocation.bytes(0))
     let client = try Connection(invocation).client
     let depth = Int(max(1, min(invocation.integer("depth"), .max - 1)))
 
+    // Watch responses and timer ticks share one queue, where nil stands for a tick.
     let responses = Inbox<Result<WatchResponse, GRPCStatus>?>(of: client)
     client.watch(WatchCreateRequest(key: start, rangeEnd: end)) { responses.put($0) }
     let refreshTimer = Deadline()
@@ -275,6 +283,7 @@ private func top(_ invocation: Invocation) throws(CommandFailure) {
             }
             groups = [:]
 
+            // With --count=0 the counter goes negative, so the command runs until it's interrupted.
             secondsLeft -= 1
             if secondsLeft == 0 { return }
         }

@@ -41,6 +41,7 @@ let putCommand = Command(
     }
 }
 
+/// Builds the request for `put`. Without a value argument or --ignore-value, it reads the value from standard input.
 func putRequest(_ invocation: Invocation) throws(CommandFailure) -> PutRequest {
     let usage = "put command needs 1 argument and input from stdin or 2 arguments"
     // Reject extra arguments. The original etcdctl ignores them, and stores only the first word of an unquoted value.
@@ -144,6 +145,7 @@ extension Connection {
 
 let consistencyFlag = Flag("consistency", .text, initial: "l", "linearizable(l) or serializable(s)")
 
+/// Whether --consistency asks for a serializable read, which needs no quorum but may return stale data.
 func isSerializable(_ invocation: Invocation) throws(CommandFailure) -> Bool {
     guard ["l", "s"].contains(invocation["consistency"]) else {
         throw CommandFailure("unknown consistency flag \(GoText.quoted(invocation["consistency"]))", .unsupported)
@@ -151,6 +153,7 @@ func isSerializable(_ invocation: Invocation) throws(CommandFailure) -> Bool {
     return invocation["consistency"] == "s"
 }
 
+/// The --prefix and --from-key flags. `verb` starts their help texts.
 func rangeFlags(_ verb: String) -> [Flag] {
     [
         Flag("prefix", "\(verb) keys with matching prefix"),
@@ -186,6 +189,7 @@ func openEndedRange(from key: ByteSlice) -> (key: ByteSlice, end: ByteSlice) {
     (key.isEmpty ? [0] : key, [0])
 }
 
+/// Builds the request for `get`, rejecting invalid or contradictory flags.
 func rangeRequest(_ invocation: Invocation) throws(CommandFailure) -> RangeRequest {
     let (key, end) = try range(invocation)
     var request = RangeRequest(
@@ -209,6 +213,7 @@ func rangeRequest(_ invocation: Invocation) throws(CommandFailure) -> RangeReque
         throw CommandFailure("bad sort target \(invocation["sort-by"])", .unsupported)
     }
 
+    // Reject a revision filter whose minimum exceeds its maximum. A maximum of zero means no limit.
     for (name, minimum, maximum) in [
         ("Create", request.minCreateRevision, request.maxCreateRevision),
         ("Mod", request.minModRevision, request.maxModRevision),

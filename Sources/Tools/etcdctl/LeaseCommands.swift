@@ -37,6 +37,7 @@ let leaseCommands = [
         ])
 ]
 
+/// Parses the command's only argument as a lease ID, or fails with `usage` if there isn't exactly one.
 private func leaseArgument(_ invocation: Invocation, _ usage: String) throws(CommandFailure) -> LeaseID {
     guard invocation.arguments.count == 1 else { throw CommandFailure(usage, .arguments) }
     return try lease(invocation.arguments[0], "bad lease ID arg")
@@ -72,6 +73,7 @@ private func revoke(_ invocation: Invocation) throws(CommandFailure) {
     invocation.show(reply, reply.header) { $0.line("lease \(id.padded) revoked") }
 }
 
+/// Prints a lease's granted and remaining TTL, and with --keys, the keys attached to it.
 private func timeToLive(_ invocation: Invocation) throws(CommandFailure) {
     let id = try leaseArgument(invocation, "lease timetolive command needs lease ID as argument")
     let hasKeys = invocation.isOn("keys")
@@ -150,6 +152,7 @@ private func keepAlive(_ invocation: Invocation) throws(CommandFailure) {
         case .failure(let status):
             if invocation.isOn("once") { throw CommandFailure(status, .connection) }
 
+            // Losing the lease is the normal way for this command to end. Anything else is an error.
             guard status.apiError == .leaseNotFound || status == .leaseNotRenewed else { throw CommandFailure(status) }
             if invocation.format == .simple { OutputBuffer.write { $0.line("lease \(id.padded) expired or revoked.") } }
             return

@@ -30,6 +30,7 @@ let lockCommands = [
         flags: [Flag("listen", short: "l", "observation mode")], example: "etcdctl elect scheduler node-1", run: elect),
 ]
 
+/// Acquires the lock and holds it while the given program runs, or until interrupted if there's no program.
 private func lock(_ invocation: Invocation) throws(CommandFailure) {
     guard !invocation.arguments.isEmpty else {
         throw CommandFailure("lock takes a lock name argument and an optional command to execute", .arguments)
@@ -45,6 +46,7 @@ private func lock(_ invocation: Invocation) throws(CommandFailure) {
 /// How long a crashed candidate can keep its place in an election.
 private let electionTTLSeconds: Int64 = 60
 
+/// Campaigns with a proposal and stays the leader until interrupted. With --listen, it only observes the election.
 private func elect(_ invocation: Invocation) throws(CommandFailure) {
     guard (1...2).contains(invocation.arguments.count) else {
         throw CommandFailure("elect takes one election name argument and an optional proposal argument", .arguments)
@@ -62,6 +64,7 @@ private func elect(_ invocation: Invocation) throws(CommandFailure) {
 private func observe(_ connection: Connection, _ name: ByteSlice) throws(CommandFailure) {
     let client = connection.client
 
+    // Responses and signals share one queue, where nil stands for a signal.
     let replies = Inbox<Result<ByteSlice, GRPCStatus>?>(of: client)
     let signals = [Signal.interrupt, .terminate].map { SignalWatch($0, on: client.loop) { replies.put(nil) } }
     defer { withExtendedLifetime(signals) {} }
@@ -106,8 +109,10 @@ private final class Candidate {
 
     let connection: Connection
     private let lease: LeaseID
+    /// Our key in the queue, set by `acquire`.
     private(set) var key = ByteSlice()
     private let events: Inbox<Event>
+    /// Renews the lease in the background.
     private var keeper: LeaseKeeper?
     private var signals: [SignalWatch] = []
     private var isInterrupted = false
@@ -159,12 +164,15 @@ private final class Candidate {
             throw CommandFailure("the lease expired while the command waited for the lock")
         }
 
+        // Print the key, unless `lock` is about to run a program, which gets it in an environment variable instead.
         if connection.invocation.arguments.count == 1 || connection.invocation.command?.name == "elect" {
             connection.show(stored)
         }
         return revision
     }
 
+    /// Blocks until `key` may have been deleted. On a signal, a lost lease or a failed watch, it leaves the queue and
+    /// throws.
     private func waitForDeletion(of key: ByteSlice, after revision: Revision) throws(CommandFailure) {
         let request = WatchCreateRequest(key: key, startRevision: revision.next)
         let watcher = connection.client.watch(request) { [events] result in
@@ -229,6 +237,7 @@ private final class Candidate {
         "the lock was lost, because its lease could not be renewed (\(status.message))"
     }
 
+    /// Revokes the lease, which deletes our key and wakes the next candidate.
     private func release() {
         keeper?.cancel()
         // If this fails, the key is deleted when the lease expires.

@@ -71,6 +71,7 @@ private func show(_ reply: AlarmResponse, _ invocation: Invocation) {
     }
 }
 
+/// Fails with the message `problem` if the command was given any positional arguments.
 func rejectArguments(_ invocation: Invocation, _ problem: String) throws(CommandFailure) {
     if !invocation.arguments.isEmpty { throw CommandFailure(problem, .arguments) }
 }
@@ -87,6 +88,8 @@ private func disarm(_ invocation: Invocation) throws(CommandFailure) {
     show(disarmed, invocation)
 }
 
+/// Defragments each endpoint in turn, continuing after failures. With --data-dir, it works offline on the files
+/// instead.
 private func defragment(_ invocation: Invocation) throws(CommandFailure) {
     if !invocation["data-dir"].isEmpty {
         Command.warn(of: "etcdctl defrag --data-dir", removedIn: "3.6", use: "etcdutl defrag --data-dir")
@@ -98,6 +101,8 @@ private func defragment(_ invocation: Invocation) throws(CommandFailure) {
         let reply = try connection.ask(DefragmentRequest(), [endpoint], timeout: longTimeout(invocation))[0]
         switch reply.result {
         case .success:
+            // etcdctl has printed the duration since 3.6, so we check the member's version to decide whether to show
+            // it.
             let status = try? connection.ask(StatusRequest(), [endpoint])[0].result.get()
             let showsDuration = status?.hasNewOutput == true
             let took = showsDuration ? ". took \(GoText.duration(Int64(reply.nanoseconds)))" : ""
@@ -140,6 +145,7 @@ private func moveLeader(_ invocation: Invocation) throws(CommandFailure) {
         hint: "Only the leader can do this. `etcdctl endpoint status --cluster` shows its endpoint.")
 }
 
+/// Runs a `downgrade` subcommand. All but `cancel` take the target version as their argument.
 private func downgrade(
     _ action: DowngradeRequest.DowngradeAction, _ invocation: Invocation
 ) throws(CommandFailure) {

@@ -45,6 +45,7 @@ let mirrorCommand = Command(
     try Mirror(invocation).run()
 }
 
+/// Copies the keys under a prefix from the source cluster to the destination.
 private final class Mirror {
     private static let reportIntervalNanoseconds: UInt64 = 30_000_000_000
     private static let keysPerPage: Int64 = 1000
@@ -62,6 +63,7 @@ private final class Mirror {
     init(_ invocation: Invocation) throws(CommandFailure) {
         source = try Connection(invocation)
 
+        // Connect to the destination with the source's configuration, overridden by the --dest flags.
         var settings = source.client.settings
         let endpoint = invocation.arguments[0]
         let hasScheme = !ClientSettings.split(endpoint).scheme.isEmpty
@@ -85,6 +87,7 @@ private final class Mirror {
         maxTxnOperations = max(1, Int(invocation.integer("max-txn-ops")))
     }
 
+    /// Mirrors keys until a request or the watch fails.
     func run() throws(CommandFailure) {
         scheduleReport()
 
@@ -120,6 +123,7 @@ private final class Mirror {
         while true {
             let reply = try source.call(request)
 
+            // Pin the later pages to the first page's revision, so the copy is consistent despite concurrent writes.
             if request.revision == .zero { request.revision = reply.header?.revision ?? .zero }
             try write(reply.kvs.map { .requestPut(PutRequest(key: destinationKey($0.key), value: $0.value)) })
             guard reply.more, let last = reply.kvs.last else { return request.revision }
@@ -151,6 +155,7 @@ private final class Mirror {
         ByteSlice(destinationPrefix.array + key.array.dropFirst(prefix.count))
     }
 
+    /// Applies operations to the destination, in transactions of at most `maxTxnOperations` each.
     private func write(_ operations: [RequestOp.Request]) throws(CommandFailure) {
         for first in stride(from: 0, to: operations.count, by: maxTxnOperations) {
             let batch = operations[first..<min(first + maxTxnOperations, operations.count)]

@@ -58,6 +58,7 @@ func differences(from old: ByteSlice?, to new: ByteSlice) -> String {
     case .encrypted(let value): return "\n    \(value.summary)\n"
     case .other: return "\n" + changedLines(from: old, to: new)
     case .object(let object):
+        // Show the whole object if there's no earlier version to compare it with. Otherwise list the changed fields.
         guard let earlier = old.flatMap({ StoredValue($0).object }) else {
             let yaml = KubectlYAML.text(of: object.withoutWriters).utf8
             let lines = yaml.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).dropLast()
@@ -110,7 +111,8 @@ private struct LineDifference {
         removed = Array(old[prefixLength...].dropLast(suffixLength))
         added = Array(new[prefixLength...].dropLast(suffixLength))
 
-        // Try to minimize it, within a budget of comparisons.
+        // Try to minimize it, within a budget of comparisons: a quadratic term for the changes, and a linear one for
+        // scanning the unchanged lines. If the budget runs out, we keep the diff above.
         guard abs(removed.count - added.count) <= Self.maxChanges else { return }
         var comparisonsLeft = Self.maxChanges * Self.maxChanges + 2 * removed.count
         let minimalDiff = added.difference(from: removed) { one, other in

@@ -65,6 +65,7 @@ private func permissionRange(
     return (key, hasEnd ? invocation.bytes(index + 1) : [])
 }
 
+/// Runs `role grant-permission`, whose arguments are the role, the permission type, the key and an optional range end.
 private func grant(_ invocation: Invocation) throws(CommandFailure) {
     guard (3...4).contains(invocation.arguments.count) else {
         throw CommandFailure(
@@ -81,6 +82,7 @@ private func grant(_ invocation: Invocation) throws(CommandFailure) {
     invocation.show(reply, reply.header) { $0.line("Role \(role) updated") }
 }
 
+/// Runs `role revoke-permission`, whose arguments are the role, the key and an optional range end.
 private func revoke(_ invocation: Invocation) throws(CommandFailure) {
     guard (2...3).contains(invocation.arguments.count) else {
         throw CommandFailure(
@@ -120,6 +122,7 @@ func showRole(_ role: String, _ connection: Connection) throws(CommandFailure) {
                 let key = permission.key
                 let end = permission.rangeEnd
 
+                // etcd only stores ranges, so we recognize a prefix by its range end.
                 let isPrefix = !key.isEmpty && !end.isEmpty && prefixRange(key).end == end
                 output.line(
                     "\t" + (end.isEmpty ? key.lossyText : interval(key, end))

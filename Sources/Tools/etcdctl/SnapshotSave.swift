@@ -46,6 +46,7 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
             .interrupted)
     }
 
+    // Download into the temporary file, and remove it if the download fails.
     let disk = FileSystem()
     let temporaryPath = path + ".part"
     let file = try attempt(failingAs: .interrupted) {
@@ -58,6 +59,8 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
         throw error
     }
     try attempt(failingAs: .interrupted) {
+        // fsync the data before renaming, so a crash can't leave a partial file under the final name. Syncing the
+        // directory then makes the rename itself durable.
         try file.sync()
         try disk.rename(temporaryPath, to: path)
         try disk.syncDirectory(parentPath(of: path))
@@ -75,13 +78,18 @@ private final class Download {
     private static let checksumBytes = 32
 
     private let file: OpenFile
+    /// The number of bytes written so far.
     private var size = 0
     /// The storage version of the database. Members before 3.6 do not send it.
     private(set) var version = ""
+    /// The first error from decoding or writing a chunk. Later chunks are ignored, and `run` throws it when the stream
+    /// ends.
     private var failure: CommandFailure?
 
     init(to file: OpenFile) { self.file = file }
 
+    /// Blocks until the stream ends. Checks that the size leaves room for a checksum, but doesn't verify the checksum
+    /// itself.
     func run(_ connection: Connection) throws(CommandFailure) {
         let showsProgress = StandardStream.error.isTerminal
         let status = connection.client.wait { done in

@@ -32,6 +32,7 @@ let txnCommand = Command(
     guard invocation.arguments.isEmpty else { throw CommandFailure("txn command does not accept argument", .arguments) }
     var lines = InputLines()
 
+    // Reads one list, up to the empty line that ends it. In interactive mode, `title` is the prompt.
     func read<Item>(
         _ title: String, _ parse: (String) throws(CommandFailure) -> Item
     ) throws(CommandFailure) -> [Item] {
@@ -72,6 +73,7 @@ private func trimmed(_ line: String) -> String {
     String(line.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
 }
 
+/// Prints one operation's response in the `fields` format.
 private func writeFields(of part: ResponseOp, to output: inout OutputBuffer) {
     switch part.response {
     case .responseRange(let reply)?:
@@ -96,6 +98,7 @@ private func parseOperation(_ line: String, _ invocation: Invocation) throws(Com
         throw CommandFailure("invalid txn compare request: \(line)", .input)
     }
 
+    // A command can be abbreviated to any unambiguous prefix. It takes the same flags as it does outside a transaction.
     let commands = [putCommand, getCommand, deleteCommand].filter { $0.name.hasPrefix(words[0]) }
     guard commands.count == 1, let nestedInvocation = try? invocation.nested(commands[0], Array(words.dropFirst()))
     else {
@@ -108,7 +111,7 @@ private func parseOperation(_ line: String, _ invocation: Invocation) throws(Com
     }
 }
 
-/// The parts of a comparison, `target("key") sign "value"`. Parsing stops at the first syntax error and leaves the
+/// The parts of a comparison, such as `version("color") > "3"`. Parsing stops at the first syntax error and leaves the
 /// remaining parts empty, so the error message can show how far it got.
 private struct ComparisonParts {
     let target: Substring
@@ -153,6 +156,7 @@ private func parseComparison(_ line: String) throws(CommandFailure) -> Compare {
         }
     }
 
+    // The target determines how to read the value: as raw bytes, a decimal number or a hexadecimal lease ID.
     var compare = Compare(result: result, key: parts.key)
     switch parts.target {
     case "ver", "version":

@@ -127,6 +127,8 @@ private func enable(_ invocation: Invocation) throws(CommandFailure) {
     OutputBuffer.write { $0.line("Authentication Enabled") }
 }
 
+/// Creates a user. The password comes from a "user:password" argument, --new-user-password or standard input, in that
+/// order of priority.
 private func addUser(_ invocation: Invocation) throws(CommandFailure) {
     let argument = try name(invocation, "user add command requires user name as its argument")
     let parts = argument.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
@@ -134,6 +136,7 @@ private func addUser(_ invocation: Invocation) throws(CommandFailure) {
     var request = AuthUserAddRequest(
         name: parts[0], options: UserAddOptions(noPassword: invocation.isOn("no-password")))
     if invocation.isOn("no-password") {
+        // Without a password, a colon is just part of the name.
         request.name = argument
     } else if parts.count == 2 {
         request.password = parts[1]
@@ -161,6 +164,7 @@ private func newPassword(of name: String, _ invocation: Invocation) throws(Comma
     return password
 }
 
+/// Prints a user's roles, and with --detail, each role's permissions.
 private func getUser(_ invocation: Invocation) throws(CommandFailure) {
     let name = try name(invocation, "user get command requires user name as its argument")
     if invocation.format == .fields, !invocation.isOn("detail") {

@@ -50,6 +50,7 @@ private struct WatchedRange {
         var keys = Array(invocation.arguments[..<programStart])
         program = Array(invocation.arguments[programStart...])
 
+        // The key and range end can come from environment variables instead.
         let variables = ThisProcess.environment
         if let key = variables.first(where: { $0.name == "ETCDCTL_WATCH_KEY" && !$0.value.isEmpty })?.value {
             guard keys.isEmpty else {
@@ -75,6 +76,7 @@ private struct WatchedRange {
     }
 }
 
+/// A running `watch` command. It has one watcher, or any number of them in interactive mode.
 private final class WatchSession {
     private enum SessionEvent {
         case input(Keyboard.Input)
@@ -101,6 +103,7 @@ private final class WatchSession {
             case .end(let status, let watcherIndex):
                 report(status, watchers[watcherIndex].lastResponse)
 
+                // An interactive session carries on, since the user can start more watches.
                 if range != nil { throw CommandFailure("watch is canceled by the server", .interrupted) }
             case .input(.bytes(let bytes)):
                 lines.append(bytes)
@@ -124,10 +127,12 @@ private final class WatchSession {
 
     // MARK: Interactive mode
 
+    /// Reads the next chunk of input off the event loop, since reading blocks, and puts it in the inbox.
     private func readInput() {
         connection.client.loop.offload({ Keyboard.read() }, then: { [inbox] in inbox.put(.input($0)) })
     }
 
+    /// Runs an interactive command. An invalid one prints an error without ending the session.
     private func execute(_ line: String) {
         func reject(_ reason: String) { StandardStream.error.write("Invalid command \(line) (\(reason))\n") }
         guard let words = ShellWords.split(line), let name = words.first else {
@@ -158,6 +163,7 @@ private final class WatchSession {
 
     /// Prints a response, then runs `program` (if not empty) once per event. A nonzero exit status ends the command.
     private func handle(_ response: WatchResponse, _ program: [String]) throws(CommandFailure) {
+        // Skip the acknowledgment of a new watch. Any other response without events is a progress notification.
         if response.created { return }
         if response.events.isEmpty {
             return OutputBuffer.write { $0.line("progress notify: \(response.header?.revision ?? .zero)") }
@@ -208,6 +214,8 @@ private final class WatchSession {
         writeJSON(response)
     }
 
+    /// Prints the original etcdctl's JSON, which has the fields of the Go client's response instead of the protobuf
+    /// message's.
     private func writeJSON(_ response: WatchResponse) {
         var text = JSONWriter()
         text.object { text in
@@ -232,7 +240,7 @@ extension Event {
     var name: String { type == .delete ? "DELETE" : "PUT" }
 }
 
-/// Starts a program that the user has named on the command line.
+/// Starts a program with additional environment variables, and returns its process ID.
 func startProgram(_ words: [String], _ variables: [String: String]) throws(CommandFailure) -> Int32 {
     do { return try ChildProcess.start(words, adding: variables) } catch { throw CommandFailure("\(error)") }
 }

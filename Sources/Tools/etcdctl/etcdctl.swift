@@ -57,6 +57,7 @@ enum Etcdctl {
         switch ThisProcess.environment.first(where: { $0.name == "ETCDCTL_API" })?.value ?? "" {
         case "", "3": tool.main()
         case "2":
+            // Run the v2 command, but first warn about it and suggest the v3 equivalent, if we know one.
             let words = ThisProcess.arguments.map { ShellWords.text($0) }.filter { !$0.hasPrefix("-") }
             let replacement = words.lazy.compactMap { v2Replacements[$0] }.first ?? "etcdctl --help"
             Command.warn(of: "ETCDCTL_API=2", removedIn: "3.6", use: "ETCDCTL_API=3 " + replacement)

@@ -28,6 +28,7 @@ struct EncryptionKeys {
     private static let maxFileBytes = 1 << 20
 
     private let path: String
+    /// The provider entries of all resources in the configuration.
     private let providers: [YAMLNode]
 
     init(path: String) throws(CommandFailure) {
@@ -42,9 +43,11 @@ struct EncryptionKeys {
         }
     }
 
+    /// Decrypts and decodes the value stored at `etcdKey`. Its provider must be aescbc or aesgcm.
     func decrypt(_ value: EncryptedValue, of etcdKey: ByteSlice) throws(CommandFailure) -> KubernetesObject {
         var foundKeyName = false
         for entry in providers.flatMap({ elements($0[value.provider]?["keys"]) }) {
+            // A key name may contain colons, so we match it as a prefix instead of splitting the value.
             let prefix = ByteSlice(utf8: (entry["name"]?.text ?? "") + ":")
             guard value.nameAndData.view.starts(with: prefix.view) else { continue }
             foundKeyName = true
@@ -54,6 +57,8 @@ struct EncryptionKeys {
                 value.provider == "aescbc"
                 ? AES.decryptCBC(ciphertext, key: key) : AES.decryptGCM(ciphertext, key: key, associated: etcdKey)
 
+            // CBC isn't authenticated, so a wrong key can yield garbage. Only accept a plaintext that decodes as an
+            // object.
             if let object = plaintext.flatMap({ StoredValue($0).object }) { return object }
         }
         throw CommandFailure(

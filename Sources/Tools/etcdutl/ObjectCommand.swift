@@ -42,6 +42,7 @@ extension Command {
                     + "If a compaction has removed it, use an older snapshot.")
         }
 
+        // Decode it and strip the fields that the cluster added.
         let object = try object(in: version.value, of: key, configuration: invocation["encryption-provider-config"])
         guard let manifest = Manifest(object) else {
             throw CommandFailure(
@@ -49,6 +50,7 @@ extension Command {
                 hint: "Restore the snapshot to a new directory, and read the object with an API server that uses it.")
         }
 
+        // The report goes to standard error, so the YAML can be piped straight to kubectl.
         var report = "\(object.summary), written at revision \(version.written)"
         if let deleted = version.deleted { report += ", deleted at revision \(deleted)" }
         if !manifest.omittedFields.isEmpty {

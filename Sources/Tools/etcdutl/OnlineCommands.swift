@@ -34,6 +34,8 @@ enum OnlineCommands {
         ) {
             (invocation) throws(CommandFailure) in
             try forEachEndpoint(of: invocation) { (client, endpoint) throws(GRPCStatus) in
+                // A linearizable read needs a quorum, so a response shows that the member can reach one. The key
+                // doesn't have to exist.
                 do throws(GRPCStatus) { try client.call(RangeRequest(key: "health")) } catch {
                     guard error.isFromHealthyMember else { throw error }
                 }
@@ -65,6 +67,7 @@ enum OnlineCommands {
                 // Compaction is cluster-wide, but some guides repeat it for each member, so this isn't an error.
                 StandardStream.error.write("The history before revision \(number) was already compacted.\n")
             case APIError.futureRevision.text:
+                // Read any key, just to get the current revision from the response header.
                 let newest = try? client.call(RangeRequest(key: "health")).header?.revision
                 throw CommandFailure(
                     "revision \(number) does not exist yet",
@@ -96,6 +99,7 @@ enum OnlineCommands {
         if hasFailed { throw CommandFailure(exitCode: 1) }
     }
 
+    /// Runs `body` with a client that's restricted to one endpoint, so it can't fail over to another.
     private static func callEndpoint(
         _ client: EtcdCaller, _ endpoint: String, _ body: (EtcdCaller, String) throws(GRPCStatus) -> String
     ) throws(CommandFailure) -> String {

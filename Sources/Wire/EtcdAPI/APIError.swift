@@ -35,7 +35,7 @@ package enum APICode: Int, Hashable, Sendable {
     case unimplemented = 12
     /// The server cannot handle the request at the moment. Retrying may help.
     case unavailable = 14
-    /// Data is lost or damaged.
+    /// Data is lost or corrupt.
     case dataLoss = 15
     /// The request has no valid credentials.
     case unauthenticated = 16
@@ -179,6 +179,7 @@ package enum APIError: String, Error, Hashable, Sendable, CaseIterable {
 extension APIError {
     package var text: String { rawValue }
 
+    /// The gRPC status code that's sent with the message.
     package var code: APICode {
         switch self {
         case .emptyKey, .keyNotFound, .valueProvided, .leaseProvided, .tooManyOperations, .duplicateKey,

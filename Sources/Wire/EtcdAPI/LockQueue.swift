@@ -62,6 +62,7 @@ extension LeaderKey {
         TxnRequest(compare: [isUnchanged], success: [RequestOp(request: operation)])
     }
 
+    /// True if the key's create revision is still `rev`. Deleting or recreating the key changes it.
     private var isUnchanged: Compare {
         Compare(result: .equal, target: .create, key: key, targetUnion: .createRevision(rev))
     }
@@ -70,6 +71,7 @@ extension LeaderKey {
 /// A single key, or all keys of a queue.
 package struct KeyRange {
     package let key: ByteSlice
+    /// The exclusive end of the range, or empty for a single key.
     package var end = ByteSlice()
 
     package init(key: ByteSlice) { self.key = key }

@@ -60,6 +60,7 @@ package enum StoredValue: Sendable {
             }
             return false
         } catch let error as JSONError {
+            // A value that merely exceeds our limits may still be valid, so we don't call it malformed.
             return !error.isTooDeep
         } catch {
             return !(error is ObjectDecoder.Unsupported)
@@ -96,6 +97,7 @@ package struct EncryptedValue: Sendable {
     init?(_ bytes: ByteSlice) {
         guard bytes.view.starts(with: "k8s:enc:") else { return nil }
 
+        // The six parts are "k8s", "enc", the provider, its version, the key name and the start of the ciphertext.
         let head = bytes.prefix(min(bytes.count, Self.maxHeaderBytes)).array
         let parts = head.split(separator: UInt8(ascii: ":"), maxSplits: 5, omittingEmptySubsequences: false)
         guard parts.count == 6 else { return nil }

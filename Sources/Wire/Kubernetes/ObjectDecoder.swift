@@ -36,11 +36,13 @@ struct ObjectDecoder {
     /// An API version and kind whose combined length reaches this many bytes are treated as corrupt.
     private static let typeNameLimit = 1000
 
+    /// The number of values decoded so far, which may not exceed `valueLimit`.
     private var valueCount = 0
     private var foundUnknownFields = false
 
     /// Decodes the bytes that follow the `k8s\0` prefix.
     static func object(_ bytes: ByteSlice) throws -> KubernetesObject {
+        // Unwrap the envelope. The diagram at the top of this file shows its field numbers.
         let envelope = try RawMessage(bytes)
         let type = try RawMessage(try envelope.bytes(field: 1))
         let apiVersion = try type.bytes(field: 1).lossyText

@@ -48,6 +48,7 @@ struct KnownField: Sendable {
     let number: UInt32
     /// Nil if its fields are merged into its parent.
     let name: String?
+    /// Whether the JSON form omits the field when it's empty (marked with a question mark in the table).
     let isHiddenIfEmpty: Bool
     let type: FieldType
 }

@@ -121,7 +121,7 @@ public struct CallSchema: Sendable, Hashable {
     public enum Serving: Sendable, Hashable {
         /// Not supported yet.
         case planned
-        /// It is written to the log, and answered when it is applied.
+        /// It goes through the Raft log, and is answered once it has been applied.
         case replicated
         /// It reads everything that was committed when it arrived, unless the request allows stale data.
         case linearizable

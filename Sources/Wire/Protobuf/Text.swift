@@ -24,6 +24,7 @@ public import Bytes
 
 /// The first UTF-8 byte of the escape characters. Rare in real text.
 private let escapeLeadByte: UInt8 = 0xF4
+/// The escape character for the byte 0x80. Lower bytes are ASCII, so they're never invalid.
 private let firstEscapeScalar: UInt32 = 0x10_FF80
 
 extension String {
@@ -54,6 +55,7 @@ extension String {
         var bytes: [UInt8] = []
         for scalar in unicodeScalars {
             if scalar.value >= firstEscapeScalar {
+                // The low eight bits of an escape character are the byte it stands for.
                 bytes.append(UInt8(truncatingIfNeeded: scalar.value))
             } else {
                 bytes.append(contentsOf: UTF8.encode(scalar) ?? Unicode.UTF8.encodedReplacementCharacter)
@@ -72,6 +74,7 @@ private func escapingInvalidBytes(_ view: ByteView) -> String {
     var input = bytes.makeIterator()
     var position = 0
     while true {
+        // Find the next character or invalid sequence. Only a four-byte character can be one of our escapes.
         let length: Int
         var isOrdinaryCharacter = false
         switch parser.parseScalar(from: &input) {
@@ -82,6 +85,8 @@ private func escapingInvalidBytes(_ view: ByteView) -> String {
         case .emptyInput: return String(decoding: text, as: UTF8.self)
         }
 
+        // Copy an ordinary character as it is. Otherwise, replace each byte with the UTF-8 for U+10FF00 plus that byte:
+        // its top two bits go in the third output byte, and its low six in the fourth.
         for byte in bytes[position..<(position + length)] {
             if isOrdinaryCharacter {
                 text.append(byte)
@@ -99,6 +104,7 @@ extension ByteSlice {
 }
 
 extension BackwardWriter {
+    /// Prepends the bytes that `text` stands for, turning escape characters back into the original bytes.
     mutating func prepend(wire text: String) {
         guard text.hasEscapedBytes else { return prepend(utf8: text) }
         let bytes = ByteSlice(text.wireBytes)

@@ -31,6 +31,7 @@ public protocol WireValue {
 
 /// Measures or writes fields.
 public protocol WireTarget: ~Copyable {
+    /// Measures or writes a field, even if its value is zero or empty.
     mutating func required(_ number: UInt32, _ value: some WireValue)
 }
 
@@ -85,10 +86,11 @@ public struct WireWriter: WireTarget, ~Copyable {
     @inlinable
     init(filling bytes: consuming BackwardWriter) { self.bytes = bytes }
 
-    /// Returns the writer of the memory.
+    /// Ends writing and hands the underlying byte writer back to the caller.
     @inlinable
     consuming func finish() -> BackwardWriter { bytes }
 
+    /// Writes the value and then, in front of it, the tag: the field number above a three-bit wire type.
     @inlinable @inline(__always)
     public mutating func required<Value: WireValue>(_ number: UInt32, _ value: Value) {
         value.writeValue(to: &self)
@@ -134,6 +136,7 @@ package struct WireFixed: WireValue {
     package init(_ number: UInt64) { self.number = number }
 
     package func writeValue(to writer: inout WireWriter) {
+        // The encoding is little-endian and we write backward, so the most significant byte goes first.
         for byte in (0..<8).reversed() { writer.bytes.prepend(UInt8(truncatingIfNeeded: number >> (8 * byte))) }
     }
 }

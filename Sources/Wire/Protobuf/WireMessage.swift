@@ -39,7 +39,7 @@ public protocol WireMessage: WireEncodable, Hashable, Sendable {
 }
 
 extension WireEncodable {
-    /// In bytes.
+    /// The size of the encoded message in bytes, without a tag or length prefix.
     @inlinable @inline(__always)
     public var encodedSize: Int {
         var size = WireSize()
@@ -53,6 +53,7 @@ extension WireEncodable {
         buffer.append(backward: encodedSize) { bytes in fill(&bytes) }
     }
 
+    /// Encodes the message into a new slice.
     @inlinable
     public func encoded() -> ByteSlice {
         ByteSlice(backward: encodedSize) { bytes in fill(&bytes) }
@@ -162,6 +163,7 @@ extension WireReader {
     ) throws(WireError) {
         var merged = message ?? Message()
 
+        // Drop the original, so that appending to the copy's arrays doesn't trigger copy-on-write.
         message = nil
         try merge(field, into: &merged, in: owner)
         message = merged

@@ -6,9 +6,9 @@
 // therefore be strict with fields that it knows: a wrong wire type is an error. But it skips unknown fields, because a
 // newer version of etcd may have written them.
 //
-// etcd copies unknown fields of a request into the log unchanged, even if no encoder produces them.
-// If this reader rejected bytes that Go accepts, one request to a member that runs etcd would stop all of ours. Like
-// Go, it ignores extra bits in the tenth byte of a varint and in field numbers, and does not check numbers in a group.
+// Go etcd copies a request's unknown fields into the log unchanged, however oddly they're encoded. If we rejected bytes
+// that Go accepts, one such request to a Go member could stop all our members in a mixed cluster. So like Go, we ignore
+// extra bits in a varint's tenth byte and in field numbers, and don't check the field numbers inside a group.
 //
 // Nesting is limited, because each level is a recursive call, and a malicious message could overflow the stack. The
 // deepest valid messages are transactions inside transactions. A transaction may contain 128 operations
@@ -99,6 +99,7 @@ public struct WireReader: Sendable {
     public mutating func next() throws(WireError) -> WireField? {
         guard let field = try nextTag() else { return nil }
 
+        // Go keeps the field number in a signed 32-bit integer and requires it to be positive.
         guard field.number != 0, field.number < 1 << 31 else { throw WireError(.badFieldNumber, at: field.offset) }
         return field
     }
@@ -110,6 +111,7 @@ public struct WireReader: Sendable {
         let offset = position
         let tag = try varint(field: 0, from: offset)
 
+        // The low three bits of a tag are the wire type, and the rest is the field number.
         return WireField(number: UInt32(truncatingIfNeeded: tag >> 3), wireType: UInt8(tag & 7), offset: offset)
     }
 
@@ -194,6 +196,7 @@ public struct WireReader: Sendable {
     /// Reads a varint. `start` is the position to report in errors.
     @inlinable
     mutating func varint(field: UInt32, from start: Int) throws(WireError) -> UInt64 {
+        // A byte below 0x80 has no continuation bit, so it ends the number. Most tags and lengths take just one.
         if position < end {
             let first = input[position]
             if first < 0x80 {
@@ -215,8 +218,7 @@ public struct WireReader: Sendable {
         var number: UInt64 = 0
         var shift: UInt64 = 0
         if end - position >= 8 {
-            // Read eight bytes at once. The first byte without its top bit set ends the number, and the bytes after it
-            // are masked out.
+            // Fast path: load eight bytes at once, and mark the ones whose continuation bit is clear.
             let word = input.littleEndian(at: position, as: UInt64.self)
             let stopBits = ~word & 0x8080_8080_8080_8080
 
@@ -229,10 +231,12 @@ public struct WireReader: Sendable {
                 return number
             }
 
+            // The number continues. Eight bytes have supplied 8 * 7 = 56 of its bits.
             position += 8
             shift = 56
         }
 
+        // Read byte by byte, either to finish a long number or because we're near the end of the message.
         while position < end {
             let byte = input[position]
             position += 1

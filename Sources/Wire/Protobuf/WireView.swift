@@ -59,6 +59,7 @@ public struct RepeatedBytes: Sendable {
     /// The position of the first element's tag, and the end of the message.
     @usableFromInline var start = 0
     @usableFromInline var end = 0
+    /// The list's field number. Other fields may lie between its elements, and the iterator skips them.
     @usableFromInline var number: UInt32 = 0
     @inlinable public var count: Int { elementCount }
     @usableFromInline var elementCount = 0
@@ -76,6 +77,7 @@ public struct RepeatedBytes: Sendable {
             self.end = end
             number = field.number
         } else if end != self.end {
+            // This element is in a different part of a split message than the first one.
             throw WireError(.split, at: field.offset, field: field.number)
         }
         elementCount += 1
@@ -156,6 +158,7 @@ public struct RepeatedView<Element: WireView>: Sendable, Sequence {
 // MARK: - Reading fields into a view
 
 extension WireReader {
+    /// Counts one more element of the list and skips over its bytes.
     @inlinable
     public mutating func append(_ field: WireField, to list: inout RepeatedBytes) throws(WireError) {
         try list.add(field, of: input, end: end)

@@ -36,6 +36,7 @@ package enum Base64 {
         return sextets
     }()
 
+    /// Encodes bytes with the standard alphabet and padding.
     package static func encode(_ bytes: ByteView) -> String {
         var text: [UInt8] = []
         text.reserveCapacity((bytes.count + 2) / 3 * 4)
@@ -57,6 +58,7 @@ package enum Base64 {
         return String(decoding: text, as: UTF8.self)
     }
 
+    /// Decodes padded Base64, ignoring line breaks.
     package static func decode(_ text: ByteSlice) throws(Malformed) -> ByteSlice {
         var bytes = ByteBuffer(capacity: text.count / 4 * 3 + 3)
         var group: UInt32 = 0
@@ -92,6 +94,7 @@ package enum Base64 {
     /// Checks the padding that starts at `first`, after `groupLength` characters of the last group.
     private static func checkPadding(of text: ByteSlice, paddingAt first: Int, after groupLength: Int) throws(Malformed)
     {
+        // One character has only six bits, so it takes at least two to encode a byte.
         guard groupLength >= 2 else { throw Malformed(offset: first) }
         var index = skipLineEnds(text, from: first + 1)
         if groupLength == 2 {

@@ -79,6 +79,7 @@ package struct GatewayJSON: Sendable {
     ) throws(WireError) {
         guard let codec = codecs[name] else { preconditionFailure("EtcdAPI-K3: there is no message \(name)") }
 
+        // The writer expects fields in order and without duplicates, so decode and re-encode the message first.
         let canonical = try codec.recode(message)
         var writer = GatewayWriter(self, style)
         try writer.write(canonical.view, as: schema(name))
@@ -126,6 +127,8 @@ package struct GatewayStream: Sendable {
 
     /// The next value, or nil if only white space is left. The view is valid as long as this stream exists.
     mutating func next() throws(GatewayRejection) -> (text: ByteView, extents: JSONExtents)? {
+        // Scan one value to check its syntax and find its end. The reader also records where long objects and arrays
+        // end, so that `GatewayReader` can skip them later.
         let rest = body.view.dropFirst(position)
         let valueStart = rest.span.indices.first { !Self.whitespace.contains(rest[$0]) } ?? rest.count
         var reader = JSONReader(rest.dropFirst(valueStart), notesExtents: true)
