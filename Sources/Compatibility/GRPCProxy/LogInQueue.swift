@@ -18,7 +18,7 @@ final class LogInQueue {
     private var order = FairQueue<Int, UInt64>()
     private var running: Set<UInt64> = []
     private var lastTag: UInt64 = 0
-    private var isBeginning = false
+    private var isStarting = false
 
     /// Calls `begin` now, or when it is the turn of the call's connection.
     func add(_ call: GRPCServerCall, begin: @escaping () -> Void) {
@@ -26,19 +26,19 @@ final class LogInQueue {
         call.tag = lastTag
         waiting[call.tag] = begin
         order.append(call.tag, of: call.exchange.connection.account.number)
-        beginNext()
+        startQueuedLogins()
     }
 
     /// Call this when a login has ended, whether it has begun or not.
     func remove(_ call: GRPCServerCall) {
         waiting[call.tag] = nil
-        if running.remove(call.tag) != nil { beginNext() }
+        if running.remove(call.tag) != nil { startQueuedLogins() }
     }
 
-    private func beginNext() {
+    private func startQueuedLogins() {
         // A login that fails immediately reenters this function. Thousands of those would overflow the stack.
-        guard !exchange(&isBeginning, with: true) else { return }
-        defer { isBeginning = false }
+        guard !exchange(&isStarting, with: true) else { return }
+        defer { isStarting = false }
         while running.count < Self.maxRunning, let (_, tag) = order.popFirst() {
             guard let begin = waiting.removeValue(forKey: tag) else { continue }
             running.insert(tag)

@@ -41,9 +41,9 @@ final class ProxiedWatchCall: GRPCCallHandler {
     private let nextRound = Deadline()
     private var roundsLeft = 0
     /// The IDs of the watchers whose members haven't responded in this round.
-    private var unconfirmed: Set<Int64> = []
+    private var awaitingProgress: Set<Int64> = []
     /// The header with the lowest revision so far in this round.
-    private var lowest: ResponseHeader?
+    private var lowestHeader: ResponseHeader?
 
     private var waitsForMemory = false
     /// Whether memory was reserved for the next events.
@@ -64,19 +64,19 @@ final class ProxiedWatchCall: GRPCCallHandler {
             return call.finish(GRPCStatus(malformed: error))
         }
         call.queuedBytes += MemoryLayout<WatchRequest>.stride + message.count
-        takeRequests()
+        processRequests()
     }
 
-    private func takeRequests() {
+    private func processRequests() {
         while pendingWatcher == nil, !isBlocked, !call.isEnded, let request = requests.popFirst() {
             switch request.requestUnion {
-            case .createRequest(let wanted): create(wanted)
+            case .createRequest(let createRequest): create(createRequest)
             case .cancelRequest(let cancel):
                 guard let watcher = watchers[cancel.watchID] else { break }
                 end(watcher, WatchResponse(header: watcher.header, canceled: true))
             case .progressRequest:
                 roundsLeft = Self.maxProgressRounds
-                planRound()
+                scheduleRound()
             case nil: break
             }
         }
@@ -90,16 +90,16 @@ final class ProxiedWatchCall: GRPCCallHandler {
         let waiting = paused
         paused = []
         for watcher in waiting where watcher.id.flatMap({ watchers[$0] }) === watcher { watcher.open() }
-        takeRequests()
+        processRequests()
     }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         proxy.loop.deadlines.cancel(nextRound)
-        let all = Array(watchers.values) + (pendingWatcher.map { [$0] } ?? [])
+        let allWatchers = Array(watchers.values) + (pendingWatcher.map { [$0] } ?? [])
         watchers = [:]
         paused = []
         pendingWatcher = nil
-        for watcher in all { watcher.source?.remove(watcher) }
+        for watcher in allWatchers { watcher.source?.remove(watcher) }
     }
 
     // MARK: Watchers
@@ -128,16 +128,16 @@ final class ProxiedWatchCall: GRPCCallHandler {
         watcher.id = id
         watchers[id] = watcher
         pendingWatcher = nil
-        if !unconfirmed.isEmpty { unconfirmed.insert(id) }
+        if !awaitingProgress.isEmpty { awaitingProgress.insert(id) }
         call.send(WatchResponse(header: watcher.header, watchID: id, created: true))
-        takeRequests()
+        processRequests()
     }
 
     /// Tells the client that a member has rejected the pending watcher.
     func reject(with response: WatchResponse) {
         pendingWatcher = nil
         call.send(response)
-        takeRequests()
+        processRequests()
     }
 
     /// Whether there's memory to send `batch`. Copying one event to thousands of streams could exceed any budget. If
@@ -170,46 +170,46 @@ final class ProxiedWatchCall: GRPCCallHandler {
         paused.append(watcher)
     }
 
-    func end(_ watcher: ProxiedWatcher, _ last: WatchResponse) {
+    func end(_ watcher: ProxiedWatcher, _ response: WatchResponse) {
         guard let id = watcher.id else { return }
         watcher.source?.remove(watcher)
         watchers[id] = nil
-        var last = last
-        last.watchID = id
-        call.send(last)
-        if unconfirmed.remove(id) != nil { endRoundIfComplete() }
+        var response = response
+        response.watchID = id
+        call.send(response)
+        if awaitingProgress.remove(id) != nil { endRoundIfComplete() }
     }
 
     // MARK: Progress requests
 
-    private func planRound() { if !nextRound.isArmed { proxy.loop.deadlines.arm(nextRound, after: 0) } }
+    private func scheduleRound() { if !nextRound.isArmed { proxy.loop.deadlines.arm(nextRound, after: 0) } }
 
     private func beginRound() {
         roundsLeft -= 1
-        unconfirmed = Set(watchers.keys)
-        lowest = nil
+        awaitingProgress = Set(watchers.keys)
+        lowestHeader = nil
         var asked: Set<ObjectIdentifier> = []
         for source in watchers.values.compactMap(\.source) where asked.insert(ObjectIdentifier(source)).inserted {
             source.requestProgress()
         }
     }
 
-    func awaitsProgress(of id: Int64) -> Bool { unconfirmed.contains(id) }
+    func awaitsProgress(of id: Int64) -> Bool { awaitingProgress.contains(id) }
 
     /// The watcher has received all its events up to the revision of `header`.
-    func confirm(_ id: Int64, _ header: ResponseHeader) {
-        guard unconfirmed.remove(id) != nil else { return }
-        if lowest.map({ header.revision < $0.revision }) ?? true { lowest = header }
+    func recordProgress(_ id: Int64, _ header: ResponseHeader) {
+        guard awaitingProgress.remove(id) != nil else { return }
+        if lowestHeader.map({ header.revision < $0.revision }) ?? true { lowestHeader = header }
         endRoundIfComplete()
     }
 
     private func endRoundIfComplete() {
-        guard unconfirmed.isEmpty, let lowest, !call.isEnded else { return }
-        if watchers.values.allSatisfy({ $0.next <= lowest.revision.next }), !isBlocked {
+        guard awaitingProgress.isEmpty, let lowestHeader, !call.isEnded else { return }
+        if watchers.values.allSatisfy({ $0.next <= lowestHeader.revision.next }), !isBlocked {
             // A watch ID of -1 addresses all watchers on the stream.
-            call.send(WatchResponse(header: lowest, watchID: -1))
+            call.send(WatchResponse(header: lowestHeader, watchID: -1))
         } else if roundsLeft > 0 {
-            planRound()
+            scheduleRound()
         }
     }
 }

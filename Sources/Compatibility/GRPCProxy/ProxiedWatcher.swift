@@ -52,7 +52,7 @@ final class ProxiedWatcher {
     /// Resends any pending progress request after a move, since the new upstream watch hasn't received it.
     func moved() { if let id, stream.awaitsProgress(of: id) { source?.requestProgress() } }
 
-    func confirmed(_ header: ResponseHeader) { if let id { stream.confirm(id, header) } }
+    func receivedProgress(_ header: ResponseHeader) { if let id { stream.recordProgress(id, header) } }
 
     func lacksLeader() { if stream.call.requiresLeader { stream.call.finish(.noLeader) } }
 
@@ -73,7 +73,7 @@ final class ProxiedWatcher {
             next = max(next, batch.events.first?.revision ?? next)
             return stream.pause(self)
         }
-        guard let last = batch.events.last else { return notify(id, of: batch.header) }
+        guard let last = batch.events.last else { return advance(id, to: batch.header) }
         let unseen = batch.events.drop { $0.revision < next }
         guard !unseen.isEmpty else { return }
         header = batch.header
@@ -88,7 +88,7 @@ final class ProxiedWatcher {
         send(unseen, to: id)
     }
 
-    private func notify(_ id: Int64, of progress: ResponseHeader) {
+    private func advance(_ id: Int64, to progress: ResponseHeader) {
         guard progress.revision.next >= next else { return }
         header = progress
         next = progress.revision.next

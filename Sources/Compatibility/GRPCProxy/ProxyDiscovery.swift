@@ -40,8 +40,9 @@ final class ProxyDiscovery {
         self.address = address
         self.prefix = prefix
         self.log = log
+        let maxHostNameBytes = 256
         var name = ByteBuffer()
-        _ = try? FileSystem().open("/proc/sys/kernel/hostname", .reading).read(256, at: 0, into: &name)
+        _ = try? FileSystem().open("/proc/sys/kernel/hostname", .reading).read(maxHostNameBytes, at: 0, into: &name)
         hostName = name.view.lossyText.filter { !$0.isNewline }
     }
 

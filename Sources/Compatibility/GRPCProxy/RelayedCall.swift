@@ -48,7 +48,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     /// The entry of the cache that waits for the reply, if this is a serializable read.
     private var entry: ReadCache.Entry?
     /// `ReadCache.newest` when the request arrived.
-    private var newest = Revision.zero
+    private var revisionAtStart = Revision.zero
     private var attempt: GRPCClientCall?
     /// The connection of the attempt, if the call has many replies.
     private var dedicatedChannel: GRPCChannel?
@@ -71,23 +71,23 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         } catch { return call.finish(GRPCStatus(malformed: error)) }
         if let sizeError = proxy.sizeError(withRequestOf: request.count) { return call.finish(sizeError) }
         if schema.path == AuthenticateRequest.path { return proxy.loginQueue.add(call) { [self] in begin() } }
-        guard hasManyReplies else { return begin() }
+        guard isBulkStream else { return begin() }
         call.exchange.reserve(Self.streamBytes, for: .responses) { [self] in begin() }
     }
 
-    private var hasManyReplies: Bool {
+    private var isBulkStream: Bool {
         schema.path == "/etcdserverpb.Maintenance/Snapshot" || schema.path == "/etcdserverpb.KV/RangeStream"
     }
 
     private func begin() {
-        newest = proxy.cache.newest
+        revisionAtStart = proxy.cache.newest
         if schema.path == RangeRequest.path, let range = try? RangeRequest(decoding: request), range.serializable {
-            let found = proxy.cache.entry(for: range, of: Caller(call), at: proxy.loop.now)
-            if let reply = found.reply {
+            let cached = proxy.cache.entry(for: range, of: Caller(call), at: proxy.loop.now)
+            if let reply = cached.reply {
                 if hasMemory(for: reply.count) { respond(reply) }
                 return
             }
-            entry = found
+            entry = cached
         }
         send()
     }
@@ -151,7 +151,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         attemptedAt = proxy.loop.now
         let timeLeft = call.deadline.map { max($0, attemptedAt + GRPCProxy.minimumCallDuration) - attemptedAt }
         let fields = Caller(call).fields + (call.requiresLeader ? [("hasleader", "true")] : [])
-        if hasManyReplies { dedicatedChannel = proxy.client.channel.duplicate(windowBytes: Self.windowBytes) }
+        if isBulkStream { dedicatedChannel = proxy.client.channel.duplicate(windowBytes: Self.windowBytes) }
         let attempt = (dedicatedChannel ?? proxy.client.channel).call(
             schema.path, metadata: HeaderList(fields), timeout: timeLeft, handler: self)
         guard !attempt.isEnded else { return }
@@ -198,9 +198,9 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         // Every response starts with the same header, so decode it as a message that has nothing but the header.
         let revision = (try? CompactionResponse(decoding: reply))?.header?.revision ?? .zero
         let isRange = schema.path == RangeRequest.path
-        if proxy.cache.keepsOrder, isRange, revision < newest, retryAsLinearizable() { return }
+        if proxy.cache.keepsOrder, isRange, revision < revisionAtStart, retryAsLinearizable() { return }
         // A linearizable read cannot be older than an earlier reply, unless the cluster was restored from a snapshot.
-        if isRange, entry == nil, revision < newest { proxy.cache.restart(at: revision) }
+        if isRange, entry == nil, revision < revisionAtStart { proxy.cache.restart(at: revision) }
         if let entry { proxy.cache.fill(entry, with: reply, of: revision) }
         if !isRange || proxy.cache.keepsOrder { proxy.cache.recordRevision(revision) }
         respond(reply)

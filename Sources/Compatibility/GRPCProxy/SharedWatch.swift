@@ -31,8 +31,8 @@ struct SharedWatchKey: Hashable {
     /// Without the fields that concern only one watcher.
     let request: WatchCreateRequest
 
-    init(_ wanted: WatchCreateRequest, of caller: Caller) {
-        var request = wanted
+    init(_ original: WatchCreateRequest, of caller: Caller) {
+        var request = original
         request.startRevision = .zero
         request.watchID = 0
         request.fragment = false
@@ -67,9 +67,9 @@ final class SharedWatch {
     private var upstream: Watcher?
     private var watchers: [ObjectIdentifier: ProxiedWatcher] = [:]
     /// The member's revision when it created the watch. Earlier events are history.
-    private var createdAt: Revision?
+    private var creationRevision: Revision?
     /// Armed while no member serves the watch.
-    private let outage = Deadline()
+    private let outageDeadline = Deadline()
 
     private var next: Revision { upstream?.next ?? .zero }
     private var deadlines: TimingWheel { registry.client.loop.deadlines }
@@ -118,8 +118,8 @@ final class SharedWatch {
 
     private func close() {
         if registry.primaries[sharingKey] === self { registry.primaries[sharingKey] = nil }
-        let isServed = !outage.isArmed
-        deadlines.cancel(outage)
+        let isServed = !outageDeadline.isArmed
+        deadlines.cancel(outageDeadline)
         guard let upstream else { return }
         self.upstream = nil
         if isServed { return upstream.cancel() }
@@ -134,7 +134,7 @@ final class SharedWatch {
             if isCurrent { registry.primaries[sharingKey] = self }
             return
         }
-        guard primary !== self, primary.next <= next, !primary.outage.isArmed else { return }
+        guard primary !== self, primary.next <= next, !primary.outageDeadline.isArmed else { return }
         forEachWatcher { watcher in
             remove(watcher)
             primary.add(watcher)
@@ -149,18 +149,18 @@ final class SharedWatch {
     private func received(_ response: WatchResponse) {
         guard upstream != nil, let header = response.header else { return }
         if response.created {
-            deadlines.cancel(outage)
-            createdAt = header.revision
+            deadlines.cancel(outageDeadline)
+            creationRevision = header.revision
             forEachWatcher { [next] in $0.created(header, next: next) }
             share(isCurrent: next == header.revision.next)
         } else if response.watchID == -1 {
             // This ID marks the response to a progress request.
-            forEachWatcher { $0.confirmed(header) }
+            forEachWatcher { $0.receivedProgress(header) }
         } else {
             let batch = EventBatch(header, response.events.map(namespace.event))
             registry.savedEvents += batch.events.count * (watchers.count - 1)
             forEachWatcher { $0.deliver(batch) }
-            share(isCurrent: next > createdAt ?? .zero)
+            share(isCurrent: next > creationRevision ?? .zero)
         }
     }
 
@@ -177,12 +177,12 @@ final class SharedWatch {
     }
 
     private func beginOutage() {
-        guard !outage.isArmed, !watchers.isEmpty else { return }
-        outage.action = { [weak self] in
+        guard !outageDeadline.isArmed, !watchers.isEmpty else { return }
+        outageDeadline.action = { [weak self] in
             self?.beginOutage()
             self?.forEachWatcher { $0.lacksLeader() }
         }
-        deadlines.arm(outage, after: Self.outageTimeout)
+        deadlines.arm(outageDeadline, after: Self.outageTimeout)
     }
 }
 

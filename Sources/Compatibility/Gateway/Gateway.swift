@@ -46,11 +46,13 @@ final class Gateway {
         let rotated = targets.indices.map { ($0 + rotation) % targets.count }
         let now = loop.now
         let preferred = rotated.filter { targets[$0].avoidedUntil <= now }
-        connect(client, toFirstOf: sorted(preferred) + sorted(rotated.filter { !preferred.contains($0) }))
+        connect(
+            client,
+            toFirstOf: sortedByPriority(preferred) + sortedByPriority(rotated.filter { !preferred.contains($0) }))
     }
 
     /// Sorts by priority, keeping the round-robin order among members with equal priority.
-    private func sorted(_ order: [Int]) -> [Int] {
+    private func sortedByPriority(_ order: [Int]) -> [Int] {
         Set(order.map { targets[$0].priority }).sorted().flatMap { priority in
             order.filter { targets[$0].priority == priority }
         }
@@ -102,7 +104,7 @@ private final class ForwardingSocket: SocketHandler {
     private var socket: Socket!
     private var other: ForwardingSocket?
     /// What the other end has received and this one has not sent yet.
-    private var waiting = ByteBuffer()
+    private var sendBuffer = ByteBuffer()
     /// Called with the reason if the member does not accept the connection.
     private var refused: ((String) -> Void)?
     private let timeout = Deadline()
@@ -130,17 +132,17 @@ private final class ForwardingSocket: SocketHandler {
 
     func socket(_ socket: Socket, received bytes: ByteView) {
         guard let other else { return }
-        other.waiting.append(bytes)
+        other.sendBuffer.append(bytes)
         other.socket.wantsFlush()
-        if other.waiting.count > Self.maxWaitingBytes { socket.pauseReading() }
+        if other.sendBuffer.count > Self.maxWaitingBytes { socket.pauseReading() }
     }
 
     func socket(_ socket: Socket, produce output: inout ByteBuffer, limit: Int) -> Bool {
-        let part = waiting.view.prefix(min(limit, waiting.count))
+        let part = sendBuffer.view.prefix(min(limit, sendBuffer.count))
         output.append(part)
-        waiting.consume(part.count)
-        if waiting.isEmpty { other?.socket.startReading() }
-        return !waiting.isEmpty
+        sendBuffer.consume(part.count)
+        if sendBuffer.isEmpty { other?.socket.startReading() }
+        return !sendBuffer.isEmpty
     }
 
     func socketReachedEnd(_ socket: Socket) { other?.socket.finish() }

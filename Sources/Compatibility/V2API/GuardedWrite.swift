@@ -91,17 +91,17 @@ extension NodeChange {
 
     /// Tries `count` names, each in the else branch of the one before.
     private func inOrder(from index: Revision, count: Int) -> TxnRequest {
-        var named = node
-        named.path = request.path.appending(Self.name(at: index.rawValue))
+        var candidate = node
+        candidate.path = request.path.appending(Self.name(at: index.rawValue))
         // In-order names are zero-padded, so they all sort before "1".
-        let greaterNames = named.path.key(isDirectory: false)..<request.path.appending("1").key(isDirectory: false)
+        let greaterNames = candidate.path.key(isDirectory: false)..<request.path.appending("1").key(isDirectory: false)
         let noneCreatedSince = Compare(
             result: .less, target: .create, key: greaterNames.lowerBound,
             targetUnion: .createRevision(lookup.index.next),
             rangeEnd: greaterNames.upperBound)
         let next = count > 1 ? [RequestOp(request: .requestTxn(inOrder(from: index.next, count: count - 1)))] : []
         return TxnRequest(
-            compare: Self.isFree(named.path) + [noneCreatedSince], success: writes(of: named), failure: next)
+            compare: Self.isFree(candidate.path) + [noneCreatedSince], success: writes(of: candidate), failure: next)
     }
 
     /// The event that describes the transaction's effect, or nil if its guard failed.
@@ -111,13 +111,13 @@ extension NodeChange {
         if request.isInOrder, hasParent {
             // Follow the nested else branches to find out which candidate name was used.
             var choice = response.inner
-            var name = lookup.index.next
+            var nameIndex = lookup.index.next
             while choice?.succeeded == false {
                 choice = choice?.inner
-                name = name.next
+                nameIndex = nameIndex.next
             }
             guard choice != nil else { return nil }
-            event.node.path = request.path.appending(Self.name(at: name.rawValue))
+            event.node.path = request.path.appending(Self.name(at: nameIndex.rawValue))
         } else if request.isUnconditionalSet, case .responsePut(let put) = response.responses.last?.response {
             event.previous = put.prevKV.flatMap { TreeNode($0) }
         }

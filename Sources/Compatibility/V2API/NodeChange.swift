@@ -23,14 +23,14 @@ package struct NodeChange: Sendable {
     /// The node to write or to delete. The caller adds the lease and the expiration.
     package var node: TreeNode
 
-    package init(_ request: KeyRequest, after found: NodeLookup) throws(KeyError) {
-        try found.legacyAuth.checkIsDisabled()
+    package init(_ request: KeyRequest, after lookup: NodeLookup) throws(KeyError) {
+        try lookup.legacyAuth.checkIsDisabled()
         self.request = request
-        lookup = found
-        if request.isInOrder { lookup.path = found.path.appending(Self.name(at: found.index.next.rawValue)) }
+        self.lookup = lookup
+        if request.isInOrder { self.lookup.path = lookup.path.appending(Self.name(at: lookup.index.next.rawValue)) }
         let action = request.action
-        if lookup.path.isRoot, action != .compareAndDelete { throw KeyError(.rootIsReadOnly, "/") }
-        node = TreeNode(lookup.path, value: request.isDirectory ? nil : request.value)
+        if self.lookup.path.isRoot, action != .compareAndDelete { throw KeyError(.rootIsReadOnly, "/") }
+        node = TreeNode(self.lookup.path, value: request.isDirectory ? nil : request.value)
         switch action {
         case .set, .create: try checkCreation()
         case .update, .compareAndSwap: try prepareUpdate()

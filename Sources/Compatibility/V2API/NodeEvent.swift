@@ -33,25 +33,25 @@ package struct NodeEvent: Sendable {
         var events: [NodeEvent] = []
         var rest = response.events[...]
         while let first = rest.first {
-            let revision = rest.prefix { $0.kv?.modRevision == first.kv?.modRevision }
-            rest = rest.dropFirst(revision.count)
-            if let event = NodeEvent(revision) { events.append(event) }
+            let changes = rest.prefix { $0.kv?.modRevision == first.kv?.modRevision }
+            rest = rest.dropFirst(changes.count)
+            if let event = NodeEvent(changes) { events.append(event) }
         }
         return events
     }
 
     /// Reconstructs an event from one revision's v3 events. Returns nil for changes that watchers don't see.
-    private init?(_ revision: ArraySlice<Event>) {
-        let put = revision.last { $0.type == .put }?.kv
+    private init?(_ changes: ArraySlice<Event>) {
+        let put = changes.last { $0.type == .put }?.kv
         if let put, put.key != V2Keys.removal {
             guard let node = TreeNode(put), [.set, .create, .update, .compareAndSwap].contains(node.action) else {
                 return nil
             }
             self.init(node.action, node, index: put.modRevision)
         } else {
-            guard let node = revision.first?.kv.flatMap({ TreeNode($0) }) else { return nil }
-            let isCompared = put?.value.lossyText == NodeAction.compareAndDelete.rawValue
-            let deletion: NodeAction = isCompared ? .compareAndDelete : .delete
+            guard let node = changes.first?.kv.flatMap({ TreeNode($0) }) else { return nil }
+            let isConditional = put?.value.lossyText == NodeAction.compareAndDelete.rawValue
+            let deletion: NodeAction = isConditional ? .compareAndDelete : .delete
             self.init(put == nil ? .expire : deletion, node, index: node.modified)
         }
     }

@@ -73,13 +73,13 @@ final class V2Connection {
             let given = ["endpoints", "endpoint", "peers"].map(invocation.list).first { !$0.isEmpty }
             return given ?? ["http://127.0.0.1:2379", "http://127.0.0.1:4001"]
         }
-        let found: [String]
+        let discovered: [String]
         do throws(ClientSettingsError) {
-            found = try DNSEndpoint.all(in: domain, service: invocation["discovery-srv-name"]).map(\.url)
+            discovered = try DNSEndpoint.all(in: domain, service: invocation["discovery-srv-name"]).map(\.url)
         } catch { throw .plain(error.description) }
-        if invocation.isOn("insecure-discovery") { return found }
+        if invocation.isOn("insecure-discovery") { return discovered }
         serverName = domain
-        let secure = found.filter { $0.hasPrefix("https://") }
+        let secure = discovered.filter { $0.hasPrefix("https://") }
         guard !secure.isEmpty else { throw .plain("DNS lists no endpoint with TLS; use --insecure-discovery") }
         return secure
     }
@@ -108,7 +108,8 @@ final class V2Connection {
         case .failure(let failures): throw .request(failures.description)
         case .success(let reply):
             // Without the API, etcd responds with plain text, and this server with the error 300.
-            guard reply.status != 404 || reply.json != nil && reply.json?["errorCode"] != .number("300") else {
+            let isV2Response = reply.json != nil && reply.json?["errorCode"] != .number("300")
+            guard reply.status != 404 || isV2Response else {
                 throw .request(
                     "\(endpoints[0]) does not serve the v2 API. Start etcd with --enable-v2, or unset ETCDCTL_API to "
                         + "use the current commands, such as `etcdctl put`.")

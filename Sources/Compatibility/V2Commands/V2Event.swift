@@ -34,15 +34,15 @@ struct V2Event {
     }
 
     func print(for invocation: Invocation) {
-        let before = previous.map { ["PrevNode.Value: \($0.value)"] } ?? []
+        let previousLines = previous.map { ["PrevNode.Value: \($0.value)"] } ?? []
         switch invocation["output"] {
-        case "simple": printLines(action == "delete" ? before : [node.value])
+        case "simple": printLines(action == "delete" ? previousLines : [node.value])
         case "extended":
             let head = [
                 "Key: \(node.key)", "Created-Index: \(node.createdIndex)", "Modified-Index: \(node.modifiedIndex)",
             ]
             let value = action == "delete" ? [] : ["", node.value]
-            printLines(head + before + ["TTL: \(node.ttl)", "Index: \(index)"] + value)
+            printLines(head + previousLines + ["TTL: \(node.ttl)", "Index: \(index)"] + value)
         case "json":
             let json = JSONValue(fields: [
                 "action": .string(action), "node": node.json, "prevNode": previous?.json ?? .null,

@@ -71,11 +71,11 @@ let keyCommands: [Command] = [
     ) { (invocation) throws(V2Failure) in
         var query = invocation.conditions(value: "with-value", index: "with-index")
         for name in ["dir", "recursive"] where invocation.isOn(name) { query[name] = "true" }
-        try change(V2ClientRequest("DELETE", keyPath(invocation.key()), query: query), invocation)
+        try sendAndPrint(V2ClientRequest("DELETE", keyPath(invocation.key()), query: query), invocation)
     },
     .v2("rmdir", taking: "<key>", "Deletes an empty directory or a key", example: "rmdir /colors", isForKeys: true) {
         (invocation) throws(V2Failure) in
-        try change(V2ClientRequest("DELETE", keyPath(invocation.key()), query: ["dir": "true"]), invocation)
+        try sendAndPrint(V2ClientRequest("DELETE", keyPath(invocation.key()), query: ["dir": "true"]), invocation)
     },
 ]
 
@@ -84,7 +84,7 @@ private func directoryCommand(_ name: String, _ about: String, mustExist: Bool?)
         (invocation) throws(V2Failure) in
         let query = ["dir": "true", "prevExist": mustExist.map { "\($0)" }]
         let call = V2ClientRequest(
-            "PUT", keyPath(try invocation.key()), query: query, form: ["ttl": invocation.seconds])
+            "PUT", keyPath(try invocation.key()), query: query, form: ["ttl": invocation.ttlParameter])
         let event = try V2Event(V2Connection(invocation).send(call))
         if invocation["output"] != "simple" { event.print(for: invocation) }
     }
@@ -102,15 +102,15 @@ private func read(_ key: String, _ invocation: Invocation, isRecursive: Bool) th
 /// Writes a file. The value is the second argument, or standard input if there is none.
 private func write(_ invocation: Invocation, method: String = "PUT", if query: [String: String?]) throws(V2Failure) {
     let key = try invocation.key()
-    let given = invocation.arguments.dropFirst().first
-    let value = given ?? ShellWords.text(StandardInput.all())
-    guard given != nil || !value.isEmpty else { throw .labelled("value required", exitCode: 1) }
-    try change(
-        V2ClientRequest(method, keyPath(key), query: query, form: ["value": value, "ttl": invocation.seconds]),
+    let valueArgument = invocation.arguments.dropFirst().first
+    let value = valueArgument ?? ShellWords.text(StandardInput.all())
+    guard valueArgument != nil || !value.isEmpty else { throw .labelled("value required", exitCode: 1) }
+    try sendAndPrint(
+        V2ClientRequest(method, keyPath(key), query: query, form: ["value": value, "ttl": invocation.ttlParameter]),
         invocation)
 }
 
-private func change(_ call: V2ClientRequest, _ invocation: Invocation) throws(V2Failure) {
+private func sendAndPrint(_ call: V2ClientRequest, _ invocation: Invocation) throws(V2Failure) {
     let event = try V2Event(V2Connection(invocation).send(call))
     if !event.node.isDirectory || invocation["output"] != "simple" { event.print(for: invocation) }
 }
@@ -121,7 +121,7 @@ extension Invocation {
         return key
     }
 
-    fileprivate var seconds: String? { integer("ttl") > 0 ? "\(integer("ttl"))" : nil }
+    fileprivate var ttlParameter: String? { integer("ttl") > 0 ? "\(integer("ttl"))" : nil }
 
     /// The parameters of a compare-and-swap, from the flags with these names.
     fileprivate func conditions(value: String, index: String) -> [String: String?] {

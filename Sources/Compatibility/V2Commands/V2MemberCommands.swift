@@ -172,8 +172,8 @@ private func isHealthy(_ member: V2Member, _ connection: V2Connection) throws(V2
         }
         printLines(["failed to check the health of member \(member.id) on \(url): \(problem)"])
     }
-    let all = "[\(member.clientURLs.joined(separator: " "))] are all unreachable"
-    let reason = member.clientURLs.isEmpty ? "no available published client urls" : all
+    let unreachable = "[\(member.clientURLs.joined(separator: " "))] are all unreachable"
+    let reason = member.clientURLs.isEmpty ? "no available published client urls" : unreachable
     printLines(["member \(member.id) is unreachable: \(reason)"])
     return false
 }

@@ -17,29 +17,31 @@ extension Tool {
     func normalized(_ words: [String]) throws(UnknownCommand) -> [String] {
         var rest = words[...]
         var normalized = [String]()
-        var known = flags
-        var choices = commands
+        var knownFlags = flags
+        var candidateCommands = commands
 
         // Consume global flags and command names until we reach a command with no subcommands.
-        while !choices.isEmpty, let word = rest.popFirst() {
+        while !candidateCommands.isEmpty, let word = rest.popFirst() {
             if word == "-v" {
                 normalized.append("--version")
             } else if word.hasPrefix("-") {
-                normalized += flag(word, of: known, takingValueFrom: &rest) ?? [word]
+                normalized += flag(word, of: knownFlags, takingValueFrom: &rest) ?? [word]
             } else if word == "help" || word == "h" {
                 normalized.append("--help")
             } else {
-                guard let command = choices.first(where: { $0.name == word }) else { throw UnknownCommand(name: word) }
+                guard let command = candidateCommands.first(where: { $0.name == word }) else {
+                    throw UnknownCommand(name: word)
+                }
                 normalized.append(word)
-                known = command.flags + flags.filter { $0.name == "help" }
-                choices = command.subcommands
+                knownFlags = command.flags + flags.filter { $0.name == "help" }
+                candidateCommands = command.subcommands
             }
         }
 
         // Separate the command's flags from its arguments.
         var arguments: [String] = []
         while let word = rest.popFirst(), word != "--" {
-            if let flag = flag(word, of: known, takingValueFrom: &rest) {
+            if let flag = flag(word, of: knownFlags, takingValueFrom: &rest) {
                 normalized += flag
             } else if arguments.isEmpty, word.hasPrefix("-"), word != "-" {
                 // Pass an unknown flag through, so that CommandTree reports it.
@@ -52,11 +54,13 @@ extension Tool {
     }
 
     /// The flag with its long name and its value. Nil if the word is not one of these flags.
-    private func flag(_ word: String, of known: [Flag], takingValueFrom rest: inout ArraySlice<String>) -> [String]? {
+    private func flag(_ word: String, of knownFlags: [Flag], takingValueFrom rest: inout ArraySlice<String>)
+        -> [String]?
+    {
         guard word.hasPrefix("-") else { return nil }
         let text = word.dropFirst(word.hasPrefix("--") ? 2 : 1)
         let name = text.prefix { $0 != "=" }
-        let flag = known.first { $0.name == name || name.count == 1 && $0.short == name.first }
+        let flag = knownFlags.first { $0.name == name || name.count == 1 && $0.short == name.first }
         guard let flag else { return nil }
         let value = text[name.endIndex...]
         let takesNext = value.isEmpty && flag.kind != .boolean

@@ -46,7 +46,7 @@ final class V2Call: HTTPReceiver {
     private var body = ByteBuffer()
     private var output: GatewayOutput?
     /// The listing in progress, which ends if the client disconnects.
-    private var read: RequestID?
+    private var pendingRead: RequestID?
     var waiter: V2Watchers.Waiter?
     /// Whether the client has closed its sending side. It may still read, or it may be gone.
     private(set) var hasClientClosed = false
@@ -111,7 +111,7 @@ final class V2Call: HTTPReceiver {
 
     func exchangeEnded(_ exchange: HTTPExchange, because code: HTTP2ErrorCode) {
         output?.cancel()
-        if let read { server.cancelInternalCall(read) }
+        if let pendingRead { server.cancelInternalCall(pendingRead) }
         if let waiter { service.watchers.remove(waiter) }
     }
 
@@ -176,13 +176,13 @@ final class V2Call: HTTPReceiver {
     }
 
     func respond(_ response: V2Response) {
-        let all = response.fields + fields + (resource == "keys" && response.status < 400 ? raftFields : [])
+        let headers = response.fields + fields + (resource == "keys" && response.status < 400 ? raftFields : [])
         let isLarge = response.body.count > Self.chunkAboveBytes
         guard response.status == 200, isLarge, method != "HEAD", !exchange.isEnded else {
-            return exchange.respond(response.status, all, body: response.body.view)
+            return exchange.respond(response.status, headers, body: response.body.view)
         }
         output = GatewayOutput(exchange, on: server.loop, sendsParts: true)
-        output?.respond(bytes: response.body.count, all) { response.body }
+        output?.respond(bytes: response.body.count, headers) { response.body }
     }
 
     func respond(to request: KeyRequest, with response: V2Response) {
@@ -215,7 +215,7 @@ final class V2Call: HTTPReceiver {
         // As in etcd, a read with `quorum` does not wait.
         guard !request.waits || request.needsQuorum else { return service.watchers.add(self, request) }
         let reading = NodeLookup.reading(for: request, isLocal: !request.needsQuorum)
-        read = server.callMember(.txn, reading, as: credentials, for: exchange.connection, charging: exchange) {
+        pendingRead = server.callMember(.txn, reading, as: credentials, for: exchange.connection, charging: exchange) {
             [self] result in
             switch result {
             case .failure(let status): fail(status)

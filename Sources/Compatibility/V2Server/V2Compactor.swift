@@ -44,7 +44,7 @@ final class V2Compactor {
     private lazy var timer = Timer(on: server.loop) { [unowned self] in tick() }
     private var waiting: [(bytes: Int, deadline: Int64, write: () -> Void)] = []
     /// The size of the writes in progress, which the database does not have yet.
-    private var reserved = 0
+    private var reservedBytes = 0
     /// The lowest number of bytes in use since the last compaction.
     private var baselineBytes = 0
     private var stage = Stage.idle
@@ -54,7 +54,7 @@ final class V2Compactor {
     /// Whether a compaction is under way, including one that another member requested.
     private var isCompacting: Bool { stage != .idle || server.member.isCompacting }
     private var quota: Int { server.member.options.quotaBytes }
-    private var used: Int { server.member.backendBytesInUse }
+    private var usedBytes: Int { server.member.backendBytesInUse }
     private var compactionThreshold: Int { max(quota / 4 * 3, quota / 2 + baselineBytes / 2) }
     private var backpressureThreshold: Int { compactionThreshold / 2 + quota / 2 }
     /// A compaction should get down to this size. Stopping just below `compactionThreshold` would soon trigger another.
@@ -76,7 +76,7 @@ final class V2Compactor {
     }
 
     func release(_ bytes: Int) {
-        reserved -= bytes
+        reservedBytes -= bytes
         proceed()
     }
 
@@ -88,16 +88,16 @@ final class V2Compactor {
     /// Plans or starts a compaction if space is short, then starts the writes that may run.
     private func proceed() {
         guard server.shutdown.signal == nil else { return admit() }
-        baselineBytes = min(baselineBytes, used)
+        baselineBytes = min(baselineBytes, usedBytes)
         let isFull = server.member.alarms.contains { $0.alarm == .nospace }
-        let needsSpace = isFull || used + (waiting.first?.bytes ?? 0) > compactionThreshold
+        let needsSpace = isFull || usedBytes + (waiting.first?.bytes ?? 0) > compactionThreshold
         let compacted = max(.zero, server.member.compacted)
         let newest = server.member.revision
         if needsSpace, !isCompacting, compacted < newest {
             stage = .planned(Revision(rawValue: (compacted.rawValue + newest.rawValue + 1) / 2), orElse: newest)
         }
-        if case .planned(let revision, let last) = stage, feed.position >= revision {
-            compact(to: revision, orElse: last)
+        if case .planned(let revision, let fallback) = stage, feed.position >= revision {
+            compact(to: revision, orElse: fallback)
         }
         admit()
     }
@@ -108,18 +108,18 @@ final class V2Compactor {
         isAdmitting = true
         defer { isAdmitting = false }
         while let next = waiting.first {
-            let fits = used + reserved + next.bytes <= backpressureThreshold
-            let waitingCannotHelp = reserved == 0 && !isCompacting
+            let fits = usedBytes + reservedBytes + next.bytes <= backpressureThreshold
+            let waitingCannotHelp = reservedBytes == 0 && !isCompacting
             guard fits || waitingCannotHelp || server.now >= next.deadline else { return }
             waiting.removeFirst()
-            reserved += next.bytes
+            reservedBytes += next.bytes
             next.write()
         }
     }
 
     private func compact(to revision: Revision, orElse newest: Revision) {
         stage = .proposed
-        let before = used
+        let before = usedBytes
         server.callMember(.compact, CompactionRequest(revision: revision, physical: true), as: .server, for: self) {
             [self] result in
             stage = .idle
@@ -128,13 +128,13 @@ final class V2Compactor {
             server.log.warn("compacted the history, because the database is near its quota") {
                 $0.number("compact-revision", revision.rawValue)
                 $0.number("bytes-in-use-before", before)
-                $0.number("bytes-in-use", used)
+                $0.number("bytes-in-use", usedBytes)
                 $0.text("advice", "--enable-v2 causes this. To choose what is kept, set --auto-compaction-retention")
             }
-            if used > targetBytes, revision < newest {
+            if usedBytes > targetBytes, revision < newest {
                 stage = .planned(newest, orElse: newest)
             } else {
-                baselineBytes = used
+                baselineBytes = usedBytes
             }
             admit()
         }

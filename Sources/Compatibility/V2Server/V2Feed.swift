@@ -34,7 +34,7 @@ final class V2Feed {
     /// The unprocessed events from the current message.
     private var events: ArraySlice<NodeEvent> = []
     private var isWorking = false
-    private var sliceBegan: UInt64 = 0
+    private var sliceStartedAt: UInt64 = 0
     private lazy var resumeTimer = Timer(on: server.loop) { [unowned self] in resume() }
     /// Earlier events happened before this process started, so the statistics do not count them.
     private let firstRevision: Revision
@@ -50,8 +50,8 @@ final class V2Feed {
     }
 
     /// Begins a new history at this revision, or at the first one whose predecessor is not compacted.
-    private func open(from wanted: Revision) {
-        let start = max(wanted, server.member.compacted.next, Revision(rawValue: 1))
+    private func open(from requested: Revision) {
+        let start = max(requested, server.member.compacted.next, Revision(rawValue: 1))
         messages = Queue()
         events = []
         watchers.restart(from: start)
@@ -87,14 +87,14 @@ final class V2Feed {
     }
 
     private func resume() {
-        sliceBegan = EventLoop.preciseNow
+        sliceStartedAt = EventLoop.preciseNow
         readMore()
     }
 
     /// Processes the next event or message. Once there are none left, it asks the member for more.
     private func readMore() {
         guard server.shutdown.signal == nil else { return }
-        guard EventLoop.preciseNow < sliceBegan + Self.timeSlice else { return resumeTimer.start(after: 0) }
+        guard EventLoop.preciseNow < sliceStartedAt + Self.timeSlice else { return resumeTimer.start(after: 0) }
         if let event = events.popFirst() { return complete(event) }
         if let message = messages.popFirst() { return read(message) }
         isWorking = false
@@ -109,8 +109,8 @@ final class V2Feed {
             // A watch ID of -1 marks the response to a progress request.
             let progress = response.watchID == -1 ? response.header?.revision : nil
             return (NodeEvent.all(in: response), response.compactRevision, progress)
-        } then: { [self] found, compacted, progress in
-            events = found[...]
+        } then: { [self] decodedEvents, compacted, progress in
+            events = decodedEvents[...]
             position = progress ?? position
             if compacted > .zero { open(from: compacted) }
             if events.isEmpty { resumeTimer.start(after: 0) } else { readMore() }
@@ -130,7 +130,7 @@ final class V2Feed {
             }
             let earlier = NodeLookup(path, reply.decoded(as: TxnResponse.self))
             guard let event = event.completed(with: earlier) else { return readMore() }
-            if event.action == .expire { noteExpiry(event) }
+            if event.action == .expire { handleExpiry(event) }
             guard !earlier.legacyAuth.isEnabled else {
                 // Legacy auth protects this event, even from clients that started waiting before it was enabled.
                 watchers.restart(from: event.index.next)
@@ -148,7 +148,7 @@ final class V2Feed {
 
     /// Every member deletes the orphans of an expired directory, because any of them may crash before it does. Only the
     /// first transaction finds something to delete.
-    private func noteExpiry(_ event: NodeEvent) {
+    private func handleExpiry(_ event: NodeEvent) {
         if event.index >= firstRevision { expiries += 1 }
         guard event.node.isDirectory else { return }
         server.callMember(.txn, NodeChange.orphanCleanup(below: event.node.path), as: .server, for: self) { _ in }

@@ -117,7 +117,7 @@ extension EtcdServer {
         let request = RangeRequest(
             key: V2Keys.all.lowerBound, rangeEnd: V2Keys.all.upperBound, limit: 1, serializable: true, keysOnly: true)
         callMember(.range, request, as: .server, for: self) { [self] result in
-            guard let found = try? result.get().decoded(as: RangeResponse.self), found.count > 0 else { return }
+            guard let response = try? result.get().decoded(as: RangeResponse.self), response.count > 0 else { return }
             shutdown.stopNow(
                 "detected disallowed custom content in v2store for stage --v2-deprecation=\(settings.v2Deprecation). "
                     + "Start without this flag, and delete the keys with the prefix \(V2Keys.all.lowerBound.lossyText)")

@@ -42,7 +42,7 @@ final class V2Write {
     /// Whether an attempt was rejected because of the NOSPACE alarm.
     private var isFull = false
     /// The bytes to release in `V2Compactor`.
-    private var reserved = 0
+    private var reservedBytes = 0
 
     init(_ request: KeyRequest, for call: V2Call) {
         self.request = request
@@ -66,14 +66,14 @@ final class V2Write {
         guard let compactor = call.service.compactor, !request.action.removes else { return lookUp(isLocal: true) }
         let bytes = request.value.count + Self.overheadBytes
         compactor.reserve(bytes, until: deadline) { [self] in
-            reserved = bytes
+            reservedBytes = bytes
             if server.now < deadline { lookUp(isLocal: true) } else { fail(APIError.timeout.status) }
         }
     }
 
     /// Lets the next write to the same path begin.
     private func end() {
-        if reserved > 0 { call.service.compactor?.release(reserved) }
+        if reservedBytes > 0 { call.service.compactor?.release(reservedBytes) }
         guard !request.isUnconditionalSet else { return }
         while let next = call.service.waitingWrites[request.path]?.popFirst() {
             if next.call.exchange.isEnded { continue }
@@ -100,8 +100,8 @@ final class V2Write {
         }
     }
 
-    private func commit(_ decided: NodeChange) {
-        var change = decided
+    private func commit(_ validated: NodeChange) {
+        var change = validated
         if let ttl = request.ttl, !request.action.removes {
             guard let lease else { return grantLease(ttl, for: change) }
             change.node.lease = lease.id

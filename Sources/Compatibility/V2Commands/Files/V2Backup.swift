@@ -85,8 +85,8 @@ extension StoppedMember {
     fileprivate func copyFiles(to target: String, log: String, to targetLog: String) throws(CommandFailure) {
         let disk = FileSystem()
         try attempt {
-            let files = (joinPath(directory, "member/snap"), joinPath(target, "member/snap"))
-            for (source, copy) in [(log, targetLog), files] {
+            let snapDirectories = (joinPath(directory, "member/snap"), joinPath(target, "member/snap"))
+            for (source, copy) in [(log, targetLog), snapDirectories] {
                 try disk.createDirectories(copy)
                 for name in try disk.list(source) where [".wal", ".snap", "db"].contains(where: name.hasSuffix) {
                     try disk.copy(joinPath(source, name), to: joinPath(copy, name))
@@ -125,9 +125,9 @@ extension StoppedMember {
 
     /// Appends committed entries to the copy's WAL that remove the other members and delete all keys outside /_v2/.
     private static func deleteOtherKeys(in directory: String, log: String) throws {
-        let files = DataDirectory(directory, logDirectory: log, on: FileSystem(), reserving: 1 << 30)
-        let database = try files.openDatabase().get()
-        var storage = try files.open(database, beginningWith: nil)
+        let dataFiles = DataDirectory(directory, logDirectory: log, on: FileSystem(), reserving: 1 << 30)
+        let database = try dataFiles.openDatabase().get()
+        var storage = try dataFiles.open(database, beginningWith: nil)
         let forced = ForcedCluster(
             storage.persistentState,
             try Membership(of: storage.owner, storage.snapshot, orStoredIn: storage.database.backend()),

@@ -29,12 +29,12 @@ extension Command {
         ], formats: OutputFormat.etcdFormats, example: "etcdutl check v2store --data-dir s1.etcd"
     ) { (invocation) throws(CommandFailure) in
         let member = try StoppedMember.named(by: invocation)
-        let other = invocation["wal-dir"]
-        let log = try StoppedMember.log(of: member.directory, elsewhere: other.isEmpty ? nil : other)
-        if let found = try attempt({ try member.firstV2Key(log: log) }) {
+        let walDirectory = invocation["wal-dir"]
+        let log = try StoppedMember.log(of: member.directory, elsewhere: walDirectory.isEmpty ? nil : walDirectory)
+        if let location = try attempt({ try member.firstV2Key(log: log) }) {
             throw CommandFailure(
                 "detected custom content in v2store",
-                hint: "\(found)\n\(Command.importAdvice)")
+                hint: "\(location)\n\(Command.importAdvice)")
         }
         OutputBuffer.write { $0.line("No custom content found in v2store.") }
     }

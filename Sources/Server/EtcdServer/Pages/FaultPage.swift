@@ -78,7 +78,7 @@ final class FaultPage: HTTPService {
     private func receiveFault(from exchange: HTTPExchange, replacing old: Int?) {
         exchange.receiver = BodyCollector(upTo: Self.maxBodyBytes) { [unowned self] body in
             do throws(InvalidFaultRequest) {
-                let fault = try read(body)
+                let fault = try parseFault(body)
                 respond(exchange, [begin(fault, replacing: old): fault])
             } catch { reject(exchange, 400, error.description) }
         }
@@ -138,7 +138,7 @@ final class FaultPage: HTTPService {
         }
     }
 
-    private func read(_ body: ByteSlice) throws(InvalidFaultRequest) -> Fault {
+    private func parseFault(_ body: ByteSlice) throws(InvalidFaultRequest) -> Fault {
         guard let request = try? JSONValue(parsing: body.view), let members = request.members else {
             throw InvalidFaultRequest("the body is not a JSON object such as {\"fault\":\"cut\",\"peers\":[\"m2\"]}")
         }
@@ -171,12 +171,12 @@ final class FaultPage: HTTPService {
             }
             fault.direction = known
         }
-        fault.peers = try readPeers(request["peers"])
+        fault.peers = try parsePeers(request["peers"])
         return fault
     }
 
     /// Resolves a list of member names or IDs. A missing list means all other members.
-    private func readPeers(_ value: JSONValue?) throws(InvalidFaultRequest) -> [MemberID] {
+    private func parsePeers(_ value: JSONValue?) throws(InvalidFaultRequest) -> [MemberID] {
         let others = server.member.membership.peers.filter { $0.id != server.member.id }
         guard let value else { return others.map(\.id) }
         let names = value.elements?.compactMap(\.string) ?? []

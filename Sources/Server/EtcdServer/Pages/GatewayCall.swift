@@ -115,7 +115,7 @@ final class GatewayCall: HTTPReceiver {
     }
 
     /// Forwards a WebSocket message, which holds one JSON request or a few. The first request starts the gRPC call.
-    func take(message: ByteSlice) {
+    func forward(message: ByteSlice) {
         guard !hasAllMessages, !exchange.isEnded else { return }
         let batch = Batch(from: GatewayStream(message), schema)
         if batch.rest != nil {
@@ -275,11 +275,11 @@ final class GatewayCall: HTTPReceiver {
     }
 
     private func respond() {
-        let short = reply
+        let shortReply = reply
         let parts = longReply?.parts
         let type = schema.response
-        output.respond(bytes: longReply?.bytes ?? short.count, fields) {
-            let message = parts.map(Self.joined) ?? short
+        output.respond(bytes: longReply?.bytes ?? shortReply.count, fields) {
+            let message = parts.map(Self.joined) ?? shortReply
             return Self.json { (text) throws(WireError) in try GatewayJSON.api.write(message, as: type, into: &text) }
         }
     }

@@ -37,7 +37,7 @@ package final class GatewayOutput {
     private var isConverting = false
     /// The JSON we're currently sending, and how many of its bytes have been sent.
     private var text = ByteSlice()
-    private var sent = 0
+    private var sentBytes = 0
     /// What to do after the last message.
     private var finished: (() -> Void)?
 
@@ -48,7 +48,7 @@ package final class GatewayOutput {
     }
 
     /// Whether every message so far has been handed to the connection.
-    var isIdle: Bool { !isConverting && sent == text.count && messages.isEmpty }
+    var isIdle: Bool { !isConverting && sentBytes == text.count && messages.isEmpty }
 
     /// Sends the next message of a stream. `bytes` is its size before conversion.
     func send(bytes: Int, _ convert: @escaping Conversion) {
@@ -95,18 +95,18 @@ package final class GatewayOutput {
         messages = Queue()
         finished = nil
         text = ByteSlice()
-        sent = 0
+        sentBytes = 0
     }
 
     /// Resumes sending. Call this whenever the connection's send buffer drains.
     package func sendMore() {
         // Top up the send buffer one part at a time, and pause when it's full. Sending everything at once would make a
         // second copy of the whole text, on the event loop.
-        while sent < text.count {
+        while sentBytes < text.count {
             guard exchange.outgoingBytes < Self.sendBufferLimit else { return }
-            let end = sent + min(partBytes, text.count - sent)
-            exchange.send(text.view[sent..<end])
-            sent = end
+            let end = sentBytes + min(partBytes, text.count - sentBytes)
+            exchange.send(text.view[sentBytes..<end])
+            sentBytes = end
         }
         if !isConverting { convertNext() }
     }
@@ -115,9 +115,9 @@ package final class GatewayOutput {
     private func convertNext() {
         // Wait until the previous message has been both converted and sent. Handling one at a time keeps them in order,
         // however long each conversion takes.
-        guard !isConverting, sent == text.count else { return }
+        guard !isConverting, sentBytes == text.count else { return }
         text = ByteSlice()
-        sent = 0
+        sentBytes = 0
         countMemory()
         if let (bytes, convert) = messages.popFirst() { return convertInBackground(bytes, convert) {} }
         guard let finished else { return }
@@ -139,7 +139,7 @@ package final class GatewayOutput {
             // The client may have disconnected in the meantime.
             guard !exchange.isEnded else { return }
             self.text = text
-            sent = 0
+            sentBytes = 0
             unconvertedBytes -= bytes
             countMemory()
             begin()

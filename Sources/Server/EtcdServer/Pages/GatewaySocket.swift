@@ -117,7 +117,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
                 guard let event = try reader.next(from: &input) else { return readMore() }
                 loop.count(input: Cost.request)
                 switch event {
-                case .message(let text): call.take(message: text)
+                case .message(let text): call.forward(message: text)
                 case .ping(let payload): send(.pong, payload.view)
                 case .close(let payload): end(with: payload.view)
                 }
@@ -157,10 +157,10 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
         if !hasEnded { connection.send { frame.write(payload, into: &$0) } }
     }
 
-    private func end(because end: WebSocketCloseReason) {
+    private func end(because closeReason: WebSocketCloseReason) {
         var payload = ByteBuffer()
-        payload.append(bigEndian: end.code)
-        payload.append(end.reason)
+        payload.append(bigEndian: closeReason.code)
+        payload.append(closeReason.reason)
         self.end(with: payload.view)
     }
 

@@ -129,7 +129,7 @@ struct Services {
 private final class ObservedService: GRPCCallHandler {
     private let service: UnaryService
     private let succeeded: (UInt64) -> Void
-    private var began: [ObjectIdentifier: UInt64] = [:]
+    private var startTimes: [ObjectIdentifier: UInt64] = [:]
 
     init(_ service: UnaryService, _ succeeded: @escaping (UInt64) -> Void) {
         self.service = service
@@ -137,14 +137,14 @@ private final class ObservedService: GRPCCallHandler {
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
-        began[ObjectIdentifier(call)] = EventLoop.preciseNow
+        startTimes[ObjectIdentifier(call)] = EventLoop.preciseNow
         service.call(call, received: message)
     }
 
     func callDrained(_ call: GRPCServerCall) { service.callDrained(call) }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
-        let start = began.removeValue(forKey: ObjectIdentifier(call))
+        let start = startTimes.removeValue(forKey: ObjectIdentifier(call))
         if let start, status.code == .ok { succeeded(EventLoop.preciseNow &- start) }
         service.callEnded(call, status)
     }

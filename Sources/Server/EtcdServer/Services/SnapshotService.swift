@@ -76,7 +76,7 @@ final class SnapshotCall: GRPCCallHandler {
     private var storageVersion = ""
     /// Whether a chunk is being read, or is on its way back from the pool thread.
     private var isLoading = false
-    private var began: UInt64 = 0
+    private var startedAt: UInt64 = 0
     /// Fails the call if the client stops reading. It's armed while we wait for a chunk to drain.
     private let stallTimeout = Deadline()
 
@@ -104,7 +104,7 @@ final class SnapshotCall: GRPCCallHandler {
     }
 
     private func begin(_ version: FrozenVersion) {
-        began = EventLoop.preciseNow
+        startedAt = EventLoop.preciseNow
         self.version = version
         if let cluster = server.member.versions.cluster, Release(cluster).has(.storageVersion) {
             storageVersion = cluster.description
@@ -188,7 +188,7 @@ final class SnapshotCall: GRPCCallHandler {
         guard let version else { return }
         self.version = nil
         copy = nil
-        server.metrics.databaseCopies.add(EventLoop.preciseNow &- began)
+        server.metrics.databaseCopies.add(EventLoop.preciseNow &- startedAt)
         server.prepareForInput()
         server.member.unpin(version)
     }
