@@ -63,6 +63,7 @@ int files_guard(const void *start, size_t length) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, install);
     for (int slot = 0; slot < guard_limit; slot++) {
+        // Claim a free slot and store its start last, so the handler never sees a half-filled one.
         uintptr_t expected = slot_free;
         if (!atomic_compare_exchange_strong(&guards[slot].start, &expected, slot_being_filled)) continue;
         atomic_store(&guards[slot].hit, false);

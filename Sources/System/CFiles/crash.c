@@ -38,6 +38,7 @@ static void on_crash(int number, siginfo_t *info, void *context) {
     }
 }
 
+// Puts our handler in front of the Swift runtime's handler for this signal, if it has one.
 static void intercept(int number) {
     struct sigaction action;
     sigaction(number, NULL, &action);

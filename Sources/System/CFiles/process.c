@@ -47,9 +47,11 @@ pid_t files_start_program(char *const arguments[], int output, bool ends_with_ca
     if (child == 0) {
         become_program(arguments, output, parent, ends_with_caller);
         int reason = errno;
+        // We only get here if exec failed. Shells also use 126 and 127 for commands that they can't run.
         if (write(report[1], &reason, sizeof reason) < 0) _exit(126);
         _exit(127);
     }
+    // Close our copy of the write end, so the read returns as soon as the child has exec'd or reported an error.
     int failure = child < 0 ? errno : 0;
     close(report[1]);
     ssize_t count;
@@ -71,6 +73,7 @@ static void note_interrupt(int number) {
         return;
     }
     last_interrupt = number;
+    // SIGALRM kills the process in a second, unless it calls files_forget_interrupt first.
     alarm(1);
 }
 
@@ -101,6 +104,7 @@ int files_send_datagram(const char *path, const void *bytes, size_t length) {
         return -1;
     }
     memcpy(address.sun_path, path, count);
+    // A leading zero byte selects Linux's abstract socket namespace.
     if (path[0] == '@') address.sun_path[0] = 0;
     int sender = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (sender < 0) return -1;

@@ -68,11 +68,11 @@ package enum AES {
         // Decrypt. The final call checks the padding or the tag.
         // SAFETY: OpenSSL writes at most one block more than it reads, and at most one block at the end.
         var output = [UInt8](repeating: 0, count: input.count + blockBytes)
-        var last = [UInt8](repeating: 0, count: blockBytes)
-        var lastLength: Int32 = 0
+        var finalBlock = [UInt8](repeating: 0, count: blockBytes)
+        var finalLength: Int32 = 0
         guard unsafe EVP_DecryptUpdate(context, &output, &length, input, Int32(input.count)) == 1,
-            unsafe EVP_DecryptFinal_ex(context, &last, &lastLength) == 1
+            unsafe EVP_DecryptFinal_ex(context, &finalBlock, &finalLength) == 1
         else { return nil }
-        return ByteSlice(Array(output.prefix(Int(length)) + last.prefix(Int(lastLength))))
+        return ByteSlice(Array(output.prefix(Int(length)) + finalBlock.prefix(Int(finalLength))))
     }
 }

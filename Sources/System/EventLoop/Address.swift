@@ -30,6 +30,7 @@ package enum Endpoint: Hashable, Sendable, CustomStringConvertible {
             self = .unix(path: String(path))
             return
         }
+
         guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
             return nil
         }
@@ -143,18 +144,18 @@ package struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
             throw SystemError(call: "lookup", subject: host, code: UV_EAI_NONAME.rawValue)
         }
         defer { unsafe freeaddrinfo(list) }
-        var found: [SocketAddress] = []
+        var addresses: [SocketAddress] = []
         var entry = unsafe list
         while let info = unsafe entry {
             if let address = unsafe info.pointee.ai_addr {
                 // SAFETY: getaddrinfo guarantees `ai_addrlen` bytes at this address until freeaddrinfo.
-                unsafe found.append(SocketAddress(raw: address, count: Int(info.pointee.ai_addrlen)))
+                unsafe addresses.append(SocketAddress(raw: address, count: Int(info.pointee.ai_addrlen)))
             }
             unsafe entry = info.pointee.ai_next
         }
         // IPv4 addresses first: `localhost` has both kinds, and most servers listen on 127.0.0.1.
-        return found.filter { $0.bytes.count == MemoryLayout<sockaddr_in>.size }
-            + found.filter { $0.bytes.count != MemoryLayout<sockaddr_in>.size }
+        return addresses.filter { $0.bytes.count == MemoryLayout<sockaddr_in>.size }
+            + addresses.filter { $0.bytes.count != MemoryLayout<sockaddr_in>.size }
     }
 
     /// The name of the host with this address. Uses the resolver of the system, which may block.

@@ -49,7 +49,7 @@ extension EventLoop {
     /// Runs `ask` on a new thread, unless another caller is already waiting for the same `question`. Passes the answer
     /// to `done` on this loop, or nil if no thread was available. `close` abandons unanswered questions.
     package func lookUp<Answer: Sendable>(
-        _ question: String, _ ask: @escaping @Sendable () -> Answer?, then done: @escaping (Answer?) -> Void
+        _ question: String, _ performLookup: @escaping @Sendable () -> Answer?, then done: @escaping (Answer?) -> Void
     ) {
         let question = question.exact
         let isNew = lookups.waiting[question] == nil
@@ -58,7 +58,7 @@ extension EventLoop {
 
         let replies = lookups.replies ?? Mailbox(on: self) { [unowned self] in deliver($0) }
         lookups.replies = replies
-        let work: @Sendable () -> Void = { replies.post(LookupReply(question: question, answer: ask())) }
+        let work: @Sendable () -> Void = { replies.post(LookupReply(question: question, answer: performLookup())) }
         let hasStarted = lookups.waiting.count <= DNSLookups.limit && WorkerThread.detach(named: "etcd-dns", work)
         if !hasStarted { replies.post(LookupReply(question: question, answer: nil)) }
     }

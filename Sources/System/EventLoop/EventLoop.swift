@@ -290,10 +290,10 @@ package final class EventLoop {
     }
 
     /// If output is left, the next wait must return immediately. libuv does not wait while an idle handle is active.
-    private func skipWait(_ wanted: Bool) {
-        guard wanted != skipsWait else { return }
-        skipsWait = wanted
-        if wanted {
+    private func skipWait(_ shouldSkip: Bool) {
+        guard shouldSkip != skipsWait else { return }
+        skipsWait = shouldSkip
+        if shouldSkip {
             // SAFETY: called during `run`, so the handle is open. Its callback does nothing.
             unsafe uv_idle_start(idle) { _ in }
         } else {

@@ -133,10 +133,11 @@ package final class Listener: HandleOwner {
         guard !isAcceptPaused, hasPendingConnection, !isClosed else { return }
         hasPendingConnection = false
         loop.count(input: Cost.newConnection)
-        acceptOne()
+        acceptConnection()
     }
 
-    private func acceptOne() {
+    /// Accepts the pending connection. The peer address is a placeholder, which `Socket.accept` replaces for TCP.
+    private func acceptConnection() {
         let socket = Socket(on: loop, isUnix: isUnix, peer: SocketAddress(unixPath: ""), isConnected: true)
         // SAFETY: libuv calls this only for an open listener that has a waiting connection.
         let status = unsafe socket.accept(from: handle.assumingMemoryBound(to: uv_stream_t.self))

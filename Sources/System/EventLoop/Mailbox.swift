@@ -127,6 +127,7 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
         unsafe eventfd_read(descriptor, &wakeups)
         var batch: [Message] = []
         swap(&batch, &self.batch)
+
         let isAbandoned = shared.withLock { shared in
             swap(&shared.messages, &batch)
             return shared.isAbandoned

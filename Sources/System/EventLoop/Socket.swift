@@ -83,7 +83,8 @@ package final class Socket: HandleOwner {
     package private(set) var peer: SocketAddress
     private let handle: UnsafeMutableRawPointer
     private var unsent = ByteBuffer()
-    private var writing: UnsafeMutablePointer<uv_write_t>?
+    /// libuv's request to write `unsent`, or nil if no write is in progress.
+    private var pendingWrite: UnsafeMutablePointer<uv_write_t>?
     /// Whether the handler has output for the end of this turn.
     private(set) var isDirty = false
     /// Whether it carries Raft's messages, which must not queue after the requests of clients (LongTurns.swift).
@@ -101,9 +102,9 @@ package final class Socket: HandleOwner {
     /// Set by `finish`. The socket is closed after the remaining output was sent.
     private var isFinishing = false
     /// Whether we have shut down our direction.
-    private var sentEnd = false
+    private var hasShutDown = false
     /// The number of bytes discarded since `finish`.
-    private var discarded = 0
+    private var discardedBytes = 0
     private var error: SystemError?
     /// After `finish`, the timeout that closes the socket if the peer stalls.
     private var lingerDeadline: Deadline?
@@ -138,7 +139,7 @@ package final class Socket: HandleOwner {
         let socket = Socket(on: loop, isUnix: address.unixPath != nil, peer: address, isConnected: false)
         socket.handler = handler
         let request = UnsafeMutablePointer<uv_connect_t>.allocate(capacity: 1)
-        let finished: uv_connect_cb = { request, status in
+        let onConnect: uv_connect_cb = { request, status in
             // SAFETY: libuv calls this once, before the close callback of the handle, and does not use the request
             // afterwards.
             let stream = unsafe request!.pointee.handle!
@@ -148,12 +149,12 @@ package final class Socket: HandleOwner {
         }
         var status: Int32 = 0
         if let path = address.unixPath {
-            unsafe uv_pipe_connect(request, socket.handle.assumingMemoryBound(to: uv_pipe_t.self), path, finished)
+            unsafe uv_pipe_connect(request, socket.handle.assumingMemoryBound(to: uv_pipe_t.self), path, onConnect)
         } else {
             let tcp = unsafe socket.handle.assumingMemoryBound(to: uv_tcp_t.self)
             if let source { status = unsafe source.withSockaddr { unsafe uv_tcp_bind(tcp, $0, 0) } }
             if status == 0 {
-                status = unsafe address.withSockaddr { unsafe uv_tcp_connect(request, tcp, $0, finished) }
+                status = unsafe address.withSockaddr { unsafe uv_tcp_connect(request, tcp, $0, onConnect) }
             }
         }
         if status != 0 {
@@ -317,7 +318,8 @@ package final class Socket: HandleOwner {
             unsafe Poison.fill(loop.readBuffer, count: count)
         } else if count == Int(SystemError.endOfFile) {
             pauseReading()
-            if sentEnd { close() } else if !isFinishing { handler?.socketReachedEnd(self) }
+            // The peer has finished sending. If we have too, the connection is done.
+            if hasShutDown { close() } else if !isFinishing { handler?.socketReachedEnd(self) }
         } else {
             close(because: SystemError(call: "read", subject: "\(peer)", code: Int32(count)))
         }
@@ -332,8 +334,8 @@ package final class Socket: HandleOwner {
     }
 
     private func discard(_ count: Int) {
-        discarded += count
-        if discarded > Self.lingerBytes { close() }
+        discardedBytes += count
+        if discardedBytes > Self.lingerBytes { close() }
     }
 
     // MARK: Writing
@@ -348,10 +350,11 @@ package final class Socket: HandleOwner {
     /// Writes output of the handler. Returns true if there is more for the next turn.
     func flush() -> Bool {
         isDirty = false
-        // SAFETY: `writing` is only compared with nil. It is set while a write is in progress (EventLoop-K4).
-        guard !isClosing, unsafe writing == nil, !sentEnd, let handler, var output = loop.scratch.take() else {
+        // SAFETY: `pendingWrite` is only compared with nil. It is set while a write is in progress (EventLoop-K4).
+        guard !isClosing, unsafe pendingWrite == nil, !hasShutDown, let handler, var output = loop.scratch.take() else {
             return false
         }
+
         var hasMore = handler.socket(self, produce: &output, limit: Self.flushBytes)
         loop.budgets.output.spend(Cost.systemCall, bytes: output.count)
         // The handler may have closed the socket in `produce`.
@@ -359,7 +362,7 @@ package final class Socket: HandleOwner {
         output.removeAll()
         output.shrink(to: 2 * Self.flushBytes)
         loop.scratch = consume output
-        if isFinishing, !hasMore, unsafe writing == nil, !isClosing { sendEnd() }
+        if isFinishing, !hasMore, unsafe pendingWrite == nil, !isClosing { shutDownOutput() }
         return hasMore && !isClosing
     }
 
@@ -381,6 +384,7 @@ package final class Socket: HandleOwner {
             close(because: SystemError(call: "write", subject: "\(peer)", code: Int32(written)))
             return false
         }
+
         if written > 0 { lastWriteProgress = loop.now }
         unsent.append(bytes.dropFirst(max(written, 0)))
         reportUnsent?(unsent.count)
@@ -394,7 +398,7 @@ package final class Socket: HandleOwner {
         let request = UnsafeMutablePointer<uv_write_t>.allocate(capacity: 1)
         // SAFETY: the callback frees the request. libuv calls it once, before the close callback of the handle, with an
         // error if the socket is closed first.
-        unsafe writing = request
+        unsafe pendingWrite = request
         let status = unsafe unsent.view.withUnsafeBytes { raw in
             // SAFETY: the address stays valid, because `unsent` does not change until the callback (EventLoop-K4), and
             // the handle retains this object, which owns `unsent`, at least until then.
@@ -411,14 +415,14 @@ package final class Socket: HandleOwner {
         if status != 0 {
             // SAFETY: libuv did not accept the request, so no callback will free it.
             unsafe request.deallocate()
-            unsafe writing = nil
+            unsafe pendingWrite = nil
             close(because: SystemError(call: "write", subject: "\(peer)", code: status))
         }
     }
 
     private func finishWrite(_ status: Int32) {
         // SAFETY: the callback has already freed the request, so only clear the pointer.
-        unsafe writing = nil
+        unsafe pendingWrite = nil
         unsent = ByteBuffer()
         reportUnsent?(0)
         guard !isClosing else { return }
@@ -434,7 +438,7 @@ package final class Socket: HandleOwner {
     package var queuedBytes: Int {
         // SAFETY: while a write is in progress the handle exists, because the close callback comes after that of the
         // write.
-        unsafe writing == nil ? 0 : unsafe uv_stream_get_write_queue_size(stream)
+        unsafe pendingWrite == nil ? 0 : unsafe uv_stream_get_write_queue_size(stream)
     }
 
     // MARK: Closing
@@ -459,15 +463,16 @@ package final class Socket: HandleOwner {
     /// Closes the socket, unless output is left and the peer has read some of it.
     private func closeIfStalled() {
         let remaining = queuedBytes
-        let peerReads = remaining < lingeringBytes || loop.now - lastWriteProgress < Self.stallNanoseconds
-        guard !sentEnd, peerReads, let lingerDeadline else { return close() }
+        let isPeerReading = remaining < lingeringBytes || loop.now - lastWriteProgress < Self.stallNanoseconds
+        guard !hasShutDown, isPeerReading, let lingerDeadline else { return close() }
         lingeringBytes = remaining
         loop.deadlines.arm(lingerDeadline, after: Self.stallNanoseconds)
     }
 
-    private func sendEnd() {
-        guard !sentEnd else { return }
-        sentEnd = true
+    /// Half-closes the connection, and gives the peer `lingerNanoseconds` to close its side.
+    private func shutDownOutput() {
+        guard !hasShutDown else { return }
+        hasShutDown = true
         if let lingerDeadline { loop.deadlines.arm(lingerDeadline, after: Self.lingerNanoseconds) }
         let request = UnsafeMutablePointer<uv_shutdown_t>.allocate(capacity: 1)
         // SAFETY: `flush` checked that the socket is not closing. The callback comes exactly once and frees the

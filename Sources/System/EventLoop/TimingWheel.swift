@@ -53,8 +53,8 @@ package final class Deadline {
 /// The timing wheel of an event loop. With a libuv timer for each deadline, the allocation, the insertion into a heap
 /// and the closing of the handle would cost half as much as the request itself.
 package final class TimingWheel {
-    /// The duration of a slot in nanoseconds.
-    static let tick: UInt64 = 8_000_000
+    /// The length of a tick, which is the time that one slot covers.
+    static let tickNanoseconds: UInt64 = 8_000_000
     /// Longer timeouts are clamped to this (146 years), so adding the current time can't overflow.
     private static let maxTimeoutNanoseconds: UInt64 = 1 << 62
     /// How many deadlines may fire in one event loop iteration, counting each as one request.
@@ -75,7 +75,7 @@ package final class TimingWheel {
         self.loop = loop
         slotCount = UInt64(count)
         slots = [Deadline?](repeating: nil, count: count)
-        currentTick = loop.now / Self.tick
+        currentTick = loop.now / Self.tickNanoseconds
         timer = Timer(on: loop) { [unowned self] in advance() }
     }
 
@@ -91,9 +91,10 @@ package final class TimingWheel {
     /// Makes `deadline` fire after `nanoseconds`. If it is already armed, its time is changed.
     package func arm(_ deadline: Deadline, after nanoseconds: UInt64) {
         cancel(deadline)
-        if count == 0 { currentTick = loop.now / Self.tick }
+        // An empty wheel doesn't advance, so catch up with the clock.
+        if count == 0 { currentTick = loop.now / Self.tickNanoseconds }
         // Add one, because the current slot has already begun and a deadline must not fire early (EventLoop-D1).
-        let due = (loop.now &+ min(nanoseconds, Self.maxTimeoutNanoseconds)) / Self.tick + 1
+        let due = (loop.now &+ min(nanoseconds, Self.maxTimeoutNanoseconds)) / Self.tickNanoseconds + 1
         let slot = Int(due % slotCount)
         deadline.dueTick = due
         deadline.slot = slot
@@ -131,23 +132,25 @@ package final class TimingWheel {
 
     private func scheduleWakeup(_ tick: UInt64) {
         wakeupTick = tick
-        let due = tick * Self.tick
+        let due = tick * Self.tickNanoseconds
         // Without a delay, libuv would fire the timer again in the same turn.
-        timer.start(after: due > loop.now ? due - loop.now : 1_000_000)
+        let oneMillisecond: UInt64 = 1_000_000
+        timer.start(after: due > loop.now ? due - loop.now : oneMillisecond)
     }
 
     /// Removes the deadlines that are due, but only as many as one turn may fire. If more are left, `currentTick` stays
     /// before their slot.
-    private func takeDue() -> [Deadline] {
-        let now = loop.now / Self.tick
+    private func removeDueDeadlines() -> [Deadline] {
+        let nowTick = loop.now / Self.tickNanoseconds
         // One round visits every slot, so there's no need to go back further than that.
-        currentTick = max(currentTick, now - min(now, slotCount))
+        currentTick = max(currentTick, nowTick - min(nowTick, slotCount))
         var due: [Deadline] = []
-        while currentTick < now {
+        // Walk each slot we've passed since the last call, skipping deadlines that belong to a later round.
+        while currentTick < nowTick {
             var entry = slots[Int((currentTick + 1) % slotCount)]
             while let deadline = entry {
                 entry = deadline.next
-                guard deadline.dueTick <= now else { continue }
+                guard deadline.dueTick <= nowTick else { continue }
                 if due.count == Self.maxFiredPerTurn { return due }
                 cancel(deadline)
                 deadline.slot = Deadline.due
@@ -161,7 +164,7 @@ package final class TimingWheel {
     /// Fires the deadlines that are due, and sets the timer for the next nonempty slot.
     private func advance() {
         wakeupTick = .max
-        let due = takeDue()
+        let due = removeDueDeadlines()
         // Call the actions only now, because an action may arm and cancel deadlines, even others that are due. Canceled
         // ones must not fire, because their owners may no longer exist.
         for deadline in due where deadline.slot == Deadline.due {
@@ -169,8 +172,8 @@ package final class TimingWheel {
             deadline.action?()
         }
         guard count > 0 else { return }
-        let next = (1...slotCount).first { slots[Int((currentTick + $0) % slotCount)] != nil }
-        let wake = currentTick + (next ?? 1)
+        let ticksAhead = (1...slotCount).first { slots[Int((currentTick + $0) % slotCount)] != nil }
+        let wake = currentTick + (ticksAhead ?? 1)
         if wake < wakeupTick { scheduleWakeup(wake) }
     }
 }

@@ -132,16 +132,18 @@ package final class Faults: Sendable {
 
     /// Blocks until the next fsync may start. Throws if it should fail instead.
     package func waitBeforeSync() throws(SyncFailure) {
-        let begin = SystemClock.monotonicNanoseconds
+        let startedAt = SystemClock.monotonicNanoseconds
         // Nobody signals this. We only use its timeout to sleep.
         let alarm = BinarySemaphore()
         while true {
             let faults = active.values
             if faults.contains(where: { $0.kind == .failDisk }) { throw SyncFailure() }
             if !faults.contains(where: { $0.kind == .hangDisk }) {
-                var delay: UInt64 = 0
-                for fault in faults where fault.kind == .slowDisk { delay += UInt64(fault.amount) * 1_000_000 }
-                if SystemClock.monotonicNanoseconds >= begin + delay { return }
+                var delayNanoseconds: UInt64 = 0
+                for fault in faults where fault.kind == .slowDisk {
+                    delayNanoseconds += UInt64(fault.amount) * 1_000_000
+                }
+                if SystemClock.monotonicNanoseconds >= startedAt + delayNanoseconds { return }
             }
             _ = alarm.wait(upTo: Self.checkInterval)
         }

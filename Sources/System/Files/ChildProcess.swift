@@ -29,9 +29,9 @@ package enum ChildProcess {
         let output = try retrying(.open, log) { unsafe open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600) }
         defer { close(output) }
         // SAFETY: the copies of the arguments end with nil, and are freed only after the call, which keeps no pointer.
-        var copies = unsafe arguments.map { unsafe strdup($0) } + [nil]
-        defer { unsafe copies.forEach { unsafe free($0) } }
-        return try retrying(.open, arguments[0]) { unsafe files_start_program(&copies, output, endsWithCaller) }
+        var cArguments = unsafe arguments.map { unsafe strdup($0) } + [nil]
+        defer { unsafe cArguments.forEach { unsafe free($0) } }
+        return try retrying(.open, arguments[0]) { unsafe files_start_program(&cArguments, output, endsWithCaller) }
     }
 
     /// Starts a program from PATH with extra environment variables, and returns its process ID. It shares our stdout
@@ -42,8 +42,8 @@ package enum ChildProcess {
         let added = variables.map { "\($0.key)=\($0.value)" }
         // SAFETY: the copies end with nil, and are freed only after the call, which keeps no pointer.
         let environment = unsafe (inherited + added).map { unsafe strdup($0) } + [nil]
-        let copies = unsafe arguments.map { unsafe strdup($0) } + [nil]
-        defer { unsafe (copies + environment).forEach { unsafe free($0) } }
+        let cArguments = unsafe arguments.map { unsafe strdup($0) } + [nil]
+        defer { unsafe (cArguments + environment).forEach { unsafe free($0) } }
 
         // Restore the default for SIGPIPE. We may be ignoring it, but programs expect a closed pipe to kill them.
         var attributes = posix_spawnattr_t()
@@ -65,7 +65,7 @@ package enum ChildProcess {
 
         // The other `start` lets the system discard exit codes, but the caller will wait for this one.
         signal(SIGCHLD, SIG_DFL)
-        let errorNumber = unsafe posix_spawnp(&id, arguments[0], &actions, &attributes, copies, environment)
+        let errorNumber = unsafe posix_spawnp(&id, arguments[0], &actions, &attributes, cArguments, environment)
         guard errorNumber == 0 else { throw DiskError(.open, arguments[0], errno: errorNumber) }
         return id
     }
@@ -85,9 +85,9 @@ package enum ChildProcess {
 
     /// Finds a process whose command line contains these consecutive arguments.
     package static func find(_ arguments: [String]) -> Int32? {
-        let wanted = arguments.map { $0 + "\0" }.joined()
+        let pattern = arguments.map { $0 + "\0" }.joined()
         let processes = ((try? FileSystem().list("/proc")) ?? []).compactMap { Int32($0) }
-        return processes.first { commandLine(of: $0)?.contains(wanted) == true }
+        return processes.first { commandLine(of: $0)?.contains(pattern) == true }
     }
 
     /// A process's arguments, each followed by a zero byte. Nil if it has exited or is a kernel thread.

@@ -63,9 +63,9 @@ package final class OpenFile: DiskFile, Sendable {
                     unsafe pread(descriptor, space.baseAddress, space.count, off_t(offset + done))
                 }
             }
-            let part = buffer.count - before
-            if part == 0 { break }
-            done += part
+            let transferred = buffer.count - before
+            if transferred == 0 { break }
+            done += transferred
         }
         return done
     }
@@ -75,13 +75,13 @@ package final class OpenFile: DiskFile, Sendable {
         var done = 0
         while done < bytes.count {
             // SAFETY: pwrite reads only the rest of the view, which is valid during this call.
-            let part = try retrying(.write, path) {
+            let transferred = try retrying(.write, path) {
                 unsafe bytes.dropFirst(done).withUnsafeBytes { rest in
                     unsafe pwrite(descriptor, rest.baseAddress, rest.count, off_t(offset + done))
                 }
             }
-            precondition(part > 0, "Files-S2: the system wrote 0 bytes without an error")
-            done += part
+            precondition(transferred > 0, "Files-S2: the system wrote 0 bytes without an error")
+            done += transferred
         }
     }
 
@@ -97,13 +97,13 @@ package final class OpenFile: DiskFile, Sendable {
         var done = 0
         while done < bytes.count {
             // SAFETY: write reads only the rest of the view, which is valid during this call.
-            let part = try retrying(.write, path) {
+            let transferred = try retrying(.write, path) {
                 unsafe bytes.dropFirst(done).withUnsafeBytes { rest in
                     unsafe Glibc.write(descriptor, rest.baseAddress, rest.count)
                 }
             }
-            precondition(part > 0, "Files-S2: the system wrote 0 bytes without an error")
-            done += part
+            precondition(transferred > 0, "Files-S2: the system wrote 0 bytes without an error")
+            done += transferred
         }
     }
 
@@ -114,24 +114,27 @@ package final class OpenFile: DiskFile, Sendable {
         var next = 0
         while next < pieces.count {
             let first = next
-            var total = 0
-            while next < min(first + Self.maxPiecesPerWrite, pieces.count), total < Self.targetBytesPerWrite {
-                total += pieces[next].count
+            var groupBytes = 0
+            while next < min(first + Self.maxPiecesPerWrite, pieces.count), groupBytes < Self.targetBytesPerWrite {
+                groupBytes += pieces[next].count
                 next += 1
             }
             let group = pieces[first..<next]
-            var done = total == 0 ? 0 : try gather(group, at: position)
+            var written = groupBytes == 0 ? 0 : try writeVectored(group, at: position)
             // Usually everything has been written. Otherwise, write the incomplete pieces one by one.
             for piece in group {
-                let taken = min(done, piece.count)
-                if taken < piece.count { try write(piece.dropFirst(taken), at: position + taken) }
-                done -= taken
+                let writtenFromPiece = min(written, piece.count)
+                if writtenFromPiece < piece.count {
+                    try write(piece.dropFirst(writtenFromPiece), at: position + writtenFromPiece)
+                }
+                written -= writtenFromPiece
                 position += piece.count
             }
         }
     }
 
-    private func gather(_ pieces: ArraySlice<ByteView>, at offset: Int) throws(DiskError) -> Int {
+    /// Makes one vectored write and returns the number of bytes written, which may be fewer than requested.
+    private func writeVectored(_ pieces: ArraySlice<ByteView>, at offset: Int) throws(DiskError) -> Int {
         // SAFETY: the owners of the views keep the memory valid during the call (Bytes-V1). The call only reads it,
         // although the type `iovec` requires mutable pointers.
         let vectors = unsafe pieces.map { piece in
@@ -179,7 +182,7 @@ package final class OpenFile: DiskFile, Sendable {
     /// `fcntl(F_OFD_SETLK)` or `flock(2)`, without waiting.
     package func tryLock(_ kind: LockKind) throws(DiskError) -> Bool {
         do {
-            try changeLock(kind, take: true)
+            try changeLock(kind, acquire: true)
             return true
         } catch {
             // Both calls report a lock held by another process as EAGAIN. POSIX also allows EACCES for fcntl.
@@ -188,16 +191,16 @@ package final class OpenFile: DiskFile, Sendable {
         }
     }
 
-    package func unlock(_ kind: LockKind) throws(DiskError) { try changeLock(kind, take: false) }
+    package func unlock(_ kind: LockKind) throws(DiskError) { try changeLock(kind, acquire: false) }
 
-    private func changeLock(_ kind: LockKind, take: Bool) throws(DiskError) {
+    private func changeLock(_ kind: LockKind, acquire: Bool) throws(DiskError) {
         switch kind {
         case .exclusive, .shared:
             let lockOperation = kind == .shared ? LOCK_SH : LOCK_EX
-            let operation = take ? lockOperation : LOCK_UN
+            let operation = acquire ? lockOperation : LOCK_UN
             _ = try retrying(.lock, path) { flock(descriptor, operation | LOCK_NB) }
         case .openFileDescription:
-            _ = try retrying(.lock, path) { files_lock_description(descriptor, take) }
+            _ = try retrying(.lock, path) { files_lock_description(descriptor, acquire) }
         }
     }
 

@@ -35,34 +35,37 @@ package enum ThisProcess {
     ///
     /// Use this instead of Swift's `CommandLine`, which searches for the words next to the environment. It finds none
     /// if a preloaded library has moved the environment with `setenv`, and a server would start without its flags.
-    package static var commandLine: [String] { words.map(\.lossyText) }
+    package static var commandLine: [String] { rawArguments.map(\.lossyText) }
 
     /// The words after the name of the program, as bytes, because a key need not be valid UTF-8.
-    package static var arguments: [ByteSlice] { Array(words.dropFirst()) }
+    package static var arguments: [ByteSlice] { Array(rawArguments.dropFirst()) }
 
-    private static var words: [ByteSlice] {
-        var found: [ByteSlice] = []
+    /// The whole command line, starting with the program's name.
+    private static var rawArguments: [ByteSlice] {
+        var arguments: [ByteSlice] = []
         // SAFETY: the list ends with nil, its strings end with a zero, and nothing modifies them.
-        while let word = unsafe files_command_line()[found.count] {
-            let bytes = unsafe UnsafeBufferPointer(start: word, count: strlen(word)).map { UInt8(bitPattern: $0) }
-            found.append(ByteSlice(bytes))
+        while let argument = unsafe files_command_line()[arguments.count] {
+            let bytes = unsafe UnsafeBufferPointer(start: argument, count: strlen(argument)).map {
+                UInt8(bitPattern: $0)
+            }
+            arguments.append(ByteSlice(bytes))
         }
-        return found
+        return arguments
     }
 
     /// All variables in the system's order. Entries without an equals sign are skipped.
     package static var environment: [(name: String, value: String)] {
-        var found: [(String, String)] = []
+        var variables: [(String, String)] = []
         // SAFETY: the list ends with nil, and nothing in this process modifies it.
         var position = unsafe environ
         while let entry = unsafe position.pointee {
             let text = unsafe String(cString: entry)
             if let equals = text.firstIndex(of: "=") {
-                found.append((String(text[..<equals]), String(text[text.index(after: equals)...])))
+                variables.append((String(text[..<equals]), String(text[text.index(after: equals)...])))
             }
             unsafe position += 1
         }
-        return found
+        return variables
     }
 
     /// Makes SIGUSR1 and SIGUSR2 do nothing instead of ending the process. logrotate's scripts often send SIGUSR1, with
@@ -92,10 +95,11 @@ package enum ThisProcess {
         } while (STDIN_FILENO...STDERR_FILENO).contains(descriptor)
         if descriptor > STDERR_FILENO { close(descriptor) }
 
-        var none = sigset_t()
+        // Unblock all signals.
+        var emptySet = sigset_t()
         // SAFETY: both calls use only this local set and keep no pointer.
-        unsafe sigemptyset(&none)
-        unsafe pthread_sigmask(SIG_SETMASK, &none, nil)
+        unsafe sigemptyset(&emptySet)
+        unsafe pthread_sigmask(SIG_SETMASK, &emptySet, nil)
     }
 
     /// Keeps all memory of the process in RAM, including the parts of mapped files that were read once. Returns false

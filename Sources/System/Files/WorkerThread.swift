@@ -52,14 +52,14 @@ package final class WorkerThread: Sendable {
         var created = pthread_t()
         let work = unsafe Unmanaged.passRetained(Work(body))
         // SAFETY: `work` was retained once, and the new thread releases it once.
-        let failure = unsafe pthread_create(
+        let status = unsafe pthread_create(
             &created, nil,
             { context in
                 guard let context = unsafe context else { return nil }
                 unsafe Unmanaged<Work>.fromOpaque(context).takeRetainedValue().body()
                 return nil
             }, work.toOpaque())
-        guard failure == 0 else {
+        guard status == 0 else {
             // SAFETY: there's no thread that could release it.
             unsafe work.release()
             return nil

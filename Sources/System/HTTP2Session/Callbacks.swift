@@ -155,7 +155,7 @@ extension HTTP2Session {
     /// A header block is complete. It is a head, an interim response or trailers.
     fileprivate func finishHeaders(_ id: Int32, isEnd: Bool) {
         withStream(id) { stream in
-            guard let list = receiver.take() else {
+            guard let list = receiver.finish() else {
                 // SAFETY: we are inside a method of the session, so the owner exists; see `delegate`.
                 unsafe delegate.session(self, exceededHeaderLimit: stream)
                 return
@@ -193,9 +193,9 @@ extension HTTP2Session {
 
     /// Validates a request's head, and its `content-length` if there is no body.
     private func validateRequest(_ stream: HTTP2Stream, _ list: HeaderList, isEnd: Bool) -> Bool {
-        let verdict = list.verdict ?? HeadRules.validate(list)
-        guard case .proper(let contentLength) = verdict else { return false }
-        receiver.remember(list, verdict)
+        let validity = list.validity ?? HeadRules.validate(list)
+        guard case .valid(let contentLength) = validity else { return false }
+        receiver.remember(list, validity)
         stream.awaitedBytes = contentLength
         return !isEnd || stream.bodyIsComplete
     }

@@ -123,7 +123,7 @@ package final class HTTP2Session {
     /// Set by `abort` (HTTP2Session-H3).
     package private(set) var isAborted = false
     /// Set by `closeAllStreams` (HTTP2Session-H4).
-    private var isLost = false
+    private var isDisconnected = false
     /// Whether nghttp2 is running, and we are therefore possibly inside a callback.
     private var isRunning = false
     /// The delegate sets this to make `receive` return after the next header field or part of a body.
@@ -179,7 +179,7 @@ package final class HTTP2Session {
         // SAFETY: callbacks and options are never freed. nghttp2 copies them, and the four allocation functions as
         // well.
         let template = SessionTemplate.shared
-        func make(_ functions: UnsafeMutablePointer<nghttp2_mem>?) -> Int32 {
+        func createSession(_ functions: UnsafeMutablePointer<nghttp2_mem>?) -> Int32 {
             options.isClient
                 ? unsafe nghttp2_session_client_new3(
                     &session, template.callbacks, nil, template.clientOptions, functions)
@@ -188,7 +188,7 @@ package final class HTTP2Session {
         }
         var functions = unsafe nghttp2_mem()
         if let memory { unsafe functions = memory.functions() }
-        let status = memory == nil ? make(nil) : unsafe make(&functions)
+        let status = memory == nil ? createSession(nil) : unsafe createSession(&functions)
         precondition(status == 0, "nghttp2 has no memory for a session")
         // SAFETY: a status of 0 means that `session` was set. `self` exists whenever nghttp2 runs.
         unsafe raw = session!
@@ -243,7 +243,7 @@ package final class HTTP2Session {
     @discardableResult
     package func receive(_ bytes: ByteView) throws(HTTP2Failure) -> Int {
         isPausing = false
-        guard !isAborted, !isLost else { return bytes.count }
+        guard !isAborted, !isDisconnected else { return bytes.count }
         isRunning = true
         defer { isRunning = false }
         // SAFETY: nghttp2 reads the bytes during the call and keeps no pointer to them.
@@ -252,7 +252,7 @@ package final class HTTP2Session {
                 raw, source.baseAddress?.assumingMemoryBound(to: UInt8.self), source.count)
         }
         if consumed < 0, !isAborted { throw failure(Int32(consumed)) }
-        if unsafe nghttp2_session_want_write(raw) != 0 { hasOutput() }
+        if unsafe nghttp2_session_want_write(raw) != 0 { reportOutput() }
         return consumed < 0 ? bytes.count : consumed
     }
 
@@ -263,7 +263,7 @@ package final class HTTP2Session {
     /// its own, which we would have to copy again. With the option NO_COPY it produces only the frame header and lets
     /// us append the payload.
     package func produce(into buffer: inout ByteBuffer, limit: Int) -> Bool {
-        guard !isLost else { return false }
+        guard !isDisconnected else { return false }
         swap(&output, &buffer)
         isRunning = true
         defer {
@@ -294,7 +294,7 @@ package final class HTTP2Session {
     }
 
     /// Notifies the owner, once until the next `produce`.
-    func hasOutput() {
+    func reportOutput() {
         guard !hasReportedOutput else { return }
         hasReportedOutput = true
         // SAFETY: we are inside a method of the session, so the owner exists; see `delegate`.
@@ -316,7 +316,7 @@ package final class HTTP2Session {
         _ headers: HeaderList, hasBody: Bool, handler: any HTTP2StreamHandler
     ) throws(HTTP2Failure) -> HTTP2Stream {
         precondition(isClient, "a server opens no streams")
-        guard !isLost else { throw HTTP2Failure(reason: "the connection is gone", code: .cancel) }
+        guard !isDisconnected else { throw HTTP2Failure(reason: "the connection is gone", code: .cancel) }
         // SAFETY: if nghttp2 accepts the request, it stores two pointers to the stream. `adopt` then retains the stream
         // until it is closed. nghttp2 does not run in between.
         let stream = HTTP2Stream(id: Int32(unsafe nghttp2_session_get_next_stream_id(raw)), session: self)
@@ -330,7 +330,7 @@ package final class HTTP2Session {
         guard status == stream.id else { throw failure(status) }
         if !hasBody { stream.isFinished = true }
         unsafe _ = adopt(stream)
-        hasOutput()
+        reportOutput()
         return stream
     }
 
@@ -367,7 +367,7 @@ package final class HTTP2Session {
         // This happens if our response has a field that HTTP/2 forbids. Without the reset, the peer would wait
         // indefinitely.
         if status != 0 { reset(stream, .internalError) }
-        hasOutput()
+        reportOutput()
     }
 
     func submitTrailers(of stream: HTTP2Stream) -> Bool {
@@ -386,19 +386,19 @@ package final class HTTP2Session {
         stream.isDeferred = false
         // SAFETY: passes only the stream's number. For an unknown number, nghttp2 returns an error and does nothing.
         _ = unsafe nghttp2_session_resume_data(raw, stream.id)
-        hasOutput()
+        reportOutput()
     }
 
     func consume(_ stream: HTTP2Stream, _ count: Int) {
         // SAFETY: as in `resume`.
         _ = unsafe nghttp2_session_consume_stream(raw, stream.id, count)
-        hasOutput()
+        reportOutput()
     }
 
     func reset(_ stream: HTTP2Stream, _ code: HTTP2ErrorCode) {
         // SAFETY: as in `resume`. The stream is closed and released when the frame has been sent.
         _ = unsafe nghttp2_submit_rst_stream(raw, UInt8(NGHTTP2_FLAG_NONE.rawValue), stream.id, code.rawValue)
-        hasOutput()
+        reportOutput()
     }
 
     /// Adds a stream to the open ones and retains it until it is closed. Returns the retained reference.
@@ -502,10 +502,10 @@ package final class HTTP2Session {
     package func closeAllStreams(_ code: HTTP2ErrorCode, limit: Int = .max) {
         precondition(
             !isRunning, "HTTP2Session-H4: the streams of a connection were closed from within one of its callbacks")
-        isLost = true
-        let rest = openStreams - limit
+        isDisconnected = true
+        let streamsToLeaveOpen = openStreams - limit
         // SAFETY: the streams in the list are retained by us, and not closed.
-        while openStreams > rest, let stream = unsafe firstStream { unsafe close(stream, code) }
+        while openStreams > streamsToLeaveOpen, let stream = unsafe firstStream { unsafe close(stream, code) }
     }
 
     // MARK: The connection as a whole
@@ -519,14 +519,14 @@ package final class HTTP2Session {
         unsafe bytes.withUnsafeBufferPointer { source in
             _ = unsafe nghttp2_submit_ping(raw, UInt8(flags.rawValue), source.baseAddress)
         }
-        hasOutput()
+        reportOutput()
     }
 
     /// Announces a shutdown with a first GOAWAY, which still allows streams that the peer is just opening.
     package func announceShutdown() {
         // SAFETY: `raw` is ours until `deinit`.
         unsafe nghttp2_submit_shutdown_notice(raw)
-        hasOutput()
+        reportOutput()
     }
 
     /// Rejects new streams. The open ones continue.
@@ -535,7 +535,7 @@ package final class HTTP2Session {
         let last = unsafe nghttp2_session_get_last_proc_stream_id(raw)
         unsafe nghttp2_submit_goaway(
             raw, UInt8(NGHTTP2_FLAG_NONE.rawValue), last, code.rawValue, debug.utf8Start, debug.utf8CodeUnitCount)
-        hasOutput()
+        reportOutput()
     }
 
     /// Sends a GOAWAY with the reason and ignores the peer from now on. The owner closes the connection after the next

@@ -160,7 +160,7 @@ package final class HTTP2Stream {
 
     private func resume() {
         // SAFETY: the callers have checked that the stream is not closed, so the session exists.
-        unsafe withSession { if isDeferred { $0.resume(self) } else { $0.hasOutput() } }
+        unsafe withSession { if isDeferred { $0.resume(self) } else { $0.reportOutput() } }
     }
 
     /// Allows the peer to send `count` more bytes. Only for handlers that have set `holdsWindow`.

@@ -149,21 +149,22 @@ struct HeadReceiver {
     private var guess: Unmanaged<ReceivedHead>?
     /// The guess's fields and their number, copied here for the fast path in `add`.
     private var references: UnsafeMutablePointer<ReceivedHead.FieldReference>?
-    private var expected = 0
+    private var guessFieldCount = 0
     /// How many of the current block's fields have matched so far.
-    private var fields = 0
+    private var matchedFields = 0
     /// The current head if it differs from all cached ones. Reused if it does not become a cached head itself.
     private var newHead = ReceivedHead()
     /// Whether fields are added to `newHead`. If this is false and there is no guess, the rest of the block is
     /// discarded.
     private var isBuilding = false
-    private var spares: [HeaderList] = []
+    /// Empty lists kept for reuse.
+    private var spareLists: [HeaderList] = []
 
     init(limit: Int) { self.limit = limit }
 
     /// Starts a header block. Blocks never overlap on a connection (RFC 9113, 4.3).
     mutating func begin() {
-        fields = 0
+        matchedFields = 0
         isBuilding = false
         // SAFETY: `latest` is in `cache`.
         if let latest = unsafe latest { unsafe setGuess(latest) } else { startBuilding() }
@@ -180,17 +181,17 @@ struct HeadReceiver {
     private mutating func setGuess(_ head: Unmanaged<ReceivedHead>) {
         unsafe guess = head
         unsafe references = head._withUnsafeGuaranteedRef { unsafe $0.references }
-        expected = unsafe head._withUnsafeGuaranteedRef { $0.count }
+        guessFieldCount = unsafe head._withUnsafeGuaranteedRef { $0.count }
     }
 
     private mutating func clearGuess() {
         unsafe guess = nil
         unsafe references = nil
-        expected = 0
+        guessFieldCount = 0
     }
 
     private mutating func startBuilding() {
-        newHead.clear { spares.popLast() ?? HeaderList() }
+        newHead.clear { spareLists.popLast() ?? HeaderList() }
         isBuilding = true
     }
 
@@ -199,11 +200,13 @@ struct HeadReceiver {
     /// SAFETY: both objects must exist until this method returns.
     @unsafe @inline(__always)
     mutating func add(_ name: OpaquePointer, _ value: OpaquePointer) {
-        // SAFETY: `expected` entries are initialized. Without a guess, `expected` is 0.
-        if fields < expected, let reference = unsafe references?[fields], unsafe reference.name == name,
+        // Fast path: this is the field that the guess predicts, so there's nothing to copy.
+        // SAFETY: `guessFieldCount` entries are initialized. Without a guess, `guessFieldCount` is 0.
+        if matchedFields < guessFieldCount, let reference = unsafe references?[matchedFields],
+            unsafe reference.name == name,
             unsafe reference.value == value || bytes(of: reference.value) == bytes(of: value)
         {
-            fields += 1
+            matchedFields += 1
         } else {
             unsafe addUnexpected(name, value)
         }
@@ -225,7 +228,7 @@ struct HeadReceiver {
     /// Returns whether a cached head equals the block so far, including this field. That head becomes the guess. If no
     /// cached head does, the equal part is copied to `newHead`.
     private mutating func findMatch(from guessed: ReceivedHead, with name: ByteView, _ value: ByteView) -> Bool {
-        let position = guessed.end(of: fields)
+        let position = guessed.end(of: matchedFields)
         if guessed.list.nextOffset(after: position, ifFieldIs: name, value) == nil {
             let other = cache.first { $0.list.continues(like: guessed.list, to: position, with: name, value) }
             guard let other else {
@@ -235,22 +238,23 @@ struct HeadReceiver {
             // SAFETY: `other` is in `cache`.
             unsafe setGuess(.passUnretained(other))
         }
-        fields += 1
+        matchedFields += 1
         return true
     }
 
     /// Stops comparing, because the block differs from all cached heads.
     private mutating func diverge(from head: ReceivedHead) {
         startBuilding()
-        newHead.add(first: fields, of: head)
+        newHead.add(first: matchedFields, of: head)
         clearGuess()
     }
 
     /// Ends the block and returns its list. Returns nil if it was too large.
-    mutating func take() -> HeaderList? {
+    mutating func finish() -> HeaderList? {
         // SAFETY: `guess` is in `cache`.
         if let head = unsafe guess?.takeUnretainedValue() {
-            if fields == expected {
+            // It's only a cache hit if the block has all of the guess's fields. If it ended early, copy that prefix.
+            if matchedFields == guessFieldCount {
                 unsafe latest = guess
                 clearGuess()
                 head.list.isRepeated = true
@@ -264,13 +268,13 @@ struct HeadReceiver {
 
     // MARK: Caching
 
-    /// Caches the head that `take` returned last, which was found valid.
+    /// Caches the head that `finish` returned last, which was found valid.
     ///
     /// Heads that change, for example with `grpc-timeout: 4999874u`, are copied and validated each time. They are
     /// cached too, because the session cannot know that they will not return. Each replaces the oldest cached head.
-    mutating func remember(_ list: HeaderList, _ verdict: HeadValidity) {
-        guard list.verdict == nil, newHead.list === list, newHead.isCacheable else { return }
-        list.verdict = verdict
+    mutating func remember(_ list: HeaderList, _ validity: HeadValidity) {
+        guard list.validity == nil, newHead.list === list, newHead.isCacheable else { return }
+        list.validity = validity
         // SAFETY: the next lines add `newHead` to `cache`.
         unsafe latest = .passUnretained(newHead)
         if cache.count < Self.maxCachedHeads {
@@ -284,9 +288,9 @@ struct HeadReceiver {
 
     /// Keeps a list for reuse, unless there are other references to it.
     mutating func recycle(_ list: consuming HeaderList) {
-        guard spares.count < Self.maxSpareLists, isKnownUniquelyReferenced(&list), list.isSmall else { return }
+        guard spareLists.count < Self.maxSpareLists, isKnownUniquelyReferenced(&list), list.isSmall else { return }
         list.removeAll()
-        spares.append(list)
+        spareLists.append(list)
     }
 
     /// Frees all cached heads and lists, and releases all nghttp2 objects. Discards the current header block.
@@ -296,7 +300,7 @@ struct HeadReceiver {
         unsafe latest = nil
         cache = []
         oldest = 0
-        spares = []
+        spareLists = []
         newHead = ReceivedHead()
     }
 }

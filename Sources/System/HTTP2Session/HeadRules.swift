@@ -30,7 +30,7 @@ import Bytes
 enum HeadValidity: Equatable {
     case malformed
     /// `contentLength` is nil if the request does not announce the size of its body.
-    case proper(contentLength: Int?)
+    case valid(contentLength: Int?)
 }
 
 enum HeadRules {
@@ -45,26 +45,32 @@ enum HeadRules {
 
     /// Checks a request's header fields against the rules above.
     static func validate(_ list: HeaderList) -> HeadValidity {
-        var seen: UInt8 = 0
-        var length: Int?
-        var isPastPseudo = false
+        var seenPseudoHeaders: UInt8 = 0
+        var contentLength: Int?
+        var sawRegularField = false
         var fields = list.makeIterator()
         while let field = fields.next() {
             guard field.name.count > 0, isPrintable(field.value) else { return .malformed }
+
             if field.name[0] == UInt8(ascii: ":") {
-                guard !isPastPseudo, let bit = pseudoHeaderBit(field), seen & bit == 0 else { return .malformed }
-                seen |= bit
+                guard !sawRegularField, let bit = pseudoHeaderBit(field), seenPseudoHeaders & bit == 0 else {
+                    return .malformed
+                }
+                seenPseudoHeaders |= bit
                 continue
             }
-            isPastPseudo = true
+
+            // For a regular field, check the name. Return the content length so the session can check the body against
+            // it.
+            sawRegularField = true
             guard isValidName(field.name), !isForbidden(field) else { return .malformed }
             if field.name.equals("content-length") {
-                guard length == nil, let number = field.value.decimal else { return .malformed }
-                length = number
+                guard contentLength == nil, let number = field.value.decimal else { return .malformed }
+                contentLength = number
             }
         }
-        guard seen & PseudoHeader.required == PseudoHeader.required else { return .malformed }
-        return .proper(contentLength: length)
+        guard seenPseudoHeaders & PseudoHeader.required == PseudoHeader.required else { return .malformed }
+        return .valid(contentLength: contentLength)
     }
 
     static func areValidTrailers(_ list: HeaderList) -> Bool {

@@ -38,9 +38,9 @@ package final class HeaderList {
     private var used = 0
     package private(set) var count = 0
 
-    /// The result of `HeadRules.validate`. A list with a verdict may be shared by requests and must not change
+    /// The result of `HeadRules.validate`. Once it's set, requests may share the list, so it mustn't change
     /// (HTTP2Session-L1).
-    var verdict: HeadValidity?
+    var validity: HeadValidity?
     /// Whether several requests had this same head, so that it is worth caching what was parsed from it.
     package internal(set) var isRepeated = false
     /// What a caller has parsed from these fields. Cached for later requests with the same head, so it must depend on
@@ -64,7 +64,7 @@ package final class HeaderList {
         unsafe Poison.fill(base, count: used)
         used = 0
         count = 0
-        verdict = nil
+        validity = nil
         isRepeated = false
         if reading != nil { reading = nil }
     }
@@ -79,7 +79,7 @@ package final class HeaderList {
 
     /// Appends a field. The name must be in lower case.
     package func append(name: ByteView, value: ByteView) {
-        precondition(verdict == nil, "HTTP2Session-L1: a head that requests may share must not change")
+        precondition(validity == nil, "HTTP2Session-L1: a head that requests may share must not change")
         let bytes = prefixBytes + name.count + value.count
         if capacity - used < bytes { grow(by: bytes) }
         // SAFETY: `grow` has reserved `bytes` bytes after `used`. The views do not point into this buffer.
@@ -101,7 +101,7 @@ package final class HeaderList {
 
     /// Appends the first `fields` fields of another list, which occupy `bytes` bytes there.
     func append(firstOf other: HeaderList, bytes: Int, fields: Int) {
-        precondition(verdict == nil && bytes <= other.used, "HTTP2Session-L1: \(bytes) of \(other.used) bytes")
+        precondition(validity == nil && bytes <= other.used, "HTTP2Session-L1: \(bytes) of \(other.used) bytes")
         if capacity - used < bytes { grow(by: bytes) }
         // SAFETY: the check above ensures that `other` contains `bytes` bytes. `grow` has reserved the space here.
         unsafe (base + used).copyMemory(from: other.base, byteCount: bytes)
@@ -185,13 +185,13 @@ package final class HeaderList {
 
         package mutating func next() -> Field? {
             guard unsafe pointer < end else { return nil }
-            let name = Int(unsafe pointer.loadUnaligned(as: UInt32.self))
-            let value = Int(unsafe pointer.loadUnaligned(fromByteOffset: valueLengthOffset, as: UInt32.self))
+            let nameLength = Int(unsafe pointer.loadUnaligned(as: UInt32.self))
+            let valueLength = Int(unsafe pointer.loadUnaligned(fromByteOffset: valueLengthOffset, as: UInt32.self))
             let field = unsafe Field(
-                name: ByteView(unsafeStart: pointer + prefixBytes, count: name),
-                value: ByteView(unsafeStart: pointer + prefixBytes + name, count: value))
+                name: ByteView(unsafeStart: pointer + prefixBytes, count: nameLength),
+                value: ByteView(unsafeStart: pointer + prefixBytes + nameLength, count: valueLength))
             // SAFETY: the next field begins after the value.
-            unsafe pointer += prefixBytes + name + value
+            unsafe pointer += prefixBytes + nameLength + valueLength
             return field
         }
     }
@@ -230,10 +230,10 @@ extension ByteView {
         guard count == literal.utf8CodeUnitCount else { return false }
         for index in 0..<count {
             // SAFETY: `index` is less than the length of the literal, as checked above.
-            let wanted = unsafe literal.utf8Start[index]
+            let expected = unsafe literal.utf8Start[index]
             var byte = self[index]
             if byte >= UInt8(ascii: "A"), byte <= UInt8(ascii: "Z") { byte |= 0x20 }
-            if byte != wanted { return false }
+            if byte != expected { return false }
         }
         return true
     }

@@ -29,7 +29,7 @@ package final class Certificate: @unchecked Sendable {
 
     /// All certificates of a PEM file. Throws if it does not contain any.
     package static func load(_ path: String) throws(TLSError) -> [Certificate] {
-        let file = try PEMFile(path, whatFor: "a certificate")
+        let file = try PEMFile(path, expecting: "a certificate")
         var certificates: [Certificate] = []
         // SAFETY: the file is open, and we own each returned X509 object.
         while let x509 = unsafe PEM_read_bio_X509(file.bio, nil, nil, nil) {
@@ -50,11 +50,12 @@ package final class Certificate: @unchecked Sendable {
     package var commonName: ByteSlice {
         // SAFETY: the subject, its entries and their texts belong to the certificate.
         let subject = unsafe X509_get_subject_name(x509)
-        var last: Int32 = -1
-        while case let next = unsafe X509_NAME_get_index_by_NID(subject, NID_commonName, last), next >= 0 {
-            last = next
+        // Each search starts after the given index, and returns a negative number when there are no more matches.
+        var lastIndex: Int32 = -1
+        while case let next = unsafe X509_NAME_get_index_by_NID(subject, NID_commonName, lastIndex), next >= 0 {
+            lastIndex = next
         }
-        guard last >= 0, let text = unsafe X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, last)) else {
+        guard lastIndex >= 0, let text = unsafe X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, lastIndex)) else {
             return ""
         }
         // SAFETY: we own the converted text.
@@ -139,14 +140,15 @@ package final class Certificate: @unchecked Sendable {
 struct PEMFile: ~Copyable {
     let bio: OpaquePointer
 
-    init(_ path: String, whatFor purpose: String) throws(TLSError) {
+    /// Opens the file. `contents` describes what it should hold, for the error message.
+    init(_ path: String, expecting contents: String) throws(TLSError) {
         OpenSSLErrors.clear()
         // SAFETY: OpenSSL copies the path.
         guard let bio = unsafe BIO_new_file(path, "r") else {
             let reason = OpenSSLErrors.drain().text
             throw TLSError(
                 .unreadableFile,
-                "cannot read \(path), which should contain \(purpose): \(reason). Does the file exist, and can this user read it?"
+                "cannot read \(path), which should contain \(contents): \(reason). Does the file exist, and can this user read it?"
             )
         }
         unsafe self.bio = bio
@@ -169,7 +171,7 @@ package final class PrivateKey: @unchecked Sendable {
     /// The first private key of a PEM file. Keys with a passphrase are rejected, because no one is there to type it
     /// when a server starts.
     package static func load(_ path: String) throws(TLSError) -> PrivateKey {
-        let file = try PEMFile(path, whatFor: "a private key")
+        let file = try PEMFile(path, expecting: "a private key")
         // SAFETY: the callback returns "no passphrase", so OpenSSL does not ask for one on the terminal. We own the
         // returned key.
         let pkey = unsafe PEM_read_bio_PrivateKey(file.bio, nil, { _, _, _, _ in -1 }, nil)

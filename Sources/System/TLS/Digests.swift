@@ -45,8 +45,8 @@ package struct RunningDigest: ~Copyable {
     package init(_ digest: Digest) {
         guard let context = unsafe EVP_MD_CTX_new() else { preconditionFailure("OpenSSL has no memory for a digest") }
         unsafe self.context = context
-        let ready = unsafe EVP_DigestInit_ex(context, digest.method, nil)
-        precondition(ready == 1, "OpenSSL does not know this digest")
+        let status = unsafe EVP_DigestInit_ex(context, digest.method, nil)
+        precondition(status == 1, "OpenSSL does not know this digest")
     }
 
     deinit { unsafe EVP_MD_CTX_free(context) }

@@ -16,6 +16,13 @@ internal import COpenSSL
 internal import Glibc
 
 package enum SelfSigned {
+    /// Ignores leap days.
+    private static let secondsPerYear = 365 * 24 * 60 * 60
+    /// Only X.509 version 3 has extensions. The version field counts from 0.
+    private static let x509Version3 = 2
+    /// As an insertion index, tells OpenSSL to append.
+    private static let atEnd: Int32 = -1
+
     /// Writes a private key and a certificate for `hosts` (names or IP addresses). It is valid from `now`, in seconds
     /// since 1970, for `validityYears`.
     package static func write(
@@ -27,10 +34,11 @@ package enum SelfSigned {
         }
         let key = unsafe PrivateKey(owning: pkey)
         let certificate = unsafe Certificate(owning: x509)
-        unsafe fill(x509, key: key.pkey, hosts: hosts, now: now, years: validityYears)
+        unsafe setFields(x509, key: key.pkey, hosts: hosts, now: now, years: validityYears)
         guard unsafe X509_sign(certificate.x509, key.pkey, EVP_sha512()) > 0 else {
             throw TLSError(.badSetting, "OpenSSL could not sign the certificate: \(OpenSSLErrors.drain().text)")
         }
+
         // SAFETY: the paths are C strings that are valid during the call. This function owns the key and the
         // certificate. First create the key file with its permissions, so that others cannot read it at any time.
         let descriptor = unsafe open(keyPath, O_WRONLY | O_CREAT | O_TRUNC, 0o600)
@@ -41,41 +49,46 @@ package enum SelfSigned {
     }
 
     /// Sets all of the certificate's fields except the signature.
-    private static func fill(_ x509: OpaquePointer, key: OpaquePointer, hosts: [String], now: Int, years: Int) {
+    private static func setFields(_ x509: OpaquePointer, key: OpaquePointer, hosts: [String], now: Int, years: Int) {
         // SAFETY: OpenSSL writes eight bytes to `serial`. All other values are stored in the caller's certificate, and
         // OpenSSL copies them.
         var serial: UInt64 = 0
         _ = unsafe withUnsafeMutableBytes(of: &serial) {
-            unsafe RAND_bytes($0.bindMemory(to: UInt8.self).baseAddress, 8)
+            unsafe RAND_bytes($0.bindMemory(to: UInt8.self).baseAddress, Int32($0.count))
         }
-        let x509Version3 = 2
         _ = unsafe X509_set_version(x509, x509Version3)
         _ = unsafe ASN1_INTEGER_set_uint64(X509_get_serialNumber(x509), serial >> 1)
         _ = unsafe ASN1_TIME_set(X509_getm_notBefore(x509), time_t(now))
-        _ = unsafe ASN1_TIME_set(X509_getm_notAfter(x509), time_t(now + years * 365 * 86_400))
+        _ = unsafe ASN1_TIME_set(X509_getm_notAfter(x509), time_t(now + years * secondsPerYear))
         _ = unsafe X509_set_pubkey(x509, key)
 
         // SAFETY: the name belongs to the certificate, and the text is copied.
         let name = unsafe X509_get_subject_name(x509)
         let organization = Array("etcd".utf8)
-        _ = unsafe X509_NAME_add_entry_by_txt(name, "O", MBSTRING_UTF8, organization, Int32(organization.count), -1, 0)
+        _ = unsafe X509_NAME_add_entry_by_txt(
+            name, "O", MBSTRING_UTF8, organization, Int32(organization.count), atEnd, 0)
         _ = unsafe X509_set_issuer_name(x509, name)
 
-        let alternatives = hosts.map { (isAddress($0) ? "IP:" : "DNS:") + $0 }.joined(separator: ",")
+        // The extensions say how the certificate may be used, in OpenSSL's configuration syntax. A member both accepts
+        // and opens peer connections, so it needs serverAuth and clientAuth. CA:TRUE and keyCertSign let a client trust
+        // the certificate as a CA. The subject alternative names (SANs) list the hosts it's valid for.
+        let alternativeNames = hosts.map { (isIPAddress($0) ? "IP:" : "DNS:") + $0 }.joined(separator: ",")
         var extensions: [(Int32, String)] = [
             (NID_key_usage, "critical,keyEncipherment,digitalSignature,keyCertSign"),
-            (NID_ext_key_usage, "serverAuth,clientAuth"), (NID_basic_constraints, "critical,CA:TRUE"),
+            (NID_ext_key_usage, "serverAuth,clientAuth"),
+            (NID_basic_constraints, "critical,CA:TRUE"),
         ]
-        if !alternatives.isEmpty { extensions.append((NID_subject_alt_name, alternatives)) }
+        if !alternativeNames.isEmpty { extensions.append((NID_subject_alt_name, alternativeNames)) }
         // SAFETY: the certificate copies each extension, and we free ours.
-        for (kind, text) in extensions {
-            guard let value = unsafe X509V3_EXT_conf_nid(nil, nil, kind, text) else { continue }
-            _ = unsafe X509_add_ext(x509, value, -1)
+        for (identifier, text) in extensions {
+            guard let value = unsafe X509V3_EXT_conf_nid(nil, nil, identifier, text) else { continue }
+            _ = unsafe X509_add_ext(x509, value, atEnd)
             unsafe X509_EXTENSION_free(value)
         }
     }
 
-    private static func isAddress(_ host: String) -> Bool {
+    /// Whether `host` is an IPv4 or IPv6 address, as opposed to a DNS name.
+    private static func isIPAddress(_ host: String) -> Bool {
         // SAFETY: the converted address is freed immediately.
         guard let address = unsafe a2i_IPADDRESS(host) else { return false }
         unsafe ASN1_OCTET_STRING_free(address)
@@ -85,9 +98,9 @@ package enum SelfSigned {
     private static func write(to path: String, _ body: (OpaquePointer) -> Int32) throws(TLSError) {
         // SAFETY: the file is opened, written and closed here.
         guard let bio = unsafe BIO_new_file(path, "w") else { throw cannotWrite(path) }
-        let written = unsafe body(bio) == 1
-        let flushed = unsafe BIO_free(bio) == 1
-        guard written, flushed else { throw cannotWrite(path) }
+        let didWrite = unsafe body(bio) == 1
+        let didClose = unsafe BIO_free(bio) == 1
+        guard didWrite, didClose else { throw cannotWrite(path) }
     }
 
     private static func cannotWrite(_ path: String) -> TLSError {

@@ -81,12 +81,12 @@ package struct Signer: Sendable {
         self.method = method
         key = try PrivateKey.load(path)
         canSign = true
-        try checkKind(path)
+        try checkKeyType(path)
     }
 
     /// Only verifies, with the public key in a PEM file, which can also contain a certificate.
     package init(_ method: SignatureMethod, publicKey path: String) throws(TLSError) {
-        let file = try PEMFile(path, whatFor: "a public key")
+        let file = try PEMFile(path, expecting: "a public key")
         // SAFETY: we own the returned key in both cases.
         var pkey = unsafe PEM_read_bio_PUBKEY(file.bio, nil, nil, nil)
         if unsafe pkey == nil, let certificate = try? Certificate.load(path).first {
@@ -98,10 +98,11 @@ package struct Signer: Sendable {
         self.method = method
         key = unsafe PrivateKey(owning: pkey)
         canSign = false
-        try checkKind(path)
+        try checkKeyType(path)
     }
 
-    private func checkKind(_ path: String) throws(TLSError) {
+    /// Throws unless the key suits the method: an elliptic-curve key for ES, or an RSA key for RS and PS.
+    private func checkKeyType(_ path: String) throws(TLSError) {
         // SAFETY: the key exists and is only read.
         let kind = unsafe EVP_PKEY_get_base_id(key.pkey)
         guard method.family != "HS", kind == (method.family == "ES" ? EVP_PKEY_EC : EVP_PKEY_RSA) else {
@@ -142,14 +143,15 @@ package struct Signer: Sendable {
         }
     }
 
-    private typealias Start = (
+    /// The type of OpenSSL's functions that initialize a context for signing or for verifying.
+    private typealias InitFunction = (
         OpaquePointer?, UnsafeMutablePointer<OpaquePointer?>?, OpaquePointer?, OpaquePointer?, OpaquePointer?
     ) -> Int32
 
     /// Calls `body` with a context for this key and method, and with the bytes to sign or to verify.
     @unsafe
     private func withContext(
-        _ start: Start, _ bytes: ByteView, _ body: (OpaquePointer, UnsafePointer<UInt8>?, Int) -> Bool
+        _ start: InitFunction, _ bytes: ByteView, _ body: (OpaquePointer, UnsafePointer<UInt8>?, Int) -> Bool
     ) -> Bool {
         // SAFETY: `defer` frees the context, to which the parameters belong.
         guard let context = unsafe EVP_MD_CTX_new() else { return false }

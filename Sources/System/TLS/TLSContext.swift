@@ -203,7 +203,7 @@ final class LoadedContext: @unchecked Sendable {
         // SAFETY: this object now owns the context.
         unsafe tls_ctx_set_modes(context)
         _ = unsafe tls_ctx_set_groups(context, "X25519:P-256:P-384:P-521")
-        try setVersions(rules)
+        try setVersionsAndCiphers(rules)
         try setIdentity(files)
         try setTrust(side, files, rules)
         setProtocols(side)
@@ -212,7 +212,8 @@ final class LoadedContext: @unchecked Sendable {
     // SAFETY: this releases our reference. Sessions have their own.
     deinit { unsafe SSL_CTX_free(context) }
 
-    private func setVersions(_ rules: TLSPolicy) throws(TLSError) {
+    /// Validates and applies the policy's TLS versions and cipher suites.
+    private func setVersionsAndCiphers(_ rules: TLSPolicy) throws(TLSError) {
         if let maximum = rules.maximumVersion, maximum < rules.minimumVersion {
             throw TLSError(
                 .badSetting,
@@ -224,12 +225,13 @@ final class LoadedContext: @unchecked Sendable {
         // SAFETY: the context is new, so nothing else uses it yet.
         _ = unsafe tls_ctx_set_min_version(context, rules.minimumVersion.wireNumber)
         _ = unsafe tls_ctx_set_max_version(context, rules.maximumVersion?.wireNumber ?? 0)
+
         var names: [String] = []
         for name in rules.cipherSuites {
             guard let suite = CipherSuite.named(name) else {
                 throw TLSError(.badSetting, "unexpected TLS cipher suite \"\(name)\"")
             }
-            if let known = suite.openSSLName { names.append(known) }
+            if let openSSLName = suite.openSSLName { names.append(openSSLName) }
         }
         if !rules.cipherSuites.isEmpty, names.isEmpty {
             throw TLSError(
@@ -332,12 +334,12 @@ struct RevokedSerials: Sendable {
 
     init(_ path: String) throws(TLSError) {
         guard !path.isEmpty else { return }
-        let file = try PEMFile(path, whatFor: "a certificate revocation list")
+        let file = try PEMFile(path, expecting: "a certificate revocation list")
         // SAFETY: we own the returned list.
         var list = unsafe PEM_read_bio_X509_CRL(file.bio, nil, nil, nil)
         if unsafe list == nil {
-            let again = try PEMFile(path, whatFor: "a certificate revocation list")
-            unsafe list = d2i_X509_CRL_bio(again.bio, nil)
+            let derFile = try PEMFile(path, expecting: "a certificate revocation list")
+            unsafe list = d2i_X509_CRL_bio(derFile.bio, nil)
         }
         OpenSSLErrors.clear()
         guard let list = unsafe list else {

@@ -98,7 +98,10 @@ struct OpenSSLErrors {
             return TLSError(
                 .plainHTTP, "\(operation): the client sent plain HTTP to a TLS port; use https:// in its URL")
         }
-        if let alert { return Self.rejection(operation, alert, sentNoCertificate, isServerOnly) }
+        if let alert {
+            return Self.rejection(
+                operation, alert: alert, sentNoCertificate: sentNoCertificate, isServerOnly: isServerOnly)
+        }
         if has(SSL_R_NO_SHARED_CIPHER) || has(SSL_R_UNSUPPORTED_PROTOCOL) || has(SSL_R_VERSION_TOO_LOW)
             || has(SSL_R_NO_PROTOCOLS_AVAILABLE) || has(SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM)
         {
@@ -123,13 +126,14 @@ struct OpenSSLErrors {
 
     /// Explains the alert with which the peer rejected the connection.
     private static func rejection(
-        _ operation: String, _ alert: Int32, _ sentNoCertificate: Bool, _ isServerOnly: Bool
+        _ operation: String, alert: Int32, sentNoCertificate: Bool, isServerOnly: Bool
     ) -> TLSError {
         // Only TLS 1.3 has an alert for a missing certificate. For older versions, servers send one of these.
-        let isMissing = sentNoCertificate && [SSL_AD_BAD_CERTIFICATE, SSL_AD_HANDSHAKE_FAILURE].contains(alert)
+        let isCertificateMissing =
+            sentNoCertificate && [SSL_AD_BAD_CERTIFICATE, SSL_AD_HANDSHAKE_FAILURE].contains(alert)
         var kind = TLSError.Kind.refusedByPeer
         let meaning: String
-        switch isMissing ? SSL_AD_CERTIFICATE_REQUIRED : alert {
+        switch isCertificateMissing ? SSL_AD_CERTIFICATE_REQUIRED : alert {
         case SSL_AD_UNKNOWN_CA:
             meaning = "it does not trust the CA that signed our certificate; add that CA to its trusted CA file"
         case SSL_AD_DECRYPT_ERROR:

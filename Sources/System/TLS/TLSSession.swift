@@ -205,11 +205,12 @@ package final class TLSSession: @unchecked Sendable {
             return rejection
         }
         // SAFETY: reads a number from this session.
-        let verdict = unsafe SSL_get_verify_result(ssl)
+        let verifyResult = unsafe SSL_get_verify_result(ssl)
         let errors = OpenSSLErrors.drain()
-        if verdict != X509_V_OK, errors.has(SSL_R_CERTIFICATE_VERIFY_FAILED) {
-            return verificationError(operation, verdict: verdict)
+        if verifyResult != X509_V_OK, errors.has(SSL_R_CERTIFICATE_VERIFY_FAILED) {
+            return verificationError(operation, verifyResult: verifyResult)
         }
+
         let sentNoCertificate = side == .client && loaded.chain.isEmpty && peerCertificate != nil
         var isServerOnly = false
         if side == .client, !loaded.chain.isEmpty {
@@ -221,14 +222,15 @@ package final class TLSSession: @unchecked Sendable {
 
     // MARK: Checking the peer
 
-    private func verificationError(_ operation: String, verdict: Int) -> TLSError {
+    /// Explains why OpenSSL rejected the peer's certificate.
+    private func verificationError(_ operation: String, verifyResult: Int) -> TLSError {
         // SAFETY: the returned string is a constant of the library.
-        let reason = unsafe String(cString: X509_verify_cert_error_string(verdict))
+        let reason = unsafe String(cString: X509_verify_cert_error_string(verifyResult))
         let server = host.isEmpty ? "the server" : host
         let subject = side == .server ? "the client's certificate" : "the certificate of \(server)"
         var kind = TLSError.Kind.refusedPeer
         let meaning: String
-        switch Int32(verdict) {
+        switch Int32(verifyResult) {
         case X509_V_ERR_CERT_HAS_EXPIRED: meaning = "it is expired, or this machine's clock is ahead"
         case X509_V_ERR_CERT_NOT_YET_VALID: meaning = "it is not valid yet, or this machine's clock is behind"
         case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH: meaning = nameMismatchAdvice
@@ -261,18 +263,18 @@ package final class TLSSession: @unchecked Sendable {
     /// plaintext (TLS-T3).
     ///
     /// SAFETY: the session is found through the SSL object, which it owns.
-    static let verifyPeer: @convention(c) (Int32, OpaquePointer?) -> Int32 = { isGood, store in
+    static let verifyPeer: @convention(c) (Int32, OpaquePointer?) -> Int32 = { preverified, store in
         guard unsafe X509_STORE_CTX_get_error_depth(store) == 0,
             let ssl = unsafe X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()),
             let data = unsafe SSL_get_ex_data(OpaquePointer(ssl), 0)
-        else { return isGood }
+        else { return preverified }
         let session = unsafe Unmanaged<TLSSession>.fromOpaque(data).takeUnretainedValue()
-        guard isGood == 1 else {
+        guard preverified == 1 else {
             // OpenSSL does not keep a certificate that it rejects, but our error message needs it.
             if let x509 = unsafe X509_STORE_CTX_get0_cert(store), unsafe X509_up_ref(x509) == 1 {
                 session.rejectedCertificate = unsafe Certificate(owning: x509)
             }
-            return isGood
+            return preverified
         }
         // SAFETY: the list exists during the verification.
         let stack = unsafe X509_STORE_CTX_get0_chain(store)
@@ -375,18 +377,18 @@ private final class Pipe {
             { bio, space, size, count in
                 guard let data = unsafe BIO_get_data(bio), let space = unsafe space else { return 0 }
                 let pipe = unsafe Unmanaged<Pipe>.fromOpaque(data).takeUnretainedValue()
-                // SAFETY: at least `taken` bytes are available, and OpenSSL's buffer has space for them.
-                let taken = min(size, pipe.input.count)
-                unsafe count?.pointee = taken
-                guard taken > 0 else {
+                // SAFETY: at least `bytesRead` bytes are available, and OpenSSL's buffer has space for them.
+                let bytesRead = min(size, pipe.input.count)
+                unsafe count?.pointee = bytesRead
+                guard bytesRead > 0 else {
                     // No bytes at the moment; this is not the end of the stream.
                     unsafe tls_bio_retry_read(bio)
                     return 0
                 }
                 unsafe pipe.input.withUnsafeBytes {
-                    unsafe UnsafeMutableRawPointer(space).copyMemory(from: $0.baseAddress!, byteCount: taken)
+                    unsafe UnsafeMutableRawPointer(space).copyMemory(from: $0.baseAddress!, byteCount: bytesRead)
                 }
-                pipe.input = pipe.input.dropFirst(taken)
+                pipe.input = pipe.input.dropFirst(bytesRead)
                 unsafe tls_bio_no_retry(bio)
                 return 1
             })

@@ -68,7 +68,8 @@ package struct TraceFileNames: Sendable {
             if let position = position(ofFileNamed: name) { last = max(last, position.epoch) }
         }
         if try disk.status(of: epochFile) != nil {
-            let text = try disk.contents(of: epochFile, limit: 64).lossyText
+            let maxEpochFileBytes = 64
+            let text = try disk.contents(of: epochFile, limit: maxEpochFileBytes).lossyText
             if let number = UInt64(text.split(separator: "\n").first ?? "") {
                 last = max(last, .init(rawValue: number))
             }

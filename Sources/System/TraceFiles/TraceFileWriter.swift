@@ -21,7 +21,8 @@ package struct TraceFileWriter<D: Disk> {
     private let names: TraceFileNames
     private let epoch: BootEpoch
     let settings: TraceSettings
-    private var number = 1
+    /// The current file's number within this epoch.
+    private var fileNumber = 1
     private var file: D.File
     private var size = 0
     /// The first line of this run.
@@ -42,12 +43,14 @@ package struct TraceFileWriter<D: Disk> {
     /// Appends complete lines, in a new file if the current one would become too long.
     mutating func write(_ lines: ByteView) throws(DiskError) {
         if size > 0, size + lines.count > settings.fileLimitBytes {
-            file = try disk.open(names.traceFile(epoch, number + 1), .replacing)
-            number += 1
+            file = try disk.open(names.traceFile(epoch, fileNumber + 1), .replacing)
+            fileNumber += 1
             size = 0
             try removeOldest()
             try append(headerLine.view)
-            if settings.thinsIdleFiles, number > IdleFiles.completeFiles { thin(number - IdleFiles.completeFiles) }
+            if settings.thinsIdleFiles, fileNumber > IdleFiles.completeFiles {
+                thin(fileNumber - IdleFiles.completeFiles)
+            }
         }
 
         // On the first write, save the first line so later files can repeat it.

@@ -17,7 +17,8 @@ struct TraceLoop<D: Disk>: ~Copyable {
     private let ring: TraceRing
     private var writer: TraceFileWriter<D>
     private let origin: TraceOrigin
-    private var lines: LineTranscoder
+    /// Converts binary records to JSON lines, and holds the current batch.
+    private var transcoder: LineTranscoder
     /// Events that were read from the ring but are in no file, because writing failed.
     private var lost: ClosedRange<EventSequence>?
     /// How many bytes of the ring are converted at once. The JSON lines are about four times as long. Together they
@@ -28,8 +29,11 @@ struct TraceLoop<D: Disk>: ~Copyable {
         self.ring = ring
         self.writer = writer
         self.origin = origin
-        batchBytes = max(1, min(64 << 10, writer.settings.fileLimitBytes / 8))
-        lines = LineTranscoder(origin, into: ByteBuffer(capacity: 1 << 18))
+        let maxBatchBytes = 64 << 10
+        let jsonExpansion = 4
+        // For small files, shrink the batch so that its JSON fills about half of one.
+        batchBytes = max(1, min(maxBatchBytes, writer.settings.fileLimitBytes / (2 * jsonExpansion)))
+        transcoder = LineTranscoder(origin, into: ByteBuffer(capacity: jsonExpansion * maxBatchBytes))
     }
 
     /// Writes all events in the ring to the files.
@@ -37,23 +41,23 @@ struct TraceLoop<D: Disk>: ~Copyable {
         let ring = ring
         var hasMore = true
         while hasMore {
-            lines.buffer.removeAll()
-            // Wall-clock time minus monotonic time.
-            let wallDifference = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.nanosecondsSinceBoot)
+            transcoder.buffer.removeAll()
+            // Frames only carry the monotonic time. Adding this offset converts it to wall-clock time.
+            let wallOffset = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.nanosecondsSinceBoot)
 
             // Convert a batch, preceded by a `gap` event if earlier writes failed.
             var first = EventSequence.none
             var last = EventSequence.none
-            if let lost { appendGap(lost, TraceTime(now: wallDifference)) }
+            if let lost { appendGap(lost, TraceTime(nowWithWallOffset: wallOffset)) }
             hasMore = ring.read(upTo: batchBytes) { kind, monotonic, bytes in
-                let time = TraceTime(monotonic: monotonic, wall: Int64(bitPattern: monotonic) &+ wallDifference)
+                let time = TraceTime(monotonic: monotonic, wall: Int64(bitPattern: monotonic) &+ wallOffset)
                 last = append(kind, bytes, time, first: &first)
             }
             guard last != .none else { continue }
 
             // If the write fails, add this batch to the lost range and carry on.
             do {
-                try writer.write(lines.buffer.view)
+                try writer.write(transcoder.buffer.view)
                 lost = nil
             } catch {
                 lost = (lost?.lowerBound ?? first)...last
@@ -76,7 +80,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
             return range.upperBound
         }
         do {
-            let sequence = try lines.line(bytes, at: time)
+            let sequence = try transcoder.line(bytes, at: time)
             if first == .none { first = sequence }
             return sequence
         } catch {
@@ -85,7 +89,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
     }
 
     private mutating func appendGap(_ range: ClosedRange<EventSequence>, _ time: TraceTime) {
-        lines.line(
+        transcoder.line(
             TraceRecord(
                 member: origin.member, epoch: origin.epoch, sequence: range.upperBound, time: time,
                 event: .gap(Gap(first: range.lowerBound, last: range.upperBound))))
@@ -95,19 +99,19 @@ struct TraceLoop<D: Disk>: ~Copyable {
     /// thread is left to report them.
     mutating func finish() {
         if let lost {
-            lines.buffer.removeAll()
-            let wallDifference = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.nanosecondsSinceBoot)
-            appendGap(lost, TraceTime(now: wallDifference))
-            try? writer.write(lines.buffer.view)
+            transcoder.buffer.removeAll()
+            let wallOffset = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.nanosecondsSinceBoot)
+            appendGap(lost, TraceTime(nowWithWallOffset: wallOffset))
+            try? writer.write(transcoder.buffer.view)
         }
         try? writer.sync()
     }
 }
 
 extension TraceTime {
-    /// The current time. `wallDifference` is wall-clock time minus monotonic time.
-    fileprivate init(now wallDifference: Int64) {
+    /// The current time. `wallOffset` is wall-clock time minus monotonic time.
+    fileprivate init(nowWithWallOffset wallOffset: Int64) {
         let monotonic = SystemClock.nanosecondsSinceBoot
-        self.init(monotonic: monotonic, wall: Int64(bitPattern: monotonic) &+ wallDifference)
+        self.init(monotonic: monotonic, wall: Int64(bitPattern: monotonic) &+ wallOffset)
     }
 }

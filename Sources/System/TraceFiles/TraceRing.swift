@@ -54,6 +54,7 @@ final class TraceRing: @unchecked Sendable {
     private let head = Atomic(0)
     private let tail = Atomic(0)
 
+
     // Only the writer uses these.
     private var written = 0
     /// Whether the writer was given space after `written` for its next record.
@@ -106,10 +107,10 @@ final class TraceRing: @unchecked Sendable {
         guard putGap() else { return nil }
 
         // A frame can't wrap around. If we're too close to the end of the memory, skip the rest and start at the front.
-        let rest = capacity - (written & (capacity - 1))
-        let needed = rest < Self.reservationBytes ? rest + Self.reservationBytes : Self.reservationBytes
+        let bytesToEnd = capacity - (written & (capacity - 1))
+        let needed = bytesToEnd < Self.reservationBytes ? bytesToEnd + Self.reservationBytes : Self.reservationBytes
         guard written + needed - cachedTail <= capacity else { return nil }
-        if rest < Self.reservationBytes { skip(rest) }
+        if bytesToEnd < Self.reservationBytes { skip(bytesToEnd) }
 
         // Offer all the contiguous free space, and work out how far `commit` can go without coming back here.
         let position = written & (capacity - 1)
@@ -149,22 +150,23 @@ final class TraceRing: @unchecked Sendable {
     /// The rare cases of `findSpace`: the ring wraps around, or seems full.
     @inline(never)
     private func findSpaceSlowly(_ needed: Int, at position: Int) -> Int? {
-        let rest = capacity - position
-        let total = needed <= rest ? needed : rest + needed
+        let bytesToEnd = capacity - position
+        // If the frame doesn't fit before the end of the memory, the bytes we skip must be free too.
+        let total = needed <= bytesToEnd ? needed : bytesToEnd + needed
         if written + total - cachedTail > capacity {
             cachedTail = tail.load(ordering: .acquiring)
             guard written + total - cachedTail <= capacity else { return nil }
         }
-        guard needed > rest else { return position }
-        skip(rest)
+        guard needed > bytesToEnd else { return position }
+        skip(bytesToEnd)
         return 0
     }
 
     /// A frame is never split, so if the rest of the memory is too short for it, a `skip` frame fills that rest. Frames
     /// are multiples of 8, so there are at least 8 bytes for length and kind.
-    private func skip(_ rest: Int) {
-        memory.write(littleEndian: Self.lengthAndKind(.skip, rest), at: capacity - rest)
-        written += rest
+    private func skip(_ bytesToEnd: Int) {
+        memory.write(littleEndian: Self.lengthAndKind(.skip, bytesToEnd), at: capacity - bytesToEnd)
+        written += bytesToEnd
     }
 
     /// The size of a frame with header and padding. Unchecked arithmetic is safe here: records are short, and the

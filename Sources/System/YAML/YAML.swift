@@ -104,7 +104,7 @@ private struct YAMLReader: ~Copyable {
         /// The nodes that have an anchor, each with the number of nodes it expands to.
         var anchors: [String: (node: YAMLNode, size: Int)] = [:]
         /// The number of nodes so far, with aliases expanded.
-        var count = 0
+        var nodeCount = 0
     }
 
     private let parser: UnsafeMutablePointer<yaml_parser_t>
@@ -178,8 +178,8 @@ private struct YAMLReader: ~Copyable {
         guard depth < YAML.depthLimit else {
             throw YAMLError(line: line, reason: "nested deeper than \(YAML.depthLimit) levels")
         }
-        let before = state.count
-        state.count += 1
+        let nodesBefore = state.nodeCount
+        state.nodeCount += 1
         let content: YAMLNode.Content
         switch item.event {
         case .text(let text, let isQuoted): content = .text(text, isQuoted: isQuoted)
@@ -194,15 +194,17 @@ private struct YAMLReader: ~Copyable {
             guard let (node, size) = state.anchors[name] else {
                 throw YAMLError(line: line, reason: "unknown anchor '\(name)' referenced")
             }
-            state.count += size
+            // Count everything that the alias expands to (YAML-F3).
+            state.nodeCount += size
             content = node.content
         case .documentStart, .listEnd, .mapEnd, .end: preconditionFailure("libyaml reported an end without a beginning")
         }
-        guard state.count <= YAML.nodeLimit else {
+        guard state.nodeCount <= YAML.nodeLimit else {
             throw YAMLError(line: line, reason: "more than \(YAML.nodeLimit) values, including repeated ones")
         }
         let node = YAMLNode(content: content, line: line)
-        if !item.anchor.isEmpty { state.anchors[item.anchor] = (node, state.count - before) }
+        // Remember an anchored node (`&name`) and its size for later aliases.
+        if !item.anchor.isEmpty { state.anchors[item.anchor] = (node, state.nodeCount - nodesBefore) }
         return node
     }
 
@@ -210,12 +212,12 @@ private struct YAMLReader: ~Copyable {
     private func entries(_ depth: Int, _ state: inout ParseState) throws(YAMLError) -> [YAMLNode.Entry] {
         var entries: [YAMLNode.Entry] = []
         var merged: [YAMLNode.Entry] = []
-        var seen: Set<String> = []
+        var seenKeys: Set<String> = []
         while case let item = try next(), item.event != .mapEnd {
             guard case .text(let key, let isQuoted) = item.event else {
                 throw YAMLError(line: item.line, reason: "a key must be a plain word")
             }
-            guard seen.insert(key).inserted else {
+            guard seenKeys.insert(key).inserted else {
                 throw YAMLError(line: item.line, reason: "the key \"\(key)\" occurs twice in this map")
             }
             let value = try node(try next(), depth: depth + 1, &state)
@@ -225,7 +227,8 @@ private struct YAMLReader: ~Copyable {
                 entries.append(YAMLNode.Entry(key: key, value: value))
             }
         }
-        return entries + merged.filter { seen.insert($0.key).inserted }
+        // Add merged entries only for keys that we don't have yet.
+        return entries + merged.filter { seenKeys.insert($0.key).inserted }
     }
 
     /// Returns the entries that the merge key `<<` brings in from one or more other maps. The enclosing map's own
