@@ -43,6 +43,8 @@ package enum AES {
             authentication: Authentication(tag: data.dropFirst(tagStart).array, associatedData: associated.array))
     }
 
+    /// Decrypts `input` in the given mode, "CBC" or "GCM". Returns nil on any failure. OpenSSL's calls return 1 on
+    /// success.
     private static func decrypt(
         _ input: [UInt8], mode: String, key: [UInt8], iv: [UInt8], authentication: Authentication? = nil
     ) -> ByteSlice? {

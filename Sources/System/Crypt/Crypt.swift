@@ -28,6 +28,7 @@ package enum Bcrypt {
     /// etcd's default.
     package static let defaultCost = 10
     private static let saltBytes = 16
+    /// The length of the text shown above, including the version, cost and salt.
     private static let storedHashBytes = 60
 
     /// The hash of a password in the format shown above. `salt` must be 16 random bytes (Crypt-Y1). Returns nil if the
@@ -71,6 +72,7 @@ package enum Bcrypt {
         return cost
     }
 
+    /// Hashes a password with the version, cost and salt at the start of `setting`, which may be a whole stored hash.
     private static func crypt(_ password: ByteView, setting: String) -> String? {
         // bcrypt only uses the first 72 bytes. Truncate here, because libxcrypt rejects passwords of 512 bytes or more.
         let password = password.prefix(min(password.count, 72))
@@ -84,6 +86,7 @@ package enum Bcrypt {
         // SAFETY: both strings are terminated by a zero. The result is in `scratch` and is copied before that is freed.
         guard let result = unsafe crypt_r(phrase, setting, scratch) else { return nil }
         let text = unsafe String(cString: result)
+        // libxcrypt can also report failure by returning a string that isn't a hash, such as "*0".
         return text.hasPrefix("$2") ? text : nil
     }
 }

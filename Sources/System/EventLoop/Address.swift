@@ -31,6 +31,7 @@ package enum Endpoint: Hashable, Sendable, CustomStringConvertible {
             return
         }
 
+        // The port follows the last colon. An IPv6 address has colons of its own, so it must be in brackets.
         guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
             return nil
         }
@@ -50,6 +51,7 @@ package enum Endpoint: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
+    /// Compares bytes. Swift's string equality would treat different Unicode spellings of a name as equal.
     package static func == (left: Endpoint, right: Endpoint) -> Bool {
         left.description.exact == right.description.exact
     }
@@ -132,7 +134,7 @@ package struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Uses the resolver of the system, which may block.
+    /// Resolves a host name with the system's resolver, which may block. Every failure is reported as an unknown host.
     static func lookUp(host: String, port: UInt16) throws(SystemError) -> [SocketAddress] {
         // SAFETY: the list is valid until freeaddrinfo, which `defer` calls at the end. The addresses are copied
         // before.
@@ -172,6 +174,7 @@ package struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
     /// The IP address without the port. Nil for a Unix socket.
     package var host: String? {
         guard unixPath == nil, !bytes.isEmpty else { return nil }
+        // This is enough for the longest IPv6 address, which has 45 characters.
         var text = [CChar](repeating: 0, count: 64)
         // SAFETY: libuv reads one address of the type that it names, and writes at most 64 bytes of text.
         let status = unsafe withSockaddr { unsafe uv_ip_name($0, &text, 64) }
@@ -183,7 +186,7 @@ package struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
         return isMappedIPv4 ? String(host.dropFirst(mappedPrefix.count)) : host
     }
 
-    /// 0 for a Unix socket. The port is at the same position in IPv4 and IPv6 addresses, in big-endian order.
+    /// The TCP port, or 0 for a Unix socket. Both IPv4 and IPv6 addresses store it big-endian in bytes 2 and 3.
     package var port: UInt16 { bytes.count < 4 ? 0 : UInt16(bytes[2]) << 8 | UInt16(bytes[3]) }
 
     package var description: String {

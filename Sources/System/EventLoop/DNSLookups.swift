@@ -30,6 +30,7 @@ struct DNSLookups {
     fileprivate var replies: Mailbox<LookupReply>?
 }
 
+/// What a lookup thread sends back to the loop. The answer's type is erased so all lookups can share a mailbox.
 private struct LookupReply: Sendable {
     let question: ByteSlice
     let answer: (any Sendable)?
@@ -46,8 +47,8 @@ extension EventLoop {
         }
     }
 
-    /// Runs `ask` on a new thread, unless another caller is already waiting for the same `question`. Passes the answer
-    /// to `done` on this loop, or nil if no thread was available. `close` abandons unanswered questions.
+    /// Runs `performLookup` on a new thread, unless another caller is already waiting for the same `question`. Passes
+    /// the answer to `done` on this loop, or nil if no thread was available. `close` abandons unanswered questions.
     package func lookUp<Answer: Sendable>(
         _ question: String, _ performLookup: @escaping @Sendable () -> Answer?, then done: @escaping (Answer?) -> Void
     ) {
@@ -56,6 +57,8 @@ extension EventLoop {
         lookups.waiting[question, default: []].append { done($0 as? Answer) }
         guard isNew else { return }
 
+        // We're the first to ask, so start a thread. If we can't, the failure also goes through the mailbox, so `done`
+        // is never called before we return.
         let replies = lookups.replies ?? Mailbox(on: self) { [unowned self] in deliver($0) }
         lookups.replies = replies
         let work: @Sendable () -> Void = { replies.post(LookupReply(question: question, answer: performLookup())) }
@@ -63,6 +66,7 @@ extension EventLoop {
         if !hasStarted { replies.post(LookupReply(question: question, answer: nil)) }
     }
 
+    /// Passes each answer to every caller that's waiting for it.
     private func deliver(_ replies: [LookupReply]) {
         for reply in replies {
             for done in lookups.waiting.removeValue(forKey: reply.question) ?? [] { done(reply.answer) }

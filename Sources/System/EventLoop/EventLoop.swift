@@ -62,10 +62,14 @@ package protocol TurnParticipant: AnyObject {
 @safe
 package final class EventLoop {
     let uv: UnsafeMutablePointer<uv_loop_t>
+    /// libuv runs a prepare handle just before it waits for I/O, and a check handle just after handling that I/O.
     private let prepare: UnsafeMutablePointer<uv_prepare_t>
     private let check: UnsafeMutablePointer<uv_check_t>
+    /// Active while work is left over (see `skipWait`).
     private let idle: UnsafeMutablePointer<uv_idle_t>
+    /// The objects to call at the end of this turn.
     private var participants: [any TurnParticipant] = []
+    /// The sockets that have output to flush.
     private var dirtySockets: [Socket] = []
     var budgets = TurnBudgets()
     var deferredWork = DeferredWork()
@@ -173,6 +177,7 @@ package final class EventLoop {
         precondition(status == 0, "EventLoop-L4: a handle outlived its loop: \(SystemError.text(status))")
     }
 
+    /// Closes one handle for `close`: directly if it's the loop's own, or else through its owner.
     private func closeWhileWalking(_ handle: UnsafeMutablePointer<uv_handle_t>) {
         if unsafe handle.pointee.type == UV_PREPARE || handle.pointee.type == UV_CHECK
             || handle.pointee.type == UV_IDLE
@@ -191,6 +196,7 @@ package final class EventLoop {
 
     /// Nanoseconds on a monotonic clock that is read when a turn begins and after each read of a socket.
     package var now: UInt64 {
+        // libuv counts in milliseconds.
         // SAFETY: as in `run`. This reads a field of the loop.
         unsafe uv_now(uv) * 1_000_000
     }
@@ -242,13 +248,14 @@ package final class EventLoop {
         stopIfRequested()
     }
 
+    /// Runs after the sockets have been read.
     private func finishReading() {
         finishTurn()
         measureTurn(hasWaited: true)
         stopIfRequested()
     }
 
-    /// Runs after the timers and after reading (EventLoop-L3).
+    /// Processes batched work and flushes output until nothing is left or the budgets are spent (EventLoop-L3).
     private func finishTurn() {
         var unfinishedSockets: [Socket] = []
         processCollectedWork()
@@ -259,6 +266,7 @@ package final class EventLoop {
             var sockets = dirtySockets
             dirtySockets.removeAll()
             for socket in sockets where socket.isDirty {
+                // Peer connections carry Raft's heartbeats, so they're flushed even if the output budget is spent.
                 let mayWrite = socket.isPeerConnection || !budgets.output.isSpent
                 let hasMoreOutput = !mayWrite || socket.flush()
                 if hasMoreOutput { unfinishedSockets.append(socket) }

@@ -7,8 +7,8 @@
 // a spare descriptor to accept and close such connections. HTTPLimits.swift caps the number of connections so that it
 // doesn't come to that.
 //
-// A listener can pause accepting until the process is ready. libuv then accepts just one connection and waits for
-// `acceptOne` to take it. The rest queue in the kernel, so any number of waiting clients costs one file descriptor.
+// A listener can pause accepting until the process is ready. libuv then accepts just one connection and waits for us to
+// take it. The rest queue in the kernel, so any number of waiting clients costs one file descriptor.
 //
 // READ NEXT  Address.swift
 
@@ -61,6 +61,7 @@ package final class Listener: HandleOwner {
                 let listener = unsafe Unmanaged<Listener>.fromOpaque(stream!.pointee.data).takeUnretainedValue()
                 guard status == 0 else { return }
                 listener.hasPendingConnection = true
+                // Accept now, or in a later turn if this one has spent its input budget.
                 let loop = listener.loop
                 if loop.admitsInput { listener.resume() } else { loop.deferredWork.listeners.append(listener) }
             }

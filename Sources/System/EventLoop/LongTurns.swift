@@ -28,17 +28,23 @@ import Work
 struct TurnBudgets {
     private static let limits = WorkLimits { EventLoop.preciseNow }
 
+    /// For reading and parsing client input, and accepting connections.
     var input = limits.budget(limits.turn)
     /// Has no time limit, since that would also count the time spent serving clients between two peer reads.
     var peerInput = Budget(2 * limits.turn)
+    /// For starting requests through `admit`, and for work batched until the end of the turn.
     var work = limits.budget(limits.turn)
+    /// For writing to sockets.
     var output = limits.budget(limits.turn)
 }
 
 /// What has to wait for a later turn.
 struct DeferredWork {
+    /// Sockets with unread or unprocessed input, oldest first.
     var sockets = Queue<Socket>()
+    /// Listeners with a connection waiting to be accepted.
     var listeners: [Listener] = []
+    /// Calls queued by `admit`, grouped by owner.
     var work = FairQueue<ObjectIdentifier, () -> Void>()
 
     var isEmpty: Bool { sockets.isEmpty && listeners.isEmpty && work.isEmpty }

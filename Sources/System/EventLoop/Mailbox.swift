@@ -77,6 +77,7 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
     private struct Shared: Sendable {
         var messages: [Message] = []
         var isOpen = true
+        /// Set when the last reference to the `Mailbox` is released.
         var isAbandoned = false
     }
 
@@ -109,6 +110,8 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
 
     func post(contentsOf batch: [Message]) { post { $0 += batch } }
 
+    /// Calls `add` on the queue under the lock. Only wakes the loop if the queue was empty, since otherwise a wakeup is
+    /// already on its way (EventLoop-M2).
     private func post(_ add: (inout [Message]) -> Void) {
         let isFirst = shared.withLock { shared in
             guard shared.isOpen else { return false }
@@ -128,6 +131,7 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
         var batch: [Message] = []
         swap(&batch, &self.batch)
 
+        // Swap our empty list for the senders' list, so we can process the messages without holding the lock.
         let isAbandoned = shared.withLock { shared in
             swap(&shared.messages, &batch)
             return shared.isAbandoned

@@ -19,6 +19,8 @@ extension EventLoop {
     package func offload<Result: Sendable>(
         _ work: @escaping @Sendable () -> Result, then done: @escaping (Result) -> Void
     ) {
+        // libuv's callbacks can't be generic, so the job hides the result's type: `work` captures the result in
+        // `finish`.
         let job = OffloadedJob(work: {}, finish: {})
         job.work = { [unowned(unsafe) job] in
             let result = work()
@@ -90,6 +92,7 @@ package final class Handover<Value: ~Copyable>: @unchecked Sendable {
 
     package init(_ value: consuming Value) { self.value = consume value }
 
+    /// Moves the value out. Later calls return nil.
     package func take() -> Value? { value.take() }
 }
 

@@ -14,15 +14,18 @@
 internal import CResolver
 internal import CUV
 
+/// A DNS SRV record: one server that provides a service.
 package struct ServiceRecord: Hashable, Sendable {
     /// Clients should use the servers with the lowest priority that are running.
     package let priority: Int
     package let port: UInt16
+    /// The server's host name.
     package let target: String
 
     /// Uses the resolver of the system, which may block for seconds. Call it at startup or inside `EventLoop.lookUp`.
     /// The records are sorted, because DNS returns them in a different order each time.
     package static func lookUp(_ name: String) throws(SystemError) -> [ServiceRecord] {
+        // The C shim decodes the DNS response into one line of text per record.
         var text = [CChar](repeating: 0, count: 16 * 1024)
         // SAFETY: the function writes at most `count` bytes and keeps no pointer.
         let length = unsafe resolver_services(name, &text, Int32(text.count))

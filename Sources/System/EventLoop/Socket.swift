@@ -82,6 +82,7 @@ package final class Socket: HandleOwner {
     /// The address of the peer.
     package private(set) var peer: SocketAddress
     private let handle: UnsafeMutableRawPointer
+    /// Output that the kernel hasn't accepted yet.
     private var unsent = ByteBuffer()
     /// libuv's request to write `unsent`, or nil if no write is in progress.
     private var pendingWrite: UnsafeMutablePointer<uv_write_t>?
@@ -95,6 +96,7 @@ package final class Socket: HandleOwner {
     private var isReadDeferred = false
     /// Processes the rest of the last read.
     private var postponed: (() -> Void)?
+    /// Whether we want input. This stays true while a read is deferred.
     private var isReading = false
     private var isConnected: Bool
     /// Set by `close`. The handle must not be used any more.
@@ -105,6 +107,7 @@ package final class Socket: HandleOwner {
     private var hasShutDown = false
     /// The number of bytes discarded since `finish`.
     private var discardedBytes = 0
+    /// Why the socket was closed, kept until we notify the handler.
     private var error: SystemError?
     /// After `finish`, the timeout that closes the socket if the peer stalls.
     private var lingerDeadline: Deadline?
@@ -185,6 +188,7 @@ package final class Socket: HandleOwner {
         return status
     }
 
+    /// Configures an accepted connection and records its peer's address.
     private func finishAccepting() {
         setTCPOptions()
         guard unsafe stream.pointee.type == UV_TCP else { return }
@@ -219,12 +223,14 @@ package final class Socket: HandleOwner {
 
     // MARK: Reading
 
+    /// Starts or resumes passing input to the handler.
     package func startReading() {
         guard !isReading, !isClosing else { return }
         isReading = true
         if postponed == nil { awaitInput() }
     }
 
+    /// Has libuv watch the socket. For each read, it calls one function to get a buffer and another with the result.
     private func awaitInput() {
         // SAFETY: the callers have checked that the socket is not closing, so the handle exists. The callbacks find
         // this object through it (EventLoop-L4).
@@ -258,6 +264,7 @@ package final class Socket: HandleOwner {
         return isPeerConnection ? loop.budgets.peerInput.isSpent : loop.budgets.input.isSpent
     }
 
+    /// Charges the input budget for this kind of connection.
     private func spend(_ units: Int) {
         if isPeerConnection { loop.budgets.peerInput.spend(units) } else { loop.budgets.input.spend(units) }
     }
@@ -303,6 +310,7 @@ package final class Socket: HandleOwner {
     private func finishRead(_ count: Int) {
         guard !isClosing, count != 0 else { return }
         loop.updateTime()
+        // EOF or an error usually means tearing down the connection, which we charge as two requests.
         spend(count > 0 ? Cost.systemCall : 2 * Cost.request)
         if count > 0 {
             // Charge for the bytes afterwards, or the handler might find the budget spent before it has parsed them.
@@ -325,6 +333,7 @@ package final class Socket: HandleOwner {
         }
     }
 
+    /// Reads into the loop's buffer without blocking or going through libuv. Returns the result of `recv(2)`.
     private func receive() -> Int {
         var descriptor: uv_os_fd_t = -1
         // SAFETY: the caller has checked that the socket is not closing, so the handle and its descriptor are open.
@@ -333,6 +342,7 @@ package final class Socket: HandleOwner {
         return unsafe recv(descriptor, loop.readBuffer, EventLoop.readBytes, Int32(MSG_DONTWAIT))
     }
 
+    /// Drops input that arrives after `finish`, and closes the socket if there's too much of it.
     private func discard(_ count: Int) {
         discardedBytes += count
         if discardedBytes > Self.lingerBytes { close() }
@@ -355,10 +365,13 @@ package final class Socket: HandleOwner {
             return false
         }
 
+        // Collect the output in the loop's shared buffer and write it. If the kernel only takes part of it,
+        // `finishWrite` will request the next flush.
         var hasMore = handler.socket(self, produce: &output, limit: Self.flushBytes)
         loop.budgets.output.spend(Cost.systemCall, bytes: output.count)
         // The handler may have closed the socket in `produce`.
         if !isClosing, !output.isEmpty { hasMore = write(output.view) && hasMore }
+        // Hand the buffer back, shrinking it if a large message made it grow.
         output.removeAll()
         output.shrink(to: 2 * Self.flushBytes)
         loop.scratch = consume output
@@ -366,7 +379,7 @@ package final class Socket: HandleOwner {
         return hasMore && !isClosing
     }
 
-    /// Returns true if the kernel accepted all bytes.
+    /// Writes as much as the kernel accepts right now and queues the rest. Returns true if it accepted everything.
     private func write(_ bytes: ByteView) -> Bool {
         let written = unsafe bytes.withUnsafeBytes { raw in
             // SAFETY: `flush` checked that the socket is not closing. uv_try_write makes one system call, reads the
@@ -385,6 +398,7 @@ package final class Socket: HandleOwner {
             return false
         }
 
+        // The kernel's buffer is full. Copy the rest, because other sockets will reuse the buffer that `bytes` is in.
         if written > 0 { lastWriteProgress = loop.now }
         unsent.append(bytes.dropFirst(max(written, 0)))
         reportUnsent?(unsent.count)
@@ -420,6 +434,7 @@ package final class Socket: HandleOwner {
         }
     }
 
+    /// Called when the write of `unsent` completes or fails. On success, the handler may produce more output.
     private func finishWrite(_ status: Int32) {
         // SAFETY: the callback has already freed the request, so only clear the pointer.
         unsafe pendingWrite = nil

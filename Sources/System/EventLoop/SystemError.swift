@@ -33,6 +33,7 @@ package struct SystemError: Error, Hashable, Sendable, CustomStringConvertible {
     /// Whether another process already uses the address.
     package var isAddressInUse: Bool { code == UV_EADDRINUSE.rawValue }
 
+    /// Advice for the operator, if this is a common error.
     private var remedy: String? {
         switch code {
         case UV_EADDRINUSE.rawValue:

@@ -29,8 +29,9 @@ import Work
 /// A timeout that can be armed again and again without allocating memory, because it is itself the element of the
 /// linked list. The wheel retains it while it is armed.
 package final class Deadline {
+    /// When the deadline fires, in ticks of the loop's clock.
     fileprivate var dueTick: UInt64 = 0
-    /// Negative while the deadline is not in a list.
+    /// The index of the slot that holds this deadline, or `idle` or `due` if it isn't in one.
     fileprivate var slot = Deadline.idle
     fileprivate var next: Deadline?
     // SAFETY: set only while this deadline is armed, to the previous element of the same list, which the list retains.
@@ -39,6 +40,7 @@ package final class Deadline {
     /// Called on the loop when the deadline fires. Usually refers weakly to its owner.
     package var action: (() -> Void)?
 
+    /// The deadline isn't armed.
     fileprivate static let idle = -1
     /// The deadline is due in this turn, and its action has not been called yet.
     fileprivate static let due = -2
@@ -60,12 +62,13 @@ package final class TimingWheel {
     /// How many deadlines may fire in one event loop iteration, counting each as one request.
     private static let maxFiredPerTurn = WorkLimits().turn / Cost.request
     private let slotCount: UInt64
+    /// The head of each slot's linked list.
     private var slots: [Deadline?]
     private unowned let loop: EventLoop
     /// The last tick whose slot has been processed.
     private var currentTick: UInt64
     private var timer: Timer!
-    /// The time for which the timer is set, in units of `tick`. `.max` if it is stopped.
+    /// The time for which the timer is set, in ticks. `.max` if it is stopped.
     private var wakeupTick = UInt64.max
     /// The number of armed deadlines.
     package private(set) var count = 0

@@ -74,6 +74,7 @@ package final class Faults: Sendable {
 
     private struct Table: Sendable {
         var active: [Int: Fault] = [:]
+        /// The number given to the most recent fault.
         var lastNumber = 0
     }
 
@@ -135,6 +136,7 @@ package final class Faults: Sendable {
         let startedAt = SystemClock.monotonicNanoseconds
         // Nobody signals this. We only use its timeout to sleep.
         let alarm = BinarySemaphore()
+        // Poll the table instead of sleeping once, because faults may be added or removed while we wait.
         while true {
             let faults = active.values
             if faults.contains(where: { $0.kind == .failDisk }) { throw SyncFailure() }

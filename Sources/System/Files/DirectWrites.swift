@@ -53,6 +53,7 @@ struct DirectWrites: ~Copyable {
     // SAFETY: `block` is nil or comes from calloc, and nothing else frees it.
     deinit { unsafe free(block) }
 
+    /// Writes `pages` directly if they're small enough and the file system allows it, or else through the page cache.
     mutating func write(_ pages: ByteView, at offset: Int, to file: OpenFile) throws(DiskError) {
         if pages.count <= Self.maxDirectBytes, !isUnsupported {
             if try writeDirectly(pages, at: offset, to: file) { return }
@@ -91,16 +92,19 @@ struct DirectWrites: ~Copyable {
         do {
             try file.write(unsafe ByteView(unsafeStart: memory.baseAddress!, count: end - offset), at: offset)
         } catch {
+            // EINVAL means that the file system doesn't accept this direct write.
             guard error.code == EINVAL else { throw error }
             return false
         }
         return true
     }
 
+    /// Returns the aligned buffer for direct writes, allocating it on first use.
     private mutating func alignedMemory() -> UnsafeMutableRawBufferPointer {
         let count = Self.maxDirectBytes + Self.zeroBytes
         if unsafe block == nil { unsafe block = calloc(1, count + Self.alignment) }
         guard let block = unsafe block else { preconditionFailure("out of memory for a direct write") }
+        // The distance from `block` to the next multiple of `alignment`.
         let padding = -Int(bitPattern: block) & (Self.alignment - 1)
         // SAFETY: the block is `alignment` bytes longer than the part that is returned.
         return unsafe .init(start: block + padding, count: count)

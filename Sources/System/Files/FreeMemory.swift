@@ -64,6 +64,7 @@ package struct FreeMemory: Sendable {
     package func discard() {
         let page = Int(getpagesize())
         for block in blocks {
+            // Round both ends inward to page boundaries.
             let first = (block.lowerBound + page - 1) / page * page
             let end = block.upperBound / page * page
             for start in stride(from: first, to: end, by: Self.chunkBytes) {

@@ -34,6 +34,7 @@ import Synchronization
 package final class MappedFile: FileMapping, @unchecked Sendable {
     private let file: OpenFile
     private let base: UnsafeRawPointer
+    /// The file's size in bytes when we last checked it.
     private let readable: Atomic<Int>
     /// The size of the reserved address range, in bytes.
     package let reservation: Int
@@ -92,6 +93,7 @@ package final class MappedFile: FileMapping, @unchecked Sendable {
     /// records the event (CFiles/bus.c). The reader continues with zeroes, which the check of a page's header rejects.
     package var wasTruncated: Bool { files_guard_was_hit(guardNumber) }
 
+    /// Updates `count` to the file's current size and returns it. Throws if the file has outgrown the reservation.
     package func updateCount() throws(DiskError) -> Int {
         let size = try file.size()
         guard size <= reservation else { throw DiskError(.mmap, file.path, .tooLarge) }

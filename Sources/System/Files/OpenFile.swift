@@ -52,6 +52,7 @@ package final class OpenFile: DiskFile, Sendable {
 
     // MARK: Bytes
 
+    /// Appends `count` bytes to `buffer`, or fewer if the file ends first. Returns how many were read.
     package func read(_ count: Int, at offset: Int, into buffer: inout ByteBuffer) throws(DiskError) -> Int {
         precondition(count >= 0 && offset >= 0, "Files-S3: reading \(count) bytes at \(offset)")
         var done = 0
@@ -85,6 +86,7 @@ package final class OpenFile: DiskFile, Sendable {
         }
     }
 
+    /// Writes the pages at the end of a log, bypassing the page cache for small writes (DirectWrites.swift).
     package func write(lastPages pages: ByteView, at offset: Int) throws(DiskError) {
         // Without syncs, the page cache is much faster than the device.
         guard syncs else { return try write(pages, at: offset) }
@@ -113,6 +115,7 @@ package final class OpenFile: DiskFile, Sendable {
         var position = offset
         var next = 0
         while next < pieces.count {
+            // Group as many pieces as one system call should write.
             let first = next
             var groupBytes = 0
             while next < min(first + Self.maxPiecesPerWrite, pieces.count), groupBytes < Self.targetBytesPerWrite {

@@ -47,6 +47,7 @@ package final class PipedProcess {
 
     /// Starts the program at this path. The caller must ignore SIGPIPE.
     package init(_ path: String) throws(DiskError) {
+        // Create the four pipes. The child gets its own copies of its ends, so we close ours on the way out.
         var childEnds: [Int32] = []
         defer { for end in childEnds { close(end) } }
         for index in Pipe.input...Pipe.lifeline {
@@ -68,6 +69,7 @@ package final class PipedProcess {
     }
 
     deinit {
+        // Closing the lifeline makes the supervisor kill the child and exit.
         for pipe in pipes { close(pipe.fd) }
         _ = ChildProcess.wait(for: supervisor)
     }

@@ -186,6 +186,7 @@ package enum ThisProcess {
 
     /// Ends the process with the signal that it has received. Call this after cleaning up.
     package static func terminate(bySignal number: Int32) -> Never {
+        // Process 1 can't be killed by its own signal (see the file header).
         guard id != 1 else { exit(0) }
         signal(number, SIG_DFL)
         kill(id, number)

@@ -48,6 +48,7 @@ package final class WorkerThread: Sendable {
         return true
     }
 
+    /// Creates and names a thread, or returns nil on failure. Linux limits thread names to 15 bytes.
     private static func start(_ name: String, _ body: @escaping @Sendable () -> Void) -> pthread_t? {
         var created = pthread_t()
         let work = unsafe Unmanaged.passRetained(Work(body))

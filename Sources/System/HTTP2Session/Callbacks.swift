@@ -36,6 +36,7 @@ final class SessionTemplate: @unchecked Sendable {
     let clientOptions: OpaquePointer
     let serverOptions: OpaquePointer
 
+    /// Creates the nghttp2 options that clients and servers have in common.
     private static func makeOptions() -> OpaquePointer {
         var option: OpaquePointer?
         // SAFETY: nghttp2 allocates the object, which contains only numbers. It is never freed.
@@ -85,6 +86,7 @@ final class SessionTemplate: @unchecked Sendable {
         unsafe nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, frameSent)
         unsafe nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, streamClosed)
         unsafe nghttp2_session_callbacks_set_send_data_callback(callbacks, sendBody)
+        // Discard frames of unknown types. `frameBegan` has already reported them.
         // SAFETY: as above; these two functions do not use their arguments.
         unsafe nghttp2_session_callbacks_set_unpack_extension_callback(callbacks) { _, _, _, _ in
             Int32(NGHTTP2_ERR_CANCEL.rawValue)
@@ -168,6 +170,8 @@ extension HTTP2Session {
         }
     }
 
+    /// Passes trailers to the stream's handler. A server validates them first, and resets the stream if they're
+    /// invalid.
     private func finishTrailers(_ stream: HTTP2Stream, _ list: HeaderList, isEnd: Bool) {
         if !isClient {
             let areValid = isEnd && HeadRules.areValidTrailers(list) && stream.bodyIsComplete
@@ -176,6 +180,7 @@ extension HTTP2Session {
         if isEnd { stream.handler?.stream(stream, receivedEnd: list) }
     }
 
+    /// Passes a response's head to the stream's handler, or validates a request's head and passes it to the delegate.
     private func finishHead(_ stream: HTTP2Stream, _ list: HeaderList, isEnd: Bool) {
         if !isClient, !validateRequest(stream, list, isEnd: isEnd) { return reset(stream, .protocolError) }
         // Skip interim (1xx) responses. The final head is still to come.
@@ -200,12 +205,14 @@ extension HTTP2Session {
         return !isEnd || stream.bodyIsComplete
     }
 
+    /// Passes part of a body to the stream's handler, and reopens the flow-control windows.
     fileprivate func addBody(_ id: Int32, _ bytes: ByteView, isLast: Bool) {
         // The connection's window always opens at once, so that one slow stream cannot stop the others.
         // SAFETY: here and below, only numbers are passed. nghttp2 allows both calls within a callback
         // (HTTP2Session-H1).
         _ = unsafe nghttp2_session_consume_connection(raw, bytes.count)
         withStream(id) { stream in
+            // A body that's longer than its content-length is malformed (RFC 9113, 8.1.1).
             if let awaited = stream.awaitedBytes {
                 stream.awaitedBytes = awaited - bytes.count
                 if awaited < bytes.count { return reset(stream, .protocolError) }
@@ -216,6 +223,7 @@ extension HTTP2Session {
         }
     }
 
+    /// Reports the end of a body, or resets the stream if the body doesn't match its content-length.
     fileprivate func endBody(_ id: Int32) {
         withStream(id) { stream in
             if !stream.bodyIsComplete { return reset(stream, .protocolError) }
@@ -349,12 +357,14 @@ let offerBody: nghttp2_data_source_read_callback = { _, _, _, length, flags, sou
         // SAFETY: see above. Nothing in this closure closes the stream.
         return unsafe Unmanaged<HTTP2Stream>.fromOpaque(source!.pointee.ptr)._withUnsafeGuaranteedRef { stream in
             let offered = min(length, stream.outgoingBytes)
+            // There's nothing to send yet. nghttp2 won't ask again until we resume the stream.
             if offered == 0, !stream.isFinished {
                 stream.isDeferred = true
                 return Int(NGHTTP2_ERR_DEFERRED.rawValue)
             }
             // SAFETY: `flags` is an output parameter of nghttp2.
             unsafe flags!.pointee |= NGHTTP2_DATA_FLAG_NO_COPY.rawValue
+            // This is the last DATA frame. If there are trailers, they end the stream instead of this frame.
             if stream.isFinished, offered == stream.outgoingBytes {
                 unsafe flags!.pointee |= NGHTTP2_DATA_FLAG_EOF.rawValue
                 if session.submitTrailers(of: stream) {

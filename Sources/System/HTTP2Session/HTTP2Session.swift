@@ -153,12 +153,14 @@ package final class HTTP2Session {
     /// The most DATA frames that one `produce` writes. A byte limit alone wouldn't bound the work for tiny frames.
     private static let maxFramesPerFlush = 1_000
 
+    /// The underlying nghttp2 session.
     let raw: OpaquePointer
     /// The allocator for nghttp2; nil for malloc. Retained, because nghttp2 uses it until it is freed.
     private let memory: SessionMemory?
     let isClient: Bool
     /// During `produce`, the caller's buffer.
     var output = ByteBuffer()
+    /// During `produce`, the size of `output` in bytes at which to stop.
     var outputLimit = 0
     var isOutputFull: Bool { output.count >= outputLimit || producedFrames >= Self.maxFramesPerFlush }
     /// Scratch space for passing a header list to nghttp2.
@@ -215,6 +217,8 @@ package final class HTTP2Session {
     // SAFETY: streams in the list are retained by `adopt`, and are removed by `forget` before they are released.
     private var firstStream: Unmanaged<HTTP2Stream>?
 
+    /// Queues our SETTINGS frame, and sets the connection's flow-control window (stream 0), which SETTINGS can't
+    /// change.
     private func sendSettings(_ options: Options) {
         var settings: [nghttp2_settings_entry] = []
         func set(_ id: nghttp2_settings_id, _ value: UInt32) {
@@ -301,6 +305,7 @@ package final class HTTP2Session {
         unsafe delegate.sessionHasOutput(self)
     }
 
+    /// Translates an nghttp2 error into a failure with the matching GOAWAY code.
     func failure(_ status: Int32) -> HTTP2Failure {
         // SAFETY: nghttp2 returns a constant string.
         let message = unsafe String(cString: nghttp2_strerror(status))
@@ -327,6 +332,7 @@ package final class HTTP2Session {
             if !hasBody { return unsafe nghttp2_submit_request(raw, nil, fields, count, nil, context) }
             return unsafe nghttp2_submit_request(raw, nil, fields, count, &provider, context)
         }
+        // nghttp2 returns the new stream's ID, or a negative error.
         guard status == stream.id else { throw failure(status) }
         if !hasBody { stream.isFinished = true }
         unsafe _ = adopt(stream)
@@ -370,6 +376,7 @@ package final class HTTP2Session {
         reportOutput()
     }
 
+    /// Queues the stream's trailers. Returns false if it has none or nghttp2 rejects them.
     func submitTrailers(of stream: HTTP2Stream) -> Bool {
         if let immortal = stream.immortalTrailers {
             // SAFETY: as in `respond`.
@@ -382,6 +389,7 @@ package final class HTTP2Session {
         } == 0
     }
 
+    /// Tells nghttp2 that a deferred stream has something to send again.
     func resume(_ stream: HTTP2Stream) {
         stream.isDeferred = false
         // SAFETY: passes only the stream's number. For an unknown number, nghttp2 returns an error and does nothing.
@@ -389,12 +397,14 @@ package final class HTTP2Session {
         reportOutput()
     }
 
+    /// Reopens the stream's flow-control window by `count` bytes.
     func consume(_ stream: HTTP2Stream, _ count: Int) {
         // SAFETY: as in `resume`.
         _ = unsafe nghttp2_session_consume_stream(raw, stream.id, count)
         reportOutput()
     }
 
+    /// Queues an RST_STREAM frame for the stream.
     func reset(_ stream: HTTP2Stream, _ code: HTTP2ErrorCode) {
         // SAFETY: as in `resume`. The stream is closed and released when the frame has been sent.
         _ = unsafe nghttp2_submit_rst_stream(raw, UInt8(NGHTTP2_FLAG_NONE.rawValue), stream.id, code.rawValue)
@@ -556,6 +566,8 @@ package final class HTTP2Session {
 
     // MARK: nghttp2's form of a header list
 
+    /// Calls `body` with the list as an array of nghttp2 fields, and their count.
+    ///
     /// SAFETY: the fields passed to `body` are valid until it returns. Their flags make nghttp2 copy them.
     @unsafe
     private func withFields(
@@ -577,6 +589,8 @@ package final class HTTP2Session {
         return withExtendedLifetime(list) { unsafe body(fields, index) }
     }
 
+    /// Returns the callback and context through which nghttp2 asks for the stream's body.
+    ///
     /// SAFETY: the pointer is not counted. Callers that pass it to nghttp2 must ensure that the stream outlives its
     /// use.
     @unsafe

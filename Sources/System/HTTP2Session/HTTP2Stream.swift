@@ -62,7 +62,9 @@ package final class HTTP2Stream {
     var awaitedBytes: Int?
     var bodyIsComplete: Bool { awaitedBytes == nil || awaitedBytes == 0 }
 
+    /// The body bytes waiting to be sent.
     var outgoing = ByteBuffer(capacity: 256)
+    /// The trailers to send after the body. At most one of these two is set.
     var trailers: HeaderList?
     var immortalTrailers: ImmortalHeaders?
     /// Set by `finish`. The stream ends when the waiting bytes and the trailers have been sent.
@@ -158,6 +160,7 @@ package final class HTTP2Stream {
         resume()
     }
 
+    /// Tells the session that this stream has something new to send.
     private func resume() {
         // SAFETY: the callers have checked that the stream is not closed, so the session exists.
         unsafe withSession { if isDeferred { $0.resume(self) } else { $0.reportOutput() } }

@@ -128,8 +128,8 @@ private func bytes(of object: OpaquePointer) -> ByteView {
 /// Builds the header lists of a session, one header block at a time.
 ///
 /// SAFETY (`@safe`): `latest` and `guess` refer to elements of `cache`, which retains them. `references` are the
-/// entries of `guess`, of which `expected` are initialized. `cache` changes only between header blocks, when there is
-/// no guess.
+/// entries of `guess`, of which `guessFieldCount` are initialized. `cache` changes only between header blocks, when
+/// there is no guess.
 @safe
 struct HeadReceiver {
     /// The number of cached heads. Most clients use only a few kinds of requests.
@@ -145,7 +145,7 @@ struct HeadReceiver {
     /// The cached head that was used last. The next header block is first compared with it.
     private var latest: Unmanaged<ReceivedHead>?
 
-    /// The cached head that equals the current header block so far, in the first `fields` fields.
+    /// The cached head that equals the current header block so far.
     private var guess: Unmanaged<ReceivedHead>?
     /// The guess's fields and their number, copied here for the fast path in `add`.
     private var references: UnsafeMutablePointer<ReceivedHead.FieldReference>?
@@ -220,6 +220,7 @@ struct HeadReceiver {
             unsafe findMatch(from: guessed, with: bytes(of: name), bytes(of: value))
         }
         if isCached == true { return }
+        // No cached head matches. Copy the field, unless we're discarding this block.
         guard isBuilding else { return }
         unsafe newHead.add(name, value)
         if newHead.list.listBytes > limit { drop() }
@@ -229,6 +230,7 @@ struct HeadReceiver {
     /// cached head does, the equal part is copied to `newHead`.
     private mutating func findMatch(from guessed: ReceivedHead, with name: ByteView, _ value: ByteView) -> Bool {
         let position = guessed.end(of: matchedFields)
+        // If the guess has a different field here, look for a cached head with the same prefix that has this one.
         if guessed.list.nextOffset(after: position, ifFieldIs: name, value) == nil {
             let other = cache.first { $0.list.continues(like: guessed.list, to: position, with: name, value) }
             guard let other else {

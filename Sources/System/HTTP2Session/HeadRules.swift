@@ -27,6 +27,7 @@
 
 import Bytes
 
+/// The result of validating a request's header fields.
 enum HeadValidity: Equatable {
     case malformed
     /// `contentLength` is nil if the request does not announce the size of its body.
@@ -52,6 +53,7 @@ enum HeadRules {
         while let field = fields.next() {
             guard field.name.count > 0, isPrintable(field.value) else { return .malformed }
 
+            // Pseudo-header fields start with a colon. They must precede all regular fields, and can't repeat.
             if field.name[0] == UInt8(ascii: ":") {
                 guard !sawRegularField, let bit = pseudoHeaderBit(field), seenPseudoHeaders & bit == 0 else {
                     return .malformed
@@ -73,6 +75,7 @@ enum HeadRules {
         return .valid(contentLength: contentLength)
     }
 
+    /// Checks trailers like regular fields. A colon isn't valid in a name, so this also rejects pseudo-header fields.
     static func areValidTrailers(_ list: HeaderList) -> Bool {
         var fields = list.makeIterator()
         while let field = fields.next() {
@@ -102,7 +105,7 @@ enum HeadRules {
         return value.count > 0
     }
 
-    /// Fields that describe a single connection. HTTP/2 forbids them.
+    /// Whether this is a connection-specific field, which HTTP/2 forbids (RFC 9113, 8.2.2). The cases are name lengths.
     private static func isForbidden(_ field: HeaderList.Field) -> Bool {
         switch field.name.count {
         case 2: field.name.equals("te") && !field.value.equalsIgnoringCase("trailers")
@@ -124,6 +127,7 @@ enum HeadRules {
         return bits
     }()
 
+    /// Whether a name is nonempty and all of its bytes are in the `nameBytes` bitmap.
     private static func isValidName(_ name: ByteView) -> Bool {
         guard name.count > 0 else { return false }
         let allowed = nameBytes
@@ -140,6 +144,7 @@ enum HeadRules {
     private static func isPrintable(_ value: ByteView) -> Bool {
         for index in 0..<value.count {
             let byte = value[index]
+            // ASCII's control characters are everything below space (0x20), and DEL (0x7F).
             let isControl = byte < 0x20 || byte == 0x7F
             if isControl, byte != UInt8(ascii: "\t") { return false }
         }

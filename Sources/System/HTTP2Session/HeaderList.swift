@@ -35,7 +35,9 @@ package final class HeaderList {
 
     private var base: UnsafeMutableRawPointer
     private var capacity = HeaderList.initialCapacity
+    /// How many bytes at `base` hold fields.
     private var used = 0
+    /// The number of fields.
     package private(set) var count = 0
 
     /// The result of `HeadRules.validate`. Once it's set, requests may share the list, so it mustn't change
@@ -109,6 +111,7 @@ package final class HeaderList {
         count += fields
     }
 
+    /// Reallocates the buffer to fit `bytes` more bytes, at least doubling it.
     private func grow(by bytes: Int) {
         capacity = Swift.max(capacity * 2, used + bytes)
         let larger = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 16)
@@ -232,6 +235,7 @@ extension ByteView {
             // SAFETY: `index` is less than the length of the literal, as checked above.
             let expected = unsafe literal.utf8Start[index]
             var byte = self[index]
+            // In ASCII, setting bit 0x20 turns an uppercase letter into lowercase.
             if byte >= UInt8(ascii: "A"), byte <= UInt8(ascii: "Z") { byte |= 0x20 }
             if byte != expected { return false }
         }
@@ -244,6 +248,7 @@ extension ByteView {
         guard count > 0, count <= digitsInIntMax else { return nil }
         var number = 0
         for index in 0..<count {
+            // Bytes below "0" wrap around, so one comparison rejects every non-digit.
             let digit = self[index] &- UInt8(ascii: "0")
             guard digit <= 9 else { return nil }
             let (product, productOverflowed) = number.multipliedReportingOverflow(by: 10)

@@ -83,6 +83,7 @@ package final class SessionMemory {
     /// Allocates a block of at least `bytes` bytes.
     @unsafe
     func allocate(_ bytes: Int) -> UnsafeMutableRawPointer {
+        // Class 0 holds 1 to 64 bytes, class 1 holds 65 to 128, and so on. Reuse a free block of that class if we can.
         let sizeClass = bytes <= 0 ? 0 : min((bytes &- 1) / Self.stepBytes, Self.classCount)
         // SAFETY: `sizeClass` is a valid index of `freeLists`. A free block is removed from its list; its header
         // already contains its size.
@@ -92,6 +93,7 @@ package final class SessionMemory {
             unsafe freeLists[sizeClass].count &-= 1
             return unsafe block + Self.headerBytes
         }
+        // Otherwise allocate the class's full size, so the block can later serve any request in its class.
         let size = sizeClass < Self.classCount ? (sizeClass + 1) * Self.stepBytes : bytes
         allocatedBlocks += 1
         let block = UnsafeMutableRawPointer.allocate(byteCount: Self.headerBytes + size, alignment: 16)
@@ -108,6 +110,7 @@ package final class SessionMemory {
         let block = unsafe pointer - Self.headerBytes
         let size = unsafe block.load(as: Int.self)
         let sizeClass = min((size &- 1) / Self.stepBytes, Self.classCount)
+        // Return the block to malloc if it's oversized or its free list is full. Otherwise push it onto the list.
         guard sizeClass < Self.classCount, unsafe freeLists[sizeClass].count < Self.maxFreeBlocks else {
             allocatedBlocks -= 1
             return unsafe block.deallocate()

@@ -75,6 +75,7 @@ package final class Certificate: @unchecked Sendable {
         return unsafe (0..<tls_names_count(names)).compactMap { unsafe Self.text(tls_names_at(names, $0)) }
     }
 
+    /// Formats a SAN entry. Returns nil unless it's a DNS name or an IP address.
     private static func text(_ name: UnsafePointer<GENERAL_NAME>?) -> String? {
         guard let name = unsafe name?.pointee else { return nil }
         // SAFETY: for these two types, the union contains an ASN.1 string whose bytes exist as long as the name.
@@ -95,6 +96,7 @@ package final class Certificate: @unchecked Sendable {
     private static func addressText(_ bytes: [UInt8]) -> String? {
         if bytes.count == 4 { return bytes.map(String.init).joined(separator: ".") }
         guard bytes.count == 16 else { return nil }
+        // IPv6 is written as eight 16-bit groups in hex. We don't abbreviate runs of zeros.
         return stride(from: 0, to: 16, by: 2)
             .map { String(UInt16(bytes[$0]) << 8 | UInt16(bytes[$0 + 1]), radix: 16) }.joined(separator: ":")
     }
@@ -112,6 +114,8 @@ package final class Certificate: @unchecked Sendable {
         unsafe Self.hex(X509_get0_serialNumber(x509))
     }
 
+    /// Formats a serial number in lowercase hex, or returns an empty string if OpenSSL fails.
+    ///
     /// SAFETY: the number must exist during the call.
     @unsafe
     static func hex(_ serial: UnsafePointer<ASN1_INTEGER>?) -> String {
@@ -138,6 +142,7 @@ package final class Certificate: @unchecked Sendable {
 /// An open PEM file.
 @safe
 struct PEMFile: ~Copyable {
+    /// OpenSSL's stream (BIO) for reading the file.
     let bio: OpaquePointer
 
     /// Opens the file. `contents` describes what it should hold, for the error message.

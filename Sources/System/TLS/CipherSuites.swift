@@ -64,6 +64,7 @@ package enum TLSVersion: String, Hashable, Sendable, Comparable, CaseIterable {
     case tls12 = "TLS1.2"
     case tls13 = "TLS1.3"
 
+    /// The version number in TLS messages. It continues SSL's numbering, so TLS 1.2 is 3.3 and TLS 1.3 is 3.4.
     var wireNumber: Int32 { self == .tls12 ? 0x0303 : 0x0304 }
     package static func < (left: TLSVersion, right: TLSVersion) -> Bool { left.wireNumber < right.wireNumber }
 }

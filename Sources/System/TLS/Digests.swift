@@ -18,12 +18,14 @@ package enum Digest: Hashable, Sendable {
     case sha384
     case sha512
 
+    /// Hashes `bytes` in one call.
     package func of(_ bytes: ByteView) -> ByteSlice {
         var running = RunningDigest(self)
         running.update(bytes)
         return running.finish()
     }
 
+    /// OpenSSL's implementation of this hash function.
     var method: OpaquePointer? {
         // SAFETY: these are constants of the library.
         switch self {
@@ -78,6 +80,7 @@ package enum Randomness {
         return ByteSlice(bytes)
     }
 
+    /// Returns 64 random bits.
     package static func number() -> UInt64 {
         let bytes = bytes(8)
         return withExtendedLifetime(bytes) { bytes.view.bigEndian(at: 0) }

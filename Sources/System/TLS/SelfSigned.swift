@@ -15,6 +15,7 @@
 internal import COpenSSL
 internal import Glibc
 
+/// Generates a key pair and a self-signed certificate.
 package enum SelfSigned {
     /// Ignores leap days.
     private static let secondsPerYear = 365 * 24 * 60 * 60
@@ -28,6 +29,7 @@ package enum SelfSigned {
     package static func write(
         certificate certificatePath: String, key keyPath: String, hosts: [String], now: Int, validityYears: Int = 1
     ) throws(TLSError) {
+        // Generate a key pair, and sign a certificate for its public key with its own private key.
         // SAFETY: the two wrappers below own the objects that OpenSSL creates here.
         guard let pkey = unsafe tls_generate_p521(), let x509 = unsafe X509_new() else {
             throw TLSError(.badSetting, "OpenSSL could not create a key: \(OpenSSLErrors.drain().text)")
@@ -39,8 +41,10 @@ package enum SelfSigned {
             throw TLSError(.badSetting, "OpenSSL could not sign the certificate: \(OpenSSLErrors.drain().text)")
         }
 
+        // Create the key file ourselves, with access only for its owner. OpenSSL would create it with the default
+        // permissions, which usually let other users read it.
         // SAFETY: the paths are C strings that are valid during the call. This function owns the key and the
-        // certificate. First create the key file with its permissions, so that others cannot read it at any time.
+        // certificate.
         let descriptor = unsafe open(keyPath, O_WRONLY | O_CREAT | O_TRUNC, 0o600)
         guard descriptor >= 0 else { throw cannotWrite(keyPath) }
         _ = close(descriptor)
@@ -50,6 +54,7 @@ package enum SelfSigned {
 
     /// Sets all of the certificate's fields except the signature.
     private static func setFields(_ x509: OpaquePointer, key: OpaquePointer, hosts: [String], now: Int, years: Int) {
+        // The serial number is random. Shifting it right leaves 63 bits, so it also fits a signed 64-bit integer.
         // SAFETY: OpenSSL writes eight bytes to `serial`. All other values are stored in the caller's certificate, and
         // OpenSSL copies them.
         var serial: UInt64 = 0
@@ -62,6 +67,7 @@ package enum SelfSigned {
         _ = unsafe ASN1_TIME_set(X509_getm_notAfter(x509), time_t(now + years * secondsPerYear))
         _ = unsafe X509_set_pubkey(x509, key)
 
+        // The subject is "O=etcd". A self-signed certificate is its own issuer, so the issuer gets the same name.
         // SAFETY: the name belongs to the certificate, and the text is copied.
         let name = unsafe X509_get_subject_name(x509)
         let organization = Array("etcd".utf8)
@@ -95,6 +101,7 @@ package enum SelfSigned {
         return true
     }
 
+    /// Opens a file as an OpenSSL stream (a BIO) for `body` to write to. Like OpenSSL, `body` returns 1 on success.
     private static func write(to path: String, _ body: (OpaquePointer) -> Int32) throws(TLSError) {
         // SAFETY: the file is opened, written and closed here.
         guard let bio = unsafe BIO_new_file(path, "w") else { throw cannotWrite(path) }

@@ -30,6 +30,7 @@ package enum SignatureMethod: String, Hashable, Sendable, CaseIterable {
     case es384 = "ES384"
     case es512 = "ES512"
 
+    /// The hash function, whose size in bits ends the method's name.
     var digest: Digest {
         switch rawValue.suffix(3) {
         case "256": .sha256
@@ -41,7 +42,8 @@ package enum SignatureMethod: String, Hashable, Sendable, CaseIterable {
     /// The algorithm without the hash size: HS, RS, PS or ES.
     var family: Substring { rawValue.prefix(2) }
 
-    /// The length in bytes of each of the two numbers of an ES signature.
+    /// The length in bytes of r and s in an ECDSA signature. It's the size of the curve: 256, 384 or, for ES512, 521
+    /// bits.
     var numberLength: Int {
         switch self {
         case .es256: 32
@@ -55,6 +57,7 @@ package enum SignatureMethod: String, Hashable, Sendable, CaseIterable {
 package struct Signer: Sendable {
     private let method: SignatureMethod
     private let key: PrivateKey
+    /// False if `key` is only a public key.
     private let canSign: Bool
 
     /// Signs and verifies with a shared secret. Only for the HS methods.
@@ -129,6 +132,7 @@ package struct Signer: Sendable {
 
     /// Whether `signature` is a valid signature of `bytes`.
     package func isValid(_ signature: ByteView, for bytes: ByteView) -> Bool {
+        // An HMAC is verified by computing it again.
         if method.family == "HS" {
             guard let expected = sign(bytes), expected.count == signature.count else { return false }
             // Compare all bytes, so that the duration does not reveal where the first difference is.

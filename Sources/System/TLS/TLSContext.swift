@@ -46,6 +46,7 @@ package struct TLSFiles: Hashable, Sendable {
         self.revocationList = revocationList
     }
 
+    /// The paths that are set.
     var all: [String] { [certificate, key, trustedCA, revocationList].filter { !$0.isEmpty } }
 }
 
@@ -102,6 +103,7 @@ package final class TLSContext: @unchecked Sendable {
         case kept(TLSError)
     }
 
+    /// The context for new sessions, and the versions of the files that we last tried to load.
     private struct Current {
         var loaded: LoadedContext
         var stamps: [FileStamp]
@@ -179,6 +181,7 @@ private struct FileStamp: Hashable {
 @safe
 final class LoadedContext: @unchecked Sendable {
     let context: OpaquePointer
+    /// Our certificate, followed by its intermediates. Empty if we have none.
     let chain: [Certificate]
     let revoked: RevokedSerials
     /// The protocols for ALPN in the format of the TLS message: each name follows its length in one byte.
@@ -202,6 +205,7 @@ final class LoadedContext: @unchecked Sendable {
         protocolList = list.slice()
         // SAFETY: this object now owns the context.
         unsafe tls_ctx_set_modes(context)
+        // These are the elliptic curves for the key exchange.
         _ = unsafe tls_ctx_set_groups(context, "X25519:P-256:P-384:P-521")
         try setVersionsAndCiphers(rules)
         try setIdentity(files)
@@ -226,6 +230,7 @@ final class LoadedContext: @unchecked Sendable {
         _ = unsafe tls_ctx_set_min_version(context, rules.minimumVersion.wireNumber)
         _ = unsafe tls_ctx_set_max_version(context, rules.maximumVersion?.wireNumber ?? 0)
 
+        // Translate the suites to OpenSSL's names, skipping any that it no longer supports.
         var names: [String] = []
         for name in rules.cipherSuites {
             guard let suite = CipherSuite.named(name) else {
@@ -247,6 +252,7 @@ final class LoadedContext: @unchecked Sendable {
         }
     }
 
+    /// Installs the certificate chain that we present to peers, if any, and its private key.
     private func setIdentity(_ files: TLSFiles) throws(TLSError) {
         guard let leaf = chain.first else { return }
         let key = try PrivateKey.load(files.key.isEmpty ? files.certificate : files.key)
@@ -267,6 +273,7 @@ final class LoadedContext: @unchecked Sendable {
         }
     }
 
+    /// Sets which CAs we trust, and whether the peer must present a valid certificate.
     private func setTrust(_ side: TLSContext.Side, _ files: TLSFiles, _ rules: TLSPolicy) throws(TLSError) {
         if !files.trustedCA.isEmpty {
             // Read the certificates ourselves, because our error is more helpful than OpenSSL's.
@@ -297,6 +304,7 @@ final class LoadedContext: @unchecked Sendable {
         unsafe SSL_CTX_set_verify(context, mode, TLSSession.verifyPeer)
     }
 
+    /// Configures ALPN. A client offers its protocols, and a server picks one from the client's offer.
     private func setProtocols(_ side: TLSContext.Side) {
         guard !protocolList.isEmpty else { return }
         if side == .client {
@@ -335,6 +343,7 @@ struct RevokedSerials: Sendable {
     init(_ path: String) throws(TLSError) {
         guard !path.isEmpty else { return }
         let file = try PEMFile(path, expecting: "a certificate revocation list")
+        // Try PEM first. If that fails, reopen the file and read it as DER.
         // SAFETY: we own the returned list.
         var list = unsafe PEM_read_bio_X509_CRL(file.bio, nil, nil, nil)
         if unsafe list == nil {

@@ -80,7 +80,7 @@ struct OpenSSLErrors {
         codes.contains { tls_error_library($0) == ERR_LIB_SSL && tls_error_reason($0) == reason }
     }
 
-    /// The number of the alert that the peer has sent, if any. OpenSSL reports received alerts as reasons above 1000.
+    /// The code of the TLS alert that the peer sent, if any. OpenSSL reports received alerts as reasons above 1000.
     var alert: Int32? {
         let base = SSL_AD_REASON_OFFSET
         for code in codes where tls_error_library(code) == ERR_LIB_SSL {

@@ -48,6 +48,7 @@ package final class TLSSession: @unchecked Sendable {
     private let loaded: LoadedContext
     private let rules: TLSPolicy
     private let side: TLSContext.Side
+    /// For a client, the name or address that the server's certificate must be valid for. Empty to skip that check.
     private let host: String
     /// Returns why the certificate of the peer is rejected, or nil.
     private let problem: @Sendable (Certificate) -> String?
@@ -56,6 +57,7 @@ package final class TLSSession: @unchecked Sendable {
     private var rejection: TLSError?
     /// Set when OpenSSL rejects the certificate of the peer.
     private var rejectedCertificate: Certificate?
+    /// Set during a call, to detect concurrent use (TLS-T1).
     private let busy = Atomic(false)
 
     init(
@@ -94,6 +96,7 @@ package final class TLSSession: @unchecked Sendable {
         guard !host.isEmpty else { return }
         // SAFETY: the parameters belong to the session, and OpenSSL copies the strings.
         let parameters = unsafe SSL_get0_param(ssl)
+        // If the host is an IP address, we're done, because SNI only carries DNS names.
         if unsafe X509_VERIFY_PARAM_set1_ip_asc(parameters, host) == 1 { return }
         OpenSSLErrors.clear()
         unsafe X509_VERIFY_PARAM_set_hostflags(parameters, UInt32(X509_CHECK_FLAG_NEVER_CHECK_SUBJECT))
@@ -164,6 +167,7 @@ package final class TLSSession: @unchecked Sendable {
         try body()
     }
 
+    /// Runs the handshake as far as the input allows, and opens the session if it completes.
     private func advanceHandshake() throws(TLSError) {
         OpenSSLErrors.clear()
         // SAFETY: uses only this session and its BIO.
@@ -175,6 +179,7 @@ package final class TLSSession: @unchecked Sendable {
         state = .open
     }
 
+    /// Decrypts records until the input runs out or the peer sends close_notify.
     private func readAll(into plaintext: inout ByteBuffer) throws(TLSError) {
         OpenSSLErrors.clear()
         while true {
@@ -200,6 +205,7 @@ package final class TLSSession: @unchecked Sendable {
     /// Marks the session as failed and returns the most specific explanation we have.
     private func fail(_ operation: String) -> TLSError {
         state = .failed
+        // First, see if we rejected the peer, either by our own rules or by OpenSSL's verification.
         if let rejection {
             OpenSSLErrors.clear()
             return rejection
@@ -211,6 +217,8 @@ package final class TLSSession: @unchecked Sendable {
             return verificationError(operation, verifyResult: verifyResult)
         }
 
+        // Otherwise the peer may have rejected us. Its alert says little, so check for two common client mistakes:
+        // having no certificate, or one that's only valid for servers.
         let sentNoCertificate = side == .client && loaded.chain.isEmpty && peerCertificate != nil
         var isServerOnly = false
         if side == .client, !loaded.chain.isEmpty {
@@ -248,6 +256,7 @@ package final class TLSSession: @unchecked Sendable {
         return TLSError(kind, "\(operation): \(subject) is rejected: \(meaning) (\(reason))")
     }
 
+    /// Explains how to fix a certificate that isn't valid for `host`.
     private var nameMismatchAdvice: String {
         guard let names = rejectedCertificate?.alternativeNames, !names.isEmpty else {
             return "it has no subject alternative name (SAN), and its common name "
@@ -264,6 +273,7 @@ package final class TLSSession: @unchecked Sendable {
     ///
     /// SAFETY: the session is found through the SSL object, which it owns.
     static let verifyPeer: @convention(c) (Int32, OpaquePointer?) -> Int32 = { preverified, store in
+        // Depth 0 is the peer's own certificate. For the others we keep OpenSSL's result: 1 to accept, 0 to reject.
         guard unsafe X509_STORE_CTX_get_error_depth(store) == 0,
             let ssl = unsafe X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()),
             let data = unsafe SSL_get_ex_data(OpaquePointer(ssl), 0)

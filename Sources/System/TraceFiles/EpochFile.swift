@@ -35,6 +35,7 @@ package struct TraceFileNames: Sendable {
         joinPath(directory, "\(member)-\(padded(epoch.rawValue))-\(padded(UInt64(number))).ndjson")
     }
 
+    /// Pads a number with zeros to six digits, so that file names sort in numeric order.
     private func padded(_ number: UInt64) -> String {
         let digits = String(number)
         return String(repeating: "0", count: max(0, 6 - digits.count)) + digits

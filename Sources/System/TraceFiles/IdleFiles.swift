@@ -18,6 +18,7 @@ enum IdleFiles {
     /// One event in a trace file, as a line of JSON.
     private struct Line {
         let text: ByteSlice
+        /// Whether this event must be kept, because it matches none of the `routinePatterns`.
         let isNotable: Bool
 
         /// The decoded event, or nil if the line is malformed.
@@ -50,6 +51,7 @@ enum IdleFiles {
         let text = try disk.contents(of: path, limit: maxFileBytes)
         guard let lines = linesIfMostlyIdle(text), lines.count > 1 else { return nil }
 
+        // If the whole file is routine, the idle stretch began in an earlier file or right after the header line.
         var idleStart: EventSequence?
         if !lines.contains(where: \.isNotable) { idleStart = idleSince ?? lines[1].record?.sequence }
 

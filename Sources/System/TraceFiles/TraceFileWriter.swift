@@ -16,6 +16,7 @@ import Bytes
 package import Disk
 package import Trace
 
+/// Writes and rotates the trace files for one run of a member.
 package struct TraceFileWriter<D: Disk> {
     private let disk: D
     private let names: TraceFileNames
@@ -24,6 +25,7 @@ package struct TraceFileWriter<D: Disk> {
     /// The current file's number within this epoch.
     private var fileNumber = 1
     private var file: D.File
+    /// The current file's length in bytes.
     private var size = 0
     /// The first line of this run.
     private var headerLine = ByteSlice()
@@ -42,6 +44,7 @@ package struct TraceFileWriter<D: Disk> {
 
     /// Appends complete lines, in a new file if the current one would become too long.
     mutating func write(_ lines: ByteView) throws(DiskError) {
+        // Rotate to a new file, make room for it, and thin the file that's no longer among the newest.
         if size > 0, size + lines.count > settings.fileLimitBytes {
             file = try disk.open(names.traceFile(epoch, fileNumber + 1), .replacing)
             fileNumber += 1
@@ -70,6 +73,7 @@ package struct TraceFileWriter<D: Disk> {
         if wasIdle, idleSince != nil { try? disk.remove(names.traceFile(epoch, oldNumber - 1)) }
     }
 
+    /// Appends to the current file. On failure, removes whatever part was written (TraceFiles-F2).
     private mutating func append(_ lines: ByteView) throws(DiskError) {
         do {
             try file.write(lines, at: size)

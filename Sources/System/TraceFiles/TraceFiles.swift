@@ -83,6 +83,7 @@ package final class TraceFiles: TraceSink {
         }
     }
 
+    /// The trace thread's main loop. Drains the ring, then sleeps for `pause` nanoseconds or until it's woken.
     private static func run(_ loop: consuming TraceLoop<FileSystem>, _ shared: Shared, pause: UInt64) {
         while true {
             // Read this flag before taking events: everything accepted before `close` is then written in this last
@@ -137,6 +138,7 @@ package final class TraceFiles: TraceSink {
     /// Wakes the thread, at most once per turn.
     @inline(never)
     private func wakeThread() {
+        // The plain load avoids the more expensive exchange when the thread has already been woken.
         if !shared.isWoken.load(ordering: .relaxed), !shared.isWoken.exchange(true, ordering: .acquiringAndReleasing) {
             shared.semaphore.signal()
         }

@@ -13,6 +13,7 @@ import Files
 import Identifiers
 import Trace
 
+/// Drains the ring in batches, and keeps track of the events that couldn't be written.
 struct TraceLoop<D: Disk>: ~Copyable {
     private let ring: TraceRing
     private var writer: TraceFileWriter<D>
@@ -71,6 +72,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
     private mutating func append(
         _ kind: FrameKind, _ bytes: ByteView, _ time: TraceTime, first: inout EventSequence
     ) -> EventSequence {
+        // A gap frame holds the first and last sequence numbers that the ring dropped.
         guard kind == .record else {
             let firstDropped = EventSequence(rawValue: bytes.littleEndian(at: 0))
             let lastDropped = EventSequence(rawValue: bytes.littleEndian(at: MemoryLayout<UInt64>.size))
@@ -88,6 +90,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
         }
     }
 
+    /// Appends a `gap` event for the missing events. It reuses the last one's sequence number.
     private mutating func appendGap(_ range: ClosedRange<EventSequence>, _ time: TraceTime) {
         transcoder.line(
             TraceRecord(

@@ -54,14 +54,17 @@ final class TraceRing: @unchecked Sendable {
     private let head = Atomic(0)
     private let tail = Atomic(0)
 
+    // Only the writer uses the following variables.
 
-    // Only the writer uses these.
+    /// The writer's copy of `head`. It's ahead when a `skip` frame hasn't been published yet.
     private var written = 0
     /// Whether the writer was given space after `written` for its next record.
     private(set) var hasReservation = false
     /// While `written` is at most this, there is space for another record and no need to wake the reader.
     private var fastPathEnd = -1
+    /// The last value we loaded from `tail`. If it's stale, we only underestimate the free space.
     private var cachedTail = 0
+    /// The range of dropped events that no `gap` frame covers yet, or `.none`.
     private var droppedFirst = EventSequence.none
     private var droppedLast = EventSequence.none
 
@@ -204,6 +207,7 @@ final class TraceRing: @unchecked Sendable {
         publishFrame(record.count)
     }
 
+    /// Records a dropped event for the next `gap` frame.
     @inline(never)
     private func drop(_ sequence: EventSequence) {
         if droppedFirst == .none { droppedFirst = sequence }
@@ -246,6 +250,7 @@ final class TraceRing: @unchecked Sendable {
             body(kind, memory.view.littleEndian(at: position + Self.timeOffset), memory[start..<(start + length)])
             consumed += Self.frameBytes(length)
         }
+        // Hand the space back to the writer only after we've finished reading it (TraceFiles-G2).
         tail.store(consumed, ordering: .releasing)
         return consumed < end
     }

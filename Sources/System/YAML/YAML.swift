@@ -92,6 +92,7 @@ private struct YAMLReader: ~Copyable {
         case alias(String)
     }
 
+    /// An event, with its line number and anchor.
     struct Item {
         let event: Event
         let line: Int
@@ -124,6 +125,7 @@ private struct YAMLReader: ~Copyable {
         unsafe parser.deallocate()
     }
 
+    /// Returns the next event, skipping the start of the stream and the ends of documents. libyaml counts lines from 0.
     private func next() throws(YAMLError) -> Item {
         var event = unsafe yaml_event_t()
         guard unsafe yaml_parser_parse(parser, &event) == 1 else {
@@ -156,11 +158,14 @@ private struct YAMLReader: ~Copyable {
         }
     }
 
+    /// Returns an anchor's name, or an empty string if there's no anchor.
+    ///
     /// SAFETY: the name is nil, or a C string of libyaml.
     private static func name(_ anchor: UnsafeMutablePointer<yaml_char_t>?) -> String {
         unsafe anchor.map { unsafe String(cString: $0) } ?? ""
     }
 
+    /// Parses the only document. Returns nil if there's none, and throws if there's more than one.
     func document() throws(YAMLError) -> YAMLNode? {
         guard try next().event == .documentStart else { return nil }
         var state = ParseState()

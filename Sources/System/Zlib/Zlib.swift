@@ -44,6 +44,7 @@ package enum Gzip {
             unsafe stream.avail_in = UInt32(source.count)
             // SAFETY: zlib writes only to the `space` that it is given.
             var status = Z_OK
+            // zlib has all the input, and returns Z_OK for as long as it needs more output space.
             while status == Z_OK {
                 unsafe output.appendUnsafely(upTo: chunkBytes) { space in
                     unsafe stream.next_out = space.bindMemory(to: UInt8.self).baseAddress
@@ -86,8 +87,10 @@ package enum Gzip {
                 // SAFETY: reads the counters of our own stream.
                 switch status {
                 case Z_STREAM_END:
+                    // A gzip member has ended. Any remaining input must be another one.
                     if unsafe stream.avail_in == 0 { return nil }
                     if unsafe inflateReset(&stream) != Z_OK { return .malformed }
+                // If zlib has output space but can't continue, the input ended in the middle of a member.
                 case Z_OK: if unsafe stream.avail_in == 0, unsafe stream.avail_out > 0 { return .truncated }
                 case Z_BUF_ERROR: return .truncated
                 default: return .malformed
