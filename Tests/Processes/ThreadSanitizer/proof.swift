@@ -8,7 +8,7 @@ internal import Synchronization
 
 final class Shared {
     let list = Mutex<[Int]>([])
-    var beside = 0
+    var unprotectedCount = 0
 }
 
 @main struct Proof {
@@ -26,7 +26,7 @@ final class Shared {
                             if list.count > 100 { list.removeAll() }
                         }
                         #if RACE
-                            shared.beside += 1
+                            shared.unprotectedCount += 1
                         #endif
                     }
                     return nil

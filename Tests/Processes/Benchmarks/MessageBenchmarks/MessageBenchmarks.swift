@@ -22,7 +22,7 @@ import Protobuf
 import RaftMessages
 
 struct Measurement {
-    let what: String
+    let name: String
     let nanoseconds: Double
     let allocations: Double
     let digest: UInt64
@@ -30,7 +30,7 @@ struct Measurement {
     var line: String {
         let time = (nanoseconds * 10).rounded() / 10
         let calls = (allocations * 10).rounded() / 10
-        return "\(what): \(time) ns, \(calls) allocations (digest \(String(digest, radix: 16)))"
+        return "\(name): \(time) ns, \(calls) allocations (digest \(String(digest, radix: 16)))"
     }
 }
 
@@ -39,8 +39,8 @@ let samples = 500
 
 /// Runs `body` `rounds` times per sample and keeps the best time, because disturbances can only add time. An argument
 /// on the command line selects the operations to measure, which is useful with a profiler.
-func measure(_ what: String, rounds: Int, _ body: (Int) -> UInt64) -> Measurement? {
-    if let chosen = CommandLine.arguments.dropFirst().first, !what.contains(chosen) { return nil }
+func measure(_ name: String, rounds: Int, _ body: (Int) -> UInt64) -> Measurement? {
+    if let filter = CommandLine.arguments.dropFirst().first, !name.contains(filter) { return nil }
     var digest: UInt64 = 0
     _ = body(0)
     var best = Duration.seconds(3600)
@@ -54,7 +54,7 @@ func measure(_ what: String, rounds: Int, _ body: (Int) -> UInt64) -> Measuremen
     let allocations = Double(allocations_so_far() - before) / Double(samples * rounds)
     let nanoseconds = Double(best.components.attoseconds) / 1e9 + Double(best.components.seconds) * 1e9
     return Measurement(
-        what: what, nanoseconds: nanoseconds / Double(rounds), allocations: allocations, digest: digest)
+        name: name, nanoseconds: nanoseconds / Double(rounds), allocations: allocations, digest: digest)
 }
 
 @main
@@ -82,22 +82,23 @@ struct MessageBenchmarks {
 
     static func main() {
         precondition(isOptimized, "a benchmark needs the optimizer: build it with `-c release`")
-        let full = benchmarks_are_full()
-        let rounds = full ? 20_000 : 10
-        if full { print("best of \(samples) times \(rounds) rounds; key 16 bytes, value 256 bytes") }
-        let results = (views(rounds) + owned(rounds) + encoding(rounds)).compactMap { $0 }
+        let isFullRun = benchmarks_are_full()
+        let rounds = isFullRun ? 20_000 : 10
+        if isFullRun { print("best of \(samples) times \(rounds) rounds; key 16 bytes, value 256 bytes") }
+        let results = (measureViewDecoding(rounds) + measureOwnedDecoding(rounds) + measureEncoding(rounds)).compactMap
+        { $0 }
         var failures: [String] = []
         for result in results {
-            if full {
+            if isFullRun {
                 print(result.line)
             }
-            if let limit = limits[result.what] {
+            if let limit = limits[result.name] {
                 // The runtime may allocate now and then, so a few allocations in a thousand rounds are accepted.
                 if result.allocations > limit.allocations + 0.01 {
-                    failures.append("\(result.what) allocates \(result.allocations) times")
+                    failures.append("\(result.name) allocates \(result.allocations) times")
                 }
-                if full, result.nanoseconds > limit.nanoseconds {
-                    failures.append("\(result.what) takes \(result.nanoseconds) ns; \(limit.nanoseconds) is the limit")
+                if isFullRun, result.nanoseconds > limit.nanoseconds {
+                    failures.append("\(result.name) takes \(result.nanoseconds) ns; \(limit.nanoseconds) is the limit")
                 }
             }
         }
@@ -119,7 +120,7 @@ struct MessageBenchmarks {
 
     // MARK: Operations
 
-    static func views(_ rounds: Int) -> [Measurement?] {
+    static func measureViewDecoding(_ rounds: Int) -> [Measurement?] {
         let bytes = put.encoded()
         let leasedBytes = leased.encoded()
         let transaction = TxnRequest(
@@ -148,7 +149,7 @@ struct MessageBenchmarks {
         ]
     }
 
-    static func owned(_ rounds: Int) -> [Measurement?] {
+    static func measureOwnedDecoding(_ rounds: Int) -> [Measurement?] {
         let bytes = put.encoded()
         let view = bytes.view
         return [
@@ -163,7 +164,7 @@ struct MessageBenchmarks {
         ]
     }
 
-    static func encoding(_ rounds: Int) -> [Measurement?] {
+    static func measureEncoding(_ rounds: Int) -> [Measurement?] {
         var buffer = ByteBuffer(capacity: 4096)
         let plain = reply(put)
         let withLease = reply(leased)

@@ -112,10 +112,11 @@ struct Decoder {
             let start = cursor.position
             do {
                 let number = try cursor.readVarint()
-                var again = ByteBuffer()
-                again.append(varint: number)
-                precondition(again.count <= cursor.position - start, "a varint became longer when it was written again")
-                var reader = ByteCursor(again.view)
+                var reencoded = ByteBuffer()
+                reencoded.append(varint: number)
+                precondition(
+                    reencoded.count <= cursor.position - start, "a varint became longer when it was written again")
+                var reader = ByteCursor(reencoded.view)
                 precondition(
                     (try? reader.readVarint()) == number, "a varint changed when it was written and read again")
             } catch {
@@ -132,7 +133,7 @@ struct Decoder {
             precondition(
                 ByteSlice(hex: bytes.hex) == bytes, "bytes changed when they were written as hex and read again")
         }
-        let spelled = ByteSlice(hex: input.hex)
-        precondition(spelled?.view == input, "bytes changed when they were written as hex and read again")
+        let roundTripped = ByteSlice(hex: input.hex)
+        precondition(roundTripped?.view == input, "bytes changed when they were written as hex and read again")
     }
 }

@@ -61,11 +61,11 @@ extension Decoder {
             precondition(entry.index > previous, "the indexes of log entries do not increase")
             previous = entry.index
         }
-        extend(with: disk, contents)
+        checkAppending(with: disk, contents)
     }
 
     /// If a log can be read, it can also be opened and extended with another entry, and then contains all entries.
-    private static func extend(with disk: SimulatedDisk, _ contents: LogContents) {
+    private static func checkAppending(with disk: SimulatedDisk, _ contents: LogContents) {
         let next = Entry(term: contents.last.term, index: contents.last.index.next, data: "one more")
         do {
             var log = try WriteAheadLog.open("wal", on: disk, segmentBytes: 1 << 18).takeLog()
@@ -88,8 +88,8 @@ extension Decoder {
         var file = ByteBuffer()
         var checksum: UInt32 = 0
         var cursor = ByteCursor(input)
-        while let head = try? cursor.readByte(), let length = try? cursor.readByte() {
-            let kind = RecordType.named[Int(head) % RecordType.named.count]
+        while let typeByte = try? cursor.readByte(), let length = try? cursor.readByte() {
+            let kind = RecordType.named[Int(typeByte) % RecordType.named.count]
             guard let data = try? cursor.take(min(Int(length), cursor.remaining)) else { break }
             file.appendFrame(kind, data.isEmpty ? nil : data, continuing: &checksum)
         }
@@ -101,9 +101,9 @@ extension Decoder {
     /// A snapshot that is written and read again must be the same.
     private static func snapshotFile(_ file: ByteSlice) {
         guard let snapshot = try? SnapshotFiles.decode(file, named: "fuzzed") else { return }
-        let again = SnapshotFiles.encode(snapshot)
+        let encoded = SnapshotFiles.encode(snapshot)
         precondition(
-            (try? SnapshotFiles.decode(again, named: "again")) == snapshot,
+            (try? SnapshotFiles.decode(encoded, named: "again")) == snapshot,
             "a snapshot changed when it was written and read again")
     }
 
@@ -127,8 +127,8 @@ extension Decoder {
         do {
             let bucket = try writer.createBucket(key.view, in: .root)
             try writer.put(key.view, value.view, in: bucket)
-            let found = try writer.get(key.view, in: bucket)
-            precondition(found == value.view, "a pair is missing after it was put")
+            let stored = try writer.get(key.view, in: bucket)
+            precondition(stored == value.view, "a pair is missing after it was put")
             _ = try writer.delete(key.view, in: bucket)
             _ = try writer.freeze()
         } catch {
@@ -142,21 +142,21 @@ extension Decoder {
         guard depth < 20 else { return }
         var cursor = tree.cursor()
         var steps = 0
-        var more = (try? cursor.first()) ?? false
-        while more, steps < bytes {
+        var hasEntry = (try? cursor.first()) ?? false
+        while hasEntry, steps < bytes {
             if cursor.isBucket, let bucket = try? cursor.bucket() { walk(bucket, within: bytes / 16, depth: depth + 1) }
             _ = try? tree.get(cursor.key)
             steps += 1
-            more = (try? cursor.next()) ?? false
+            hasEntry = (try? cursor.next()) ?? false
         }
     }
 
     /// Uses the input as the pages of a file with two valid meta pages, so that the fuzzer reaches the tree. Each page
     /// gets its correct number.
     private static func boltPages(_ input: ByteView) {
-        let size = 1024
-        let count = max(2, min(60, (input.count + size - 1) / size))
-        let fresh = BoltFile.newFile(pageSize: size)
+        let pageSize = 1024
+        let count = max(2, min(60, (input.count + pageSize - 1) / pageSize))
+        let fresh = BoltFile.newFile(pageSize: pageSize)
         guard var meta = try? Meta.newest(in: fresh.view, fileLength: fresh.count) else {
             preconditionFailure("a new file has no valid meta page")
         }
@@ -169,10 +169,10 @@ extension Decoder {
             file.append(meta.encoded(asPage: page))
         }
         for page in 0..<count {
-            let part = input[min(page * size, input.count)..<min((page + 1) * size, input.count)]
+            let part = input[min(page * pageSize, input.count)..<min((page + 1) * pageSize, input.count)]
             file.append(littleEndian: UInt64(page + 2))
             file.append(part.dropFirst(min(8, part.count)))
-            file.append(zeros: size - max(8, part.count))
+            file.append(zeros: pageSize - max(8, part.count))
         }
         boltFile(file.slice())
     }

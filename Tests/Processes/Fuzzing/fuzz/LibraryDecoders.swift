@@ -22,15 +22,15 @@ extension Decoder {
     /// Decompression must respect the limit. Data that is compressed and decompressed again must be the same.
     private static func gzip(_ input: ByteView) {
         let limit = 1 << 20
-        var unpacked = ByteBuffer()
-        _ = try? Gzip.decompress(input, into: &unpacked, limit: limit)
-        precondition(unpacked.count <= limit + 1, "the decompressed data exceed the limit")
-        var packed = ByteBuffer()
-        Gzip.compress(input, into: &packed, level: 1)
-        var again = ByteBuffer()
+        var decompressed = ByteBuffer()
+        _ = try? Gzip.decompress(input, into: &decompressed, limit: limit)
+        precondition(decompressed.count <= limit + 1, "the decompressed data exceed the limit")
+        var compressed = ByteBuffer()
+        Gzip.compress(input, into: &compressed, level: 1)
+        var roundTripped = ByteBuffer()
         precondition(
-            (try? Gzip.decompress(packed.view, into: &again, limit: limit)) != nil,
+            (try? Gzip.decompress(compressed.view, into: &roundTripped, limit: limit)) != nil,
             "data that we compressed cannot be decompressed")
-        precondition(again.view == input, "data changed when they were compressed and decompressed")
+        precondition(roundTripped.view == input, "data changed when they were compressed and decompressed")
     }
 }

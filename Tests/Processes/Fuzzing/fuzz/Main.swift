@@ -34,7 +34,7 @@ import Glibc
 
     /// The decoder to test. It is a global variable because libFuzzer calls a C function without a context argument.
     // SAFETY: written once before the fuzzer starts; the fuzzer runs on this thread.
-    nonisolated(unsafe) private var chosen = Decoder.all[0]
+    nonisolated(unsafe) private var selectedDecoder = Decoder.all[0]
 #endif
 
 @main
@@ -52,7 +52,7 @@ enum Fuzz {
             print(replay.run(try Seeds.read(from: arguments[3]), copies: Int(arguments[4]) ?? 0))
         #if LIBFUZZER
             case "run" where arguments.count > 2:
-                unsafe chosen = decoder(named: arguments[2])
+                unsafe selectedDecoder = decoder(named: arguments[2])
                 exit(run(["fuzz"] + arguments[3...]))
         #endif
         default:
@@ -63,7 +63,7 @@ enum Fuzz {
     }
 
     private static func decoder(named name: String) -> Decoder {
-        if let found = (Decoder.all + Decoder.planted).first(where: { $0.name == name }) { return found }
+        if let match = (Decoder.all + Decoder.planted).first(where: { $0.name == name }) { return match }
         fail("there is no decoder \(name). `fuzz list` prints their names")
     }
 
@@ -82,9 +82,9 @@ enum Fuzz {
             return unsafe LLVMFuzzerRunDriver(&count, &strings) { start, size in
                 // SAFETY: the `size` bytes are valid until this function returns, and no decoder keeps a view of them.
                 if let start = unsafe start {
-                    unsafe chosen.decode(ByteView(unsafeStart: UnsafeRawPointer(start), count: size))
+                    unsafe selectedDecoder.decode(ByteView(unsafeStart: UnsafeRawPointer(start), count: size))
                 } else {
-                    unsafe chosen.decode(ByteView())
+                    unsafe selectedDecoder.decode(ByteView())
                 }
                 return 0
             }

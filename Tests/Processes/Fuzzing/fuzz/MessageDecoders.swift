@@ -29,26 +29,26 @@ extension Decoder {
 
     /// Decodes the input as every message type of a module, and encodes it again.
     private static func recode(_ input: ByteView, _ codecs: [MessageCodec]) {
-        let kept = ByteSlice(copying: input)
+        let ownedInput = ByteSlice(copying: input)
         for codec in codecs {
-            var written: ByteSlice?
+            var fromMessage: ByteSlice?
             do {
-                let first = try codec.recode(kept)
+                let first = try codec.recode(ownedInput)
                 let second = try? codec.recode(first)
                 precondition(second == first, "a message changed when it was encoded and decoded again")
-                written = first
+                fromMessage = first
             } catch {
                 precondition(
                     error.offset >= 0 && error.offset <= input.count, "the position of an error is outside the input")
             }
             guard let view = codec.recodeView else { continue }
             do {
-                let seen = try view(input)
-                precondition(seen == written, "the view has different content than the message")
+                let fromView = try view(input)
+                precondition(fromView == fromMessage, "the view has different content than the message")
             } catch {
                 // A view cannot represent a repeated field in two parts, and reports this as an error.
                 precondition(
-                    written == nil || error.kind == .split, "the view rejects an input that the message accepts")
+                    fromMessage == nil || error.kind == .split, "the view rejects an input that the message accepts")
                 precondition(
                     error.offset >= 0 && error.offset <= input.count, "the position of an error is outside the input")
             }
@@ -56,7 +56,7 @@ extension Decoder {
     }
 
     /// Messages without strings. JSON can represent all of them, but not strings that are invalid UTF-8.
-    private static let plain = [
+    private static let typesWithoutStrings = [
         "etcdserverpb.TxnRequest", "etcdserverpb.TxnResponse", "etcdserverpb.RangeResponse",
         "etcdserverpb.WatchRequest",
         "etcdserverpb.AlarmResponse", "etcdserverpb.HashKVResponse",
@@ -66,19 +66,19 @@ extension Decoder {
     /// JSON and read again.
     private static func gatewayRequest(_ input: ByteView) {
         let body = ByteSlice(copying: input)
-        for name in plain {
+        for name in typesWithoutStrings {
             guard let message = try? GatewayJSON.api.read(body, as: name) else { continue }
             let codec = EtcdAPISchema.codecs.first { $0.name == name }
             precondition(
                 (try? codec?.recode(message)) == message, "a message from JSON changed when it was encoded again")
-            checkText(of: message, as: name)
+            checkJSONRoundTrip(of: message, as: name)
         }
     }
 
     /// A message must stay the same when it is written as JSON and read again.
     private static func gatewayReply(_ input: ByteView) {
         let bytes = ByteSlice(copying: input)
-        for name in plain {
+        for name in typesWithoutStrings {
             let codec = EtcdAPISchema.codecs.first { $0.name == name }
             var text = ByteBuffer()
             let isWritten = (try? GatewayJSON.api.write(bytes, as: name, into: &text)) != nil
@@ -88,12 +88,12 @@ extension Decoder {
                 precondition(
                     (try? GatewayJSON.api.read(text.slice(), as: name)) == canonical,
                     "a message changed when it was written as JSON and read again")
-                checkText(of: canonical, as: name)
+                checkJSONRoundTrip(of: canonical, as: name)
             }
         }
     }
 
-    private static func checkText(of message: ByteSlice, as name: String) {
+    private static func checkJSONRoundTrip(of message: ByteSlice, as name: String) {
         var text = ByteBuffer()
         precondition(
             (try? GatewayJSON.api.write(message, as: name, into: &text)) != nil,
@@ -109,8 +109,9 @@ extension Decoder {
         guard let command = try? Command(entry) else { return }
         precondition(!input.isEmpty || command.kind == .nothing, "an entry without data is no command")
         guard let data = try? Command.data(command.kind, command.body, number: command.number) else { return }
-        let again = try? Command(Entry(data: data))
-        precondition(again?.kind == command.kind && again?.number == command.number, "another command was written")
+        let roundTripped = try? Command(Entry(data: data))
+        precondition(
+            roundTripped?.kind == command.kind && roundTripped?.number == command.number, "another command was written")
         withExtendedLifetime(entry) {}
     }
 }

@@ -29,25 +29,29 @@ import Peers
 import RaftMessages
 
 extension Decoder {
+    private static let maxHeadBytes = 4096
+    private static let maxMessageBytes = 10_000
+
     static var network: [Decoder] {
         [
             Decoder("http2-server") { input in
-                let end = SessionEnd(isClient: false)
-                end.take("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
-                end.take(ByteSlice(copying: input))
-                end.finish()
+                let driver = SessionDriver(isClient: false)
+                driver.receive("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+                driver.receive(ByteSlice(copying: input))
+                driver.finish()
             },
             Decoder("http2-client") { input in
-                let end = SessionEnd(isClient: true)
+                let driver = SessionDriver(isClient: true)
                 let head = HeaderList([
                     (":method", "GET"), (":scheme", "http"), (":authority", "test"), (":path", "/x"),
                 ])
-                _ = try? end.session.request(head, hasBody: false, handler: end)
-                end.take(ByteSlice(copying: input))
-                end.finish()
+                _ = try? driver.session.request(head, hasBody: false, handler: driver)
+                driver.receive(ByteSlice(copying: input))
+                driver.finish()
             },
             Decoder("http1-request") { input in
                 checkHead(input, isRequest: true)
+
                 // There are no golden data for heads, so add a valid beginning and end.
                 var head = ByteBuffer()
                 head.append(literal: "POST /x HTTP/1.1\r\nHost: a\r\n")
@@ -64,27 +68,27 @@ extension Decoder {
                 checkHead(head.view, isRequest: false)
             },
             Decoder("http1-chunks") { input in
-                let whole = chunks(input, cutAt: 0)
-                let cut = chunks(input, cutAt: input.count / 3)
-                precondition(whole == cut, "the result depends on how the input was split")
+                let unsplit = chunkedBody(input, splitAt: 0)
+                let split = chunkedBody(input, splitAt: input.count / 3)
+                precondition(unsplit == split, "the result depends on how the input was split")
             },
             Decoder("websocket") { input in
-                let whole = webSocketEvents(input, cutAt: 0)
-                let cut = webSocketEvents(input, cutAt: input.count / 3)
-                precondition(whole == cut, "the result depends on how the input was split")
+                let unsplit = webSocketEvents(input, splitAt: 0)
+                let split = webSocketEvents(input, splitAt: input.count / 3)
+                precondition(unsplit == split, "the result depends on how the input was split")
             },
             Decoder("grpc-frames") { input in
                 for encoding in [GRPCEncoding.identity, .gzip] {
-                    let whole = messages(input, encoding, cutAt: 0)
-                    let cut = messages(input, encoding, cutAt: input.count / 3)
-                    precondition(whole == cut, "the result depends on how the input was split")
+                    let unsplit = grpcMessages(input, encoding, splitAt: 0)
+                    let split = grpcMessages(input, encoding, splitAt: input.count / 3)
+                    precondition(unsplit == split, "the result depends on how the input was split")
                 }
             },
             Decoder("peer-frames") { input in
                 for kind in StreamKind.allCases {
-                    let whole = raftMessages(input, kind, cutAt: 0)
-                    let cut = raftMessages(input, kind, cutAt: input.count / 3)
-                    precondition(whole == cut, "the result depends on how the input was split")
+                    let unsplit = raftMessages(input, kind, splitAt: 0)
+                    let split = raftMessages(input, kind, splitAt: input.count / 3)
+                    precondition(unsplit == split, "the result depends on how the input was split")
                 }
             },
             Decoder("grpc-fields") { input in
@@ -104,8 +108,9 @@ extension Decoder {
         var finder = HTTP1HeadFinder()
         let fields = HeaderList()
         do {
-            guard let end = try finder.end(in: input, limit: 4096) else { return }
-            precondition(end <= input.count && end <= 4096 + 1, "the end of a head is after the input or the limit")
+            guard let end = try finder.end(in: input, limit: maxHeadBytes) else { return }
+            precondition(
+                end <= input.count && end <= maxHeadBytes + 1, "the end of a head is after the input or the limit")
             let head = input.prefix(end)
             if isRequest {
                 _ = try HTTP1Parser.request(head, into: fields)
@@ -120,79 +125,85 @@ extension Decoder {
         }
     }
 
+    private struct ChunkedBody: Equatable {
+        let bytes: [UInt8]
+        let isComplete: Bool
+    }
+
     /// Decodes a chunked body in two parts. Returns nil if it is invalid.
-    private static func chunks(_ input: ByteView, cutAt cut: Int) -> [UInt8]? {
+    private static func chunkedBody(_ input: ByteView, splitAt offset: Int) -> ChunkedBody? {
         var decoder = ChunkDecoder()
         var body: [UInt8] = []
         do {
-            for piece in [input.prefix(cut), input.dropFirst(cut)] where !decoder.isDone {
-                let used = try decoder.decode(piece) { body += $0.array }
-                precondition(used == piece.count || decoder.isDone, "the decoder stopped before the end of the body")
+            for piece in [input.prefix(offset), input.dropFirst(offset)] where !decoder.isDone {
+                let consumed = try decoder.decode(piece) { body += $0.array }
+                precondition(
+                    consumed == piece.count || decoder.isDone, "the decoder stopped before the end of the body")
             }
         } catch {
             return nil
         }
-        return body + (decoder.isDone ? [1] : [0])
+        return ChunkedBody(bytes: body, isComplete: decoder.isDone)
     }
 
     /// Reads the frames of a client in two parts. If reading fails, the last element contains the error.
-    private static func webSocketEvents(_ input: ByteView, cutAt cut: Int) -> [WebSocketEvent] {
-        var reader = WebSocketReader(limit: 10_000)
+    private static func webSocketEvents(_ input: ByteView, splitAt offset: Int) -> [WebSocketEvent] {
+        var reader = WebSocketReader(limit: maxMessageBytes)
         var buffer = ByteBuffer()
-        var found: [WebSocketEvent] = []
+        var decoded: [WebSocketEvent] = []
         do throws(WebSocketCloseReason) {
-            for piece in [input.prefix(cut), input.dropFirst(cut)] {
+            for piece in [input.prefix(offset), input.dropFirst(offset)] {
                 buffer.append(piece)
                 while let event = try reader.next(from: &buffer) {
                     if case .message(let message) = event {
-                        precondition(message.count <= 10_000, "a message exceeds the limit")
+                        precondition(message.count <= maxMessageBytes, "a message exceeds the limit")
                     }
-                    found.append(event)
+                    decoded.append(event)
                 }
             }
         } catch {
             precondition(WebSocketCloseReason.isSendable(error.code), "a close frame would have a reserved code")
-            found.append(.close(payload: ByteSlice(utf8: "\(error.code) \(error.reason)")))
+            decoded.append(.close(payload: ByteSlice(utf8: "\(error.code) \(error.reason)")))
         }
-        return found
+        return decoded
     }
 
     /// Decodes the messages of a stream between members in two parts.
-    private static func raftMessages(_ input: ByteView, _ kind: StreamKind, cutAt cut: Int) -> [Message] {
+    private static func raftMessages(_ input: ByteView, _ kind: StreamKind, splitAt offset: Int) -> [Message] {
         var reader = FrameReader(kind, from: 1, to: 2)
-        var found: [Message] = []
-        for piece in [input.prefix(cut), input.dropFirst(cut)] {
-            guard (try? reader.read(piece, { message, _ in found.append(message) })) != nil else { break }
+        var decoded: [Message] = []
+        for piece in [input.prefix(offset), input.dropFirst(offset)] {
+            guard (try? reader.read(piece, { message, _ in decoded.append(message) })) != nil else { break }
         }
-        return found
+        return decoded
     }
 
     /// Decodes the messages of a stream in two parts. If decoding fails, the last element is the error.
-    private static func messages(_ input: ByteView, _ encoding: GRPCEncoding, cutAt cut: Int) -> [[UInt8]] {
-        var deframer = GRPCDeframer(limit: 10_000, encoding: encoding)
-        var found: [[UInt8]] = []
+    private static func grpcMessages(_ input: ByteView, _ encoding: GRPCEncoding, splitAt offset: Int) -> [[UInt8]] {
+        var deframer = GRPCDeframer(limit: maxMessageBytes, encoding: encoding)
+        var decoded: [[UInt8]] = []
         do {
-            for piece in [input.prefix(cut), input.dropFirst(cut)] {
+            for piece in [input.prefix(offset), input.dropFirst(offset)] {
                 try deframer.take(piece) { message in
-                    precondition(message.count <= 10_000, "a message exceeds the limit")
-                    found.append(message.array)
+                    precondition(message.count <= maxMessageBytes, "a message exceeds the limit")
+                    decoded.append(message.array)
                     return true
                 }
             }
         } catch {
-            found.append(Array("\(error)".utf8))
+            decoded.append(Array("\(error)".utf8))
         }
-        return found
+        return decoded
     }
 }
 
 /// Our side of a session. Reads every head and body, responds to every request, and takes all output.
-private final class SessionEnd: HTTP2SessionDelegate, HTTP2StreamHandler {
+private final class SessionDriver: HTTP2SessionDelegate, HTTP2StreamHandler {
     private(set) var session: HTTP2Session!
     private let isClient: Bool
     private var output = ByteBuffer()
     private var openStreams: [HTTP2Stream] = []
-    private var headBytes = 0
+    private var receivedBytes = 0
 
     init(isClient: Bool) {
         self.isClient = isClient
@@ -203,17 +214,17 @@ private final class SessionEnd: HTTP2SessionDelegate, HTTP2StreamHandler {
     }
 
     /// Processes input in two parts, because a network can split it anywhere.
-    func take(_ bytes: ByteSlice) {
-        let cut = bytes.count / 3
-        for piece in [bytes.prefix(cut), bytes.dropFirst(cut)] {
+    func receive(_ bytes: ByteSlice) {
+        let offset = bytes.count / 3
+        for piece in [bytes.prefix(offset), bytes.dropFirst(offset)] {
             do {
                 try session.receive(piece.view)
             } catch {
                 precondition(!error.reason.isEmpty, "an error has no explanation")
             }
-            var more = true
-            while more {
-                more = session.produce(into: &output, limit: 16_384)
+            var hasMoreOutput = true
+            while hasMoreOutput {
+                hasMoreOutput = session.produce(into: &output, limit: 16_384)
                 precondition(output.count < 1 << 22, "the session produces too much output")
                 output.removeAll()
             }
@@ -226,14 +237,14 @@ private final class SessionEnd: HTTP2SessionDelegate, HTTP2StreamHandler {
         precondition(openStreams.isEmpty, "a stream is still open after the connection was closed")
     }
 
-    private func note(_ head: HeaderList?) {
-        for field in head?.pairs ?? [] { headBytes += field.name.utf8.count + field.value.utf8.count }
+    private func readFields(_ head: HeaderList?) {
+        for field in head?.pairs ?? [] { receivedBytes += field.name.utf8.count + field.value.utf8.count }
     }
 
     func session(_ session: HTTP2Session, opened stream: HTTP2Stream, head: HeaderList) {
         stream.handler = self
         openStreams.append(stream)
-        note(head)
+        readFields(head)
     }
     func sessionHasOutput(_ session: HTTP2Session) {}
     func session(_ session: HTTP2Session, beganFrame frame: HTTP2FrameHead) {}
@@ -243,10 +254,10 @@ private final class SessionEnd: HTTP2SessionDelegate, HTTP2StreamHandler {
     func session(_ session: HTTP2Session, receivedGoAway code: HTTP2ErrorCode, lastStream: Int32, debug: ByteView) {
         _ = debug.lossyText
     }
-    func stream(_ stream: HTTP2Stream, receivedHead headers: HeaderList, isEnd: Bool) { note(headers) }
-    func stream(_ stream: HTTP2Stream, receivedBody bytes: ByteView) { headBytes += bytes.count }
+    func stream(_ stream: HTTP2Stream, receivedHead headers: HeaderList, isEnd: Bool) { readFields(headers) }
+    func stream(_ stream: HTTP2Stream, receivedBody bytes: ByteView) { receivedBytes += bytes.count }
     func stream(_ stream: HTTP2Stream, receivedEnd trailers: HeaderList?) {
-        note(trailers)
+        readFields(trailers)
         if !isClient { stream.respond(HeaderList([(":status", "200"), ("a", "b")]), isEnd: true) }
     }
     func streamDrained(_ stream: HTTP2Stream) {}

@@ -24,10 +24,10 @@ extension Decoder {
     static var planted: [Decoder] {
         [
             Decoder("planted-trap") { input in
-                if startsWithName(input) { fatalError("the planted bug") }
+                if startsWithTrigger(input) { fatalError("the planted bug") }
             },
             Decoder("planted-overread") { input in
-                if startsWithName(input) {
+                if startsWithTrigger(input) {
                     // SAFETY: none, because this is the planted bug.
                     let beyond = unsafe input.withUnsafeBytes { bytes in
                         unsafe bytes.baseAddress?.load(fromByteOffset: bytes.count, as: UInt8.self) ?? 0
@@ -37,16 +37,16 @@ extension Decoder {
                 }
             },
             Decoder("planted-memory") { input in
-                if startsWithName(input) {
-                    let promised = [UInt8](repeating: 0, count: 3 << 30)
-                    precondition(promised.count > input.count)
+                if startsWithTrigger(input) {
+                    let oversized = [UInt8](repeating: 0, count: 3 << 30)
+                    precondition(oversized.count > input.count)
                 }
             },
         ]
     }
 
     /// Compares one letter at a time, so that each one is a separate branch.
-    private static func startsWithName(_ input: ByteView) -> Bool {
+    private static func startsWithTrigger(_ input: ByteView) -> Bool {
         var cursor = ByteCursor(input)
         for letter in PlantedBugs.trigger.utf8 {
             guard let byte = try? cursor.readByte(), byte == letter else { return false }

@@ -25,30 +25,32 @@ import Simulation
 /// Runs one decoder with seeds and damaged copies of them.
 @safe struct Replay {
     /// The maximum size of an input in bytes.
-    static let longest = Seeds.longest
+    static let maxInputBytes = Seeds.maxInputBytes
     /// The maximum address space of the process in bytes.
     static let addressLimit = 2 << 30
     /// The time limit for one input. It is long enough for a busy machine.
     static let secondsPerInput: UInt32 = 20
 
     private let decoder: Decoder
-    private let memory: UnsafeMutableRawPointer
-    private let record: UnsafeMutableRawPointer
+    private let guardedBuffer: UnsafeMutableRawPointer
+    private let inputFile: UnsafeMutableRawPointer
 
     /// `file` contains the current input: its length in 8 bytes, then its bytes.
     init(_ decoder: Decoder, recordingIn file: String) {
         self.decoder = decoder
         let descriptor = unsafe open(file, O_RDWR | O_CREAT | O_TRUNC, 0o644)
-        precondition(descriptor >= 0 && ftruncate(descriptor, off_t(Self.longest + 8)) == 0, "cannot write \(file)")
-        // SAFETY: both mappings exist until the process exits. The page after `memory` is unreadable on purpose.
-        let shared = unsafe mmap(nil, Self.longest + 8, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0)
-        let pages = unsafe mmap(nil, Self.longest + 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+        precondition(
+            descriptor >= 0 && ftruncate(descriptor, off_t(Self.maxInputBytes + 8)) == 0, "cannot write \(file)")
+        // SAFETY: both mappings exist until the process exits. The page after `guardedBuffer` is unreadable on purpose.
+        let shared = unsafe mmap(nil, Self.maxInputBytes + 8, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0)
+        let pages = unsafe mmap(
+            nil, Self.maxInputBytes + 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
         guard let shared = unsafe shared, let pages = unsafe pages, unsafe shared != MAP_FAILED,
             unsafe pages != MAP_FAILED,
-            unsafe mprotect(pages + Self.longest, 4096, PROT_NONE) == 0
+            unsafe mprotect(pages + Self.maxInputBytes, 4096, PROT_NONE) == 0
         else { fatalError("cannot map memory for the inputs") }
-        unsafe record = shared
-        unsafe memory = pages
+        unsafe inputFile = shared
+        unsafe guardedBuffer = pages
         var limit = rlimit(rlim_cur: rlim_t(Self.addressLimit), rlim_max: rlim_t(Self.addressLimit))
         precondition(unsafe setrlimit(__rlimit_resource_t(RLIMIT_AS.rawValue), &limit) == 0, "cannot limit the memory")
     }
@@ -66,16 +68,16 @@ import Simulation
     }
 
     private func feed(_ input: [UInt8]) {
-        let count = min(input.count, Self.longest)
+        let count = min(input.count, Self.maxInputBytes)
         // SAFETY: `count` bytes fit into both mappings, and the view is no longer used when the decoder has returned.
         unsafe input.withUnsafeBytes { bytes in
             guard let start = bytes.baseAddress else { return }
-            unsafe record.storeBytes(of: UInt64(count), as: UInt64.self)
-            unsafe (record + 8).copyMemory(from: start, byteCount: count)
-            unsafe (memory + (Self.longest - count)).copyMemory(from: start, byteCount: count)
+            unsafe inputFile.storeBytes(of: UInt64(count), as: UInt64.self)
+            unsafe (inputFile + 8).copyMemory(from: start, byteCount: count)
+            unsafe (guardedBuffer + (Self.maxInputBytes - count)).copyMemory(from: start, byteCount: count)
         }
         alarm(Self.secondsPerInput)
-        unsafe decoder.decode(ByteView(unsafeStart: memory + (Self.longest - count), count: count))
+        unsafe decoder.decode(ByteView(unsafeStart: guardedBuffer + (Self.maxInputBytes - count), count: count))
     }
 
     /// Returns a copy with one to four errors.
@@ -91,7 +93,8 @@ import Simulation
             case 4: bytes.replaceSubrange(offset..<min(offset + 4, bytes.count), with: [0xFF, 0xFF, 0xFF, 0x7F])
             default:
                 let other = random.pick(seeds)
-                bytes.replaceSubrange(offset..., with: other[random.roll(other.count)...].prefix(longest - offset))
+                bytes.replaceSubrange(
+                    offset..., with: other[random.roll(other.count)...].prefix(maxInputBytes - offset))
             }
         }
         return bytes

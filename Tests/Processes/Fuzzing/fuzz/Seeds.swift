@@ -22,8 +22,8 @@ import Trace
 enum Seeds {
     /// In bytes. Longer inputs make the fuzzer slow and find little more, so only the first pages of a large file are
     /// used.
-    static let longest = 64 * 1024
-    private static let page = 4096
+    static let maxInputBytes = 64 * 1024
+    private static let pageSize = 4096
     /// Enough to include all types of pages and records.
     private static let pagesPerFile = 24
 
@@ -32,13 +32,13 @@ enum Seeds {
         let disk = FileSystem()
         try disk.createDirectories(target)
         var seen: Set<[UInt8]> = []
-        func keep(_ seed: [UInt8]) throws {
+        func writeIfNew(_ seed: [UInt8]) throws {
             guard !seed.isEmpty, seen.insert(seed).inserted else { return }
             let bytes = ByteSlice(seed)
             let name = String(FNV1a.checksum64(bytes.view), radix: 16)
             try disk.open(joinPath(target, name), .replacing).write(bytes.view, at: 0)
         }
-        for seed in traceLines() + [Array(scenario.utf8), Array(PlantedBugs.trigger.utf8)] { try keep(seed) }
+        for seed in traceLines() + [Array(scenario.utf8), Array(PlantedBugs.trigger.utf8)] { try writeIfNew(seed) }
         var directories = directories
         while let directory = directories.popLast() {
             for name in try disk.list(directory) {
@@ -46,7 +46,7 @@ enum Seeds {
                 if try disk.status(of: path)?.isDirectory ?? false {
                     directories.append(path)
                 } else {
-                    for seed in seeds(in: try bytes(of: path)) { try keep(seed) }
+                    for seed in seeds(in: try bytes(of: path)) { try writeIfNew(seed) }
                 }
             }
         }
@@ -92,38 +92,38 @@ enum Seeds {
 
     /// The seeds from one file.
     static func seeds(in bytes: [UInt8]) -> [[UInt8]] {
-        var found: [[UInt8]] = []
-        if bytes.count <= longest {
-            found.append(bytes)
+        var result: [[UInt8]] = []
+        if bytes.count <= maxInputBytes {
+            result.append(bytes)
         } else {
-            for start in stride(from: 0, to: min(bytes.count, pagesPerFile * page), by: page) {
-                found.append(Array(bytes[start..<min(start + page, bytes.count)]))
+            for start in stride(from: 0, to: min(bytes.count, pagesPerFile * pageSize), by: pageSize) {
+                result.append(Array(bytes[start..<min(start + pageSize, bytes.count)]))
             }
-            found.append(Array(bytes.prefix(longest)))
+            result.append(Array(bytes.prefix(maxInputBytes)))
         }
-        if !bytes.contains(0) { found += hexStrings(in: bytes) }
-        return found
+        if !bytes.contains(0) { result += hexStrings(in: bytes) }
+        return result
     }
 
     /// Finds all hex strings: whole words with an even number of hex digits, at least four.
     private static func hexStrings(in text: [UInt8]) -> [[UInt8]] {
-        var found: [[UInt8]] = []
+        var result: [[UInt8]] = []
         var start = 0
         while start < text.count {
             var end = start
             while end < text.count, isHex(text[end]) { end += 1 }
-            let whole = end == text.count || !isWord(text[end])
-            if whole, end - start >= 4, (end - start).isMultiple(of: 2), end - start <= 2 * longest,
+            let endsAtWordBoundary = end == text.count || !isWord(text[end])
+            if endsAtWordBoundary, end - start >= 4, (end - start).isMultiple(of: 2), end - start <= 2 * maxInputBytes,
                 let slice = ByteSlice(hex: String(decoding: text[start..<end], as: UTF8.self))
             {
-                found.append(slice.view.array)
+                result.append(slice.view.array)
             }
             start = end
             // Skip the rest of the word.
             while start < text.count, isWord(text[start]) { start += 1 }
             start += 1
         }
-        return found
+        return result
     }
 
     private static func isHex(_ byte: UInt8) -> Bool {

@@ -25,7 +25,7 @@ internal import TLS
 #endif
 
 /// Prints a line and flushes it, also if the output is a file.
-func note(_ text: String) {
+func printAndFlush(_ text: String) {
     print(text)
     fflush(nil)
 }
@@ -98,28 +98,28 @@ final class EchoStream: GRPCCallHandler {
 
 /// Sends messages as fast as the client reads them. The request contains their number and size: "COUNT SIZE".
 final class Producer: GRPCCallHandler {
-    private var left = 0
+    private var remaining = 0
     private var size = 0
     func call(_ call: GRPCServerCall, received message: ByteView) {
         let numbers = message.lossyText.split(separator: " ").compactMap { Int($0) }
-        left = numbers.first ?? 1
+        remaining = numbers.first ?? 1
         size = numbers.last ?? 1
         callDrained(call)
     }
     func callDrained(_ call: GRPCServerCall) {
-        while left > 0, call.outgoingBytes < 64 * 1024 {
+        while remaining > 0, call.outgoingBytes < 64 * 1024 {
             let size = self.size
             call.send { $0.append(zeros: size) }
-            left -= 1
+            remaining -= 1
         }
-        if left == 0 { call.finish(.ok) }
+        if remaining == 0 { call.finish(.ok) }
     }
 }
 
 /// Never responds. Only a deadline or the client ends the call.
 final class Sleeper: GRPCCallHandler {
     func call(_ call: GRPCServerCall, received message: ByteView) {}
-    func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) { note("sleep ended: \(status.code.name)") }
+    func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) { printAndFlush("sleep ended: \(status.code.name)") }
 }
 
 @main
@@ -149,7 +149,7 @@ struct NetServer {
         do {
             try serve()
         } catch {
-            note("netserver: \(error)")
+            printAndFlush("netserver: \(error)")
             exit(1)
         }
     }
@@ -166,8 +166,8 @@ struct NetServer {
         let server = HTTPServer(
             on: loop, limits: settings.limits, memory: ClientMemory(limit: 128 << 20, on: loop), service: grpc)
         pages.server = server
-        server.report = { note("\($0)") }
-        server.reportFiles = { note("files: \($0)") }
+        server.report = { printAndFlush("\($0)") }
+        server.reportFiles = { printAndFlush("files: \($0)") }
         if let directory = settings.selfSigned {
             settings.files = TLSFiles(certificate: directory + "/cert.pem", key: directory + "/key.pem")
             try SelfSigned.write(
@@ -179,19 +179,19 @@ struct NetServer {
             ? nil : try TLSContext(.server, files: settings.files, rules: settings.rules)
         if let tls {
             for warning in CertificateWarnings.about(tls, advertising: settings.advertised) {
-                note("warning: \(warning)")
+                printAndFlush("warning: \(warning)")
             }
         }
         for address in settings.addresses.isEmpty ? ["127.0.0.1:18080"] : settings.addresses {
             let bound = try server.listen(at: Endpoint(address)!.resolve()[0], tls: tls)
-            note("listening at \(bound)")
+            printAndFlush("listening at \(bound)")
         }
         let watches = [Signal.terminate, .interrupt].map { signal in
             SignalWatch(signal, on: loop) { server.shutdown(within: 3_000_000_000) { loop.stop() } }
         }
         withExtendedLifetime(watches) { loop.run() }
         loop.close()
-        note("ended")
+        printAndFlush("ended")
     }
 }
 
@@ -227,7 +227,7 @@ struct Settings {
             case "--limit":
                 let parts = value.split(separator: "=")
                 set(limit: String(parts[0]), UInt64(parts[1])!)
-            default: note("unknown option \(name)")
+            default: printAndFlush("unknown option \(name)")
             }
         }
     }
@@ -248,7 +248,7 @@ struct Settings {
         case "ping-interval": limits.pings?.serverInterval = time
         case "ping-timeout": limits.pings?.serverTimeout = time
         case "receive": grpc.maxReceiveBytes = Int(value)
-        default: note("unknown limit \(name)")
+        default: printAndFlush("unknown limit \(name)")
         }
     }
 }

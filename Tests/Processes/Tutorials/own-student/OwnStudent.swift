@@ -1,7 +1,7 @@
 // OwnStudent.swift: wraps this project's Raft as a student submission, for test_correct_students.py.
 //
 // Each message carries Raft's own message in the field `raw`, and shows the examiner what the protocol asks for.
-// Heartbeats are of the type `other`. A write is durable at once, but a leader still sends its entries before it.
+// Heartbeats are of the type `changedMember`. A write is durable at once, but a leader still sends its entries before it.
 
 import Bytes
 import Files
@@ -17,7 +17,7 @@ struct OwnStudent {
     var effects: [JSONValue] = []
     var puts: [JSONValue] = []
     var watches: [(request: JSONValue, next: Int)] = []
-    var waiting: [Int: JSONValue] = [:]
+    var pendingRequests: [Int: JSONValue] = [:]
     var reads: [(index: LogIndex, request: JSONValue)] = []
 
     static func main() throws {
@@ -25,7 +25,7 @@ struct OwnStudent {
         while let line = readLine() {
             let input = try JSONValue(parsing: line)
             if input["type"] == .string("start") { member = try OwnStudent(input) } else { try member!.step(input) }
-            StandardStream.output.write(member!.answer().text + "\n")
+            StandardStream.output.write(member!.takeOutput().text + "\n")
         }
     }
 
@@ -33,8 +33,8 @@ struct OwnStudent {
         var stored = Raft.PersistentState()
         var options = Raft.Options()
         stored.confState = ConfState(voters: start.members(named: "members"))
-        if let shown = start["snapshot"] {
-            let snapshot = try Snapshot(decoding: shown.raw)
+        if let json = start["snapshot"] {
+            let snapshot = try Snapshot(decoding: json.raw)
             stored.snapshot = snapshot.metadata
             stored.applied = snapshot.metadata.index
             puts = try JSONValue(parsing: snapshot.data.view).elements!
@@ -57,9 +57,11 @@ struct OwnStudent {
         let type = input["type"]!.string!
         let line = ByteSlice(utf8: input.text)
         if ["put", "get", "change"].contains(type) {
-            let isEarly = type == "change" && raft.log.applied < raft.log.last.index
-            if raft.role != .leader || isEarly { return emit("reply", ["id": input["id"]!, "ok": .bool(false)]) }
-            waiting[input.int("id")] = input
+            let isChangeTooEarly = type == "change" && raft.log.applied < raft.log.last.index
+            if raft.role != .leader || isChangeTooEarly {
+                return emit("reply", ["id": input["id"]!, "ok": .bool(false)])
+            }
+            pendingRequests[input.int("id")] = input
         }
         switch type {
         case "timeout": try run(.campaign)
@@ -68,15 +70,16 @@ struct OwnStudent {
         case "put": try run(.propose([Entry(data: line)]))
         case "get": try run(.readIndex(context: line))
         case "change":
-            let wanted = input.members(named: "members")
-            let other = Set(wanted).symmetricDifference(raft.configuration.allMembers).first!
-            let change = ConfChange(type: wanted.contains(other) ? .addNode : .removeNode, nodeID: other, context: line)
+            let newMembers = input.members(named: "members")
+            let changedMember = Set(newMembers).symmetricDifference(raft.configuration.allMembers).first!
+            let change = ConfChange(
+                type: newMembers.contains(changedMember) ? .addNode : .removeNode, nodeID: changedMember, context: line)
             try run(.proposeChange(.single(change)))
         case "compact":
             let index = raft.log.applied
             let members = raft.configuration.confState
             let metadata = SnapshotMetadata(confState: members, index: index, term: raft.log.term(at: index)!)
-            emit("saveSnapshot", ["snapshot": Snapshot(data: state, metadata: metadata).shown])
+            emit("saveSnapshot", ["snapshot": Snapshot(data: snapshotData, metadata: metadata).json])
             try run(.compact(through: index))
         default:
             let message = try Message(decoding: input.raw)
@@ -85,7 +88,7 @@ struct OwnStudent {
         }
     }
 
-    var state: ByteSlice { ByteSlice(utf8: JSONValue.array(puts).text) }
+    var snapshotData: ByteSlice { ByteSlice(utf8: JSONValue.array(puts).text) }
 
     mutating func emit(_ type: String, _ fields: KeyValuePairs<String, JSONValue>) {
         effects.append(.object([.init("type", .string(type))] + JSONValue(fields).members!))
@@ -105,14 +108,14 @@ struct OwnStudent {
         switch effect {
         case .persist(let write):
             if write.hardState != nil { save(commit: raft.log.applied) }
-            if let snapshot = write.snapshot { emit("saveSnapshot", ["snapshot": snapshot.shown]) }
+            if let snapshot = write.snapshot { emit("saveSnapshot", ["snapshot": snapshot.json]) }
             if let first = write.entries.first {
-                emit("write", ["index": .init(first.index), "entries": .array(try write.entries.map { try $0.shown })])
+                emit("write", ["index": .init(first.index), "entries": .array(try write.entries.map { try $0.json })])
             }
             return write.mustSync ? [.durable(write.ticket)] : []
         case .send(let message, _), .sendDeferred(let message, _, _): try send(message)
         case .sendSnapshot(var message, _):
-            message.snapshot?.data = state
+            message.snapshot?.data = snapshotData
             try send(message)
             // Otherwise Raft would never repeat it.
             return [.snapshotReported(to: message.to, delivered: false)]
@@ -143,11 +146,11 @@ struct OwnStudent {
         case .vote, .preVote: emit("vote", ["lastIndex": index, "lastTerm": term, "pre": isPre])
         case .voteResp, .preVoteResp: emit("voteReply", ["granted": .bool(!message.reject), "pre": isPre])
         case .app:
-            let entries = JSONValue.array(try message.entries.map { try $0.shown })
+            let entries = JSONValue.array(try message.entries.map { try $0.json })
             emit("append", ["prevIndex": index, "prevTerm": term, "commit": .init(message.commit), "entries": entries])
         // The answer to an old leader has index 0.
         case .appResp: emit("appendReply", ["ok": .bool(!message.reject && message.index > .zero), "index": index])
-        case .snap: emit("snapshot", ["snapshot": message.snapshot!.shown])
+        case .snap: emit("snapshot", ["snapshot": message.snapshot!.json])
         default: emit("other", [:])
         }
         let head = JSONValue(["to": .init(message.to), "term": .init(message.term), "raw": .init(message.encoded())])
@@ -161,10 +164,10 @@ struct OwnStudent {
     mutating func apply(_ entry: Entry) throws -> [Raft.Input] {
         emit("apply", ["index": .init(entry.index)])
         let command = try entry.command
-        let first = puts.firstIndex { put in ["client", "sequence"].allSatisfy { put[$0] ?? .null == command[$0] } }
-        let putIndex = first ?? puts.count
-        if command["type"] == .string("put"), first == nil { puts.append(command) }
-        if waiting.removeValue(forKey: command.int("id")) != nil {
+        let original = puts.firstIndex { put in ["client", "sequence"].allSatisfy { put[$0] ?? .null == command[$0] } }
+        let putIndex = original ?? puts.count
+        if command["type"] == .string("put"), original == nil { puts.append(command) }
+        if pendingRequests.removeValue(forKey: command.int("id")) != nil {
             let value = value(of: command, afterPuts: putIndex)
             let revision = JSONValue.number("\(putIndex + 2)")
             emit("reply", ["id": command["id"]!, "ok": .bool(true), "value": value, "revision": revision])
@@ -172,7 +175,7 @@ struct OwnStudent {
         return Raft.Change(entry).map { [.appliedChange($0.asV2, at: entry.index)] } ?? []
     }
 
-    mutating func answer() -> JSONValue {
+    mutating func takeOutput() -> JSONValue {
         while let (index, get) = reads.first, index <= raft.log.applied {
             let count = get["revision"] == nil ? puts.count : get.int("revision") - 1
             emit("reply", ["id": get["id"]!, "ok": .bool(true), "value": value(of: get, afterPuts: count)])
@@ -197,13 +200,13 @@ extension Entry {
         }
     }
 
-    var shown: JSONValue {
+    var json: JSONValue {
         get throws { JSONValue(["term": .init(term), "command": try command, "raw": .init(encoded())]) }
     }
 }
 
 extension Snapshot {
-    var shown: JSONValue {
+    var json: JSONValue {
         JSONValue([
             "index": .init(metadata.index), "term": .init(metadata.term), "raw": .init(encoded()),
             "members": .array(metadata.confState.voters.map { JSONValue($0) }),

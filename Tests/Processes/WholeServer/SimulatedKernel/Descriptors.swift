@@ -66,16 +66,16 @@ final class Wakeup: Descriptor {
 }
 
 final class Epoll: Descriptor {
-    private var watched: [(descriptor: Descriptor, wanted: EpollEvent)] = []
+    private var watched: [(descriptor: Descriptor, interest: EpollEvent)] = []
 
-    func watch(_ descriptor: Descriptor, for wanted: EpollEvent?) {
+    func watch(_ descriptor: Descriptor, for interest: EpollEvent?) {
         watched.removeAll { $0.descriptor === descriptor || $0.descriptor.number < 0 }
-        if let wanted { watched.append((descriptor, wanted)) }
+        if let interest { watched.append((descriptor, interest)) }
     }
 
     private func readiness(_ index: Int) -> UInt32 {
-        let (descriptor, wanted) = watched[index]
-        return descriptor.number < 0 ? 0 : UInt32(descriptor.readiness) & (wanted.events | UInt32(POLLERR | POLLHUP))
+        let (descriptor, interest) = watched[index]
+        return descriptor.number < 0 ? 0 : UInt32(descriptor.readiness) & (interest.events | UInt32(POLLERR | POLLHUP))
     }
 
     /// `epoll_wait`. It reports the events in a random order.
@@ -90,12 +90,12 @@ final class Epoll: Descriptor {
         for index in indices where readiness(index) != 0 && count < limit {
             let other = kernel.random.roll(count + 1)
             unsafe events[count] = events[other]
-            unsafe events[other] = EpollEvent(events: readiness(index), data: watched[index].wanted.data)
+            unsafe events[other] = EpollEvent(events: readiness(index), data: watched[index].interest.data)
             count += 1
 
             // Recent versions of libuv never read their `eventfd`. They ask to be told about each write only once.
-            let (descriptor, wanted) = watched[index]
-            if wanted.events & epoll_edge_triggered != 0 { (descriptor as? Wakeup)?.count = 0 }
+            let (descriptor, interest) = watched[index]
+            if interest.events & epoll_edge_triggered != 0 { (descriptor as? Wakeup)?.count = 0 }
         }
         return count
     }

@@ -44,21 +44,21 @@ final class Listing {
 extension Kernel {
     private var disk: SimulatedDisk { process.machine.disk }
 
-    func executeOnPath(_ call: SystemCall, _ with: Arguments) throws -> Int {
-        let path = with.text(0)
+    func executeOnPath(_ call: SystemCall, _ arguments: Arguments) throws -> Int {
+        let path = arguments.text(0)
         switch call {
-        case .mkdir: try disk.createDirectory(path, permissions: FilePermissions(rawValue: UInt32(with.int(1))))
-        case .rename: try observed(.rename(to: with.text(1)), path) { try rename(path, to: with.text(1)) }
+        case .mkdir: try disk.createDirectory(path, permissions: FilePermissions(rawValue: UInt32(arguments.int(1))))
+        case .rename: try observed(.rename(to: arguments.text(1)), path) { try rename(path, to: arguments.text(1)) }
         case .unlink: try observed(.remove, path) { try disk.remove(path) }
         case .rmdir: try disk.removeDirectory(path)
         case .stat:
             guard let status = try disk.status(of: path) else { throw SystemFailure(ENOENT) }
-            with.store(stat(status), 1)
+            arguments.store(stat(status), 1)
         case .opendir:
             let listing = Listing(try disk.list(path))
             process.listings[unsafe Int(bitPattern: listing.entry)] = listing
             return unsafe Int(bitPattern: listing.entry)
-        default: return try open(path, flags: with.int(1))
+        default: return try open(path, flags: arguments.int(1))
         }
         return 0
     }
@@ -82,36 +82,36 @@ extension Kernel {
         }
     }
 
-    func nextName(_ with: Arguments) -> Int {
-        guard let listing = process.listings[with[0]], let name = listing.names.popLast() else { return 0 }
+    func nextName(_ arguments: Arguments) -> Int {
+        guard let listing = process.listings[arguments[0]], let name = listing.names.popLast() else { return 0 }
         unsafe withUnsafeMutableBytes(of: &listing.entry.pointee.d_name) { unsafe $0.copyBytes(from: name.utf8 + [0]) }
-        return with[0]
+        return arguments[0]
     }
 
-    func executeOnFile(_ call: SystemCall, _ with: Arguments) throws -> Int {
-        guard let open = try descriptor(with.int(call == .mmap ? 4 : 0)) as? OpenPath else { return 0 }
+    func executeOnFile(_ call: SystemCall, _ arguments: Arguments) throws -> Int {
+        guard let open = try descriptor(arguments.int(call == .mmap ? 4 : 0)) as? OpenPath else { return 0 }
         switch call {
         case .pread:
             var bytes = ByteBuffer()
-            _ = try open.file.read(with[2], at: with[3], into: &bytes)
-            return with.fill(1, from: bytes.view)
-        case .pwrite: return try write([with.bytes(1, count: with[2])], to: open, at: with[3])
-        case .pwritev: return try write(with.vectors(1, count: with.int(2)), to: open, at: with[3])
+            _ = try open.file.read(arguments[2], at: arguments[3], into: &bytes)
+            return arguments.fill(1, from: bytes.view)
+        case .pwrite: return try write([arguments.bytes(1, count: arguments[2])], to: open, at: arguments[3])
+        case .pwritev: return try write(arguments.vectors(1, count: arguments.int(2)), to: open, at: arguments[3])
         case .fsync, .fdatasync: try sync(open)
         case .fstat:
             let size = try observed(.size, open.path) { try open.file.size() }
-            with.store(stat(FileStatus(size: size, isDirectory: false, permissions: .private)), 1)
+            arguments.store(stat(FileStatus(size: size, isDirectory: false, permissions: .private)), 1)
         case .ftruncate:
-            try observed(.truncate(shortens: with[1] < open.file.size()), open.path) {
-                try open.file.truncate(to: with[1])
+            try observed(.truncate(shortens: arguments[1] < open.file.size()), open.path) {
+                try open.file.truncate(to: arguments[1])
             }
         case .fcntl, .fcntl64:
-            if (with.load(2) as flock).l_type == F_UNLCK {
+            if (arguments.load(2) as flock).l_type == F_UNLCK {
                 try open.file.unlock(.openFileDescription)
             } else if try !open.file.tryLock(.openFileDescription) {
                 throw SystemFailure(EAGAIN)
             }
-        case .fallocate: try open.file.preallocate(with[2] + with[3])
+        case .fallocate: try open.file.preallocate(arguments[2] + arguments[3])
         case .mmap:
             // The server reserves many gigabytes of addresses, but its database stays small here.
             let mapping = try open.file.map(reserving: 64 << 20)

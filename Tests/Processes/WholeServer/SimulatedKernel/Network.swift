@@ -95,12 +95,12 @@ package final class Connection: Descriptor {
     }
 
     private var network: Network { kernel.network }
-    private var space: Int { network.window - queuedBytes - (peer?.input.count ?? 0) }
+    private var freeWindow: Int { network.window - queuedBytes - (peer?.input.count ?? 0) }
 
     override var readiness: Int32 {
         if isBroken { return POLLIN | POLLOUT | POLLERR | POLLHUP }
         var bits = !input.isEmpty || receivedEnd || !backlog.isEmpty ? POLLIN : 0
-        if isConnected, space > 0 { bits |= POLLOUT }
+        if isConnected, freeWindow > 0 { bits |= POLLOUT }
         if receivedEnd, sentEnd { bits |= POLLHUP }
         return bits
     }
@@ -125,14 +125,14 @@ package final class Connection: Descriptor {
         send(.open)
     }
 
-    /// `take` receives the bytes. Returns their number, which is 0 at the end.
-    func read(upTo limit: Int, _ take: (ByteView) -> Void) throws -> Int {
+    /// `consume` receives the bytes. Returns their number, which is 0 at the end.
+    func read(upTo limit: Int, _ consume: (ByteView) -> Void) throws -> Int {
         let count = min(limit, input.count)
         if count == 0 {
             if error != 0 { throw SystemFailure(exchange(&error, with: 0)) }
             guard receivedEnd || isBroken else { throw SystemFailure(EAGAIN) }
         }
-        take(input.view.prefix(count))
+        consume(input.view.prefix(count))
         input.consume(count)
         owner.traffic.input += count
         peer?.owner.changes += 1
@@ -141,23 +141,23 @@ package final class Connection: Descriptor {
 
     func write(_ bytes: ByteView) throws -> Int {
         guard !isBroken, !sentEnd else { throw SystemFailure(EPIPE) }
-        guard isConnected, space > 0, let remote else { throw SystemFailure(EAGAIN) }
-        let taken = ByteSlice(copying: bytes.prefix(min(space, bytes.count)))
-        owner.traffic.output += taken.count
-        let cut = kernel.random.roll(taken.count)
+        guard isConnected, freeWindow > 0, let remote else { throw SystemFailure(EAGAIN) }
+        let payload = ByteSlice(copying: bytes.prefix(min(freeWindow, bytes.count)))
+        owner.traffic.output += payload.count
+        let splitOffset = kernel.random.roll(payload.count)
         let fault = network.fault?(local.machine, remote.machine)
         if kernel.random.happens(perMille: fault?.breaksPerMille ?? 0) {
-            send(.data(taken.prefix(cut)))
+            send(.data(payload.prefix(splitOffset)))
             send(kernel.random.pick([.reset, .end]))
             receive(.reset)
         } else if fault?.bytesPerSecond == nil, kernel.random.happens(perMille: network.splitsPerMille) {
             // A slow link keeps the window full, so splitting there would grind the packets down to single bytes.
-            send(.data(taken.prefix(cut)))
-            send(.data(taken.dropFirst(cut)))
+            send(.data(payload.prefix(splitOffset)))
+            send(.data(payload.dropFirst(splitOffset)))
         } else {
-            send(.data(taken))
+            send(.data(payload))
         }
-        return taken.count
+        return payload.count
     }
 
     /// `shutdown`: this end sends no more, but it still receives.

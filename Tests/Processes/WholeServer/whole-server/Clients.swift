@@ -26,11 +26,11 @@ final class Client {
     let user: String
     let usesProxy: Bool
     /// Whether it cancels some calls, by giving them only a few milliseconds.
-    var isImpatient = false
+    var usesShortTimeouts = false
     /// The last error, for a caller that expects a certain one.
     private(set) var error: APIError?
     /// The revisions of the last changes of keys, as far as this client knows.
-    var known: [ByteSlice: Revision] = [:]
+    var knownRevisions: [ByteSlice: Revision] = [:]
     var history: History { run.history }
 
     init(
@@ -53,14 +53,14 @@ final class Client {
     /// Nil after an error.
     @discardableResult
     func call<Request: UnaryRequest>(_ request: Request, within limit: Int? = nil) -> Request.Response? {
-        let limit = limit ?? (isImpatient && chance(50) ? roll(1...20) * millisecond : nil)
+        let limit = limit ?? (usesShortTimeouts && chance(50) ? roll(1...20) * millisecond : nil)
         let checkResult = checker(of: request)
         let sent = kernel.now
-        var ends = 0
+        var completions = 0
         let result = etcd.wait { done in
             etcd.call(request, timeout: limit.map { UInt64($0) * 1_000 }) { result in
-                ends += 1
-                require(ends == 1, "a call of \(Request.path) has ended twice")
+                completions += 1
+                require(completions == 1, "a call of \(Request.path) has ended twice")
                 done(result)
             }
         }
@@ -104,7 +104,7 @@ final class Client {
 
     /// Makes a call until it succeeds, or fails because it was executed before.
     @discardableResult
-    func insist<Request: UnaryRequest>(_ request: Request, unless done: APIError...) -> Request.Response? {
+    func callWithRetries<Request: UnaryRequest>(_ request: Request, unless done: APIError...) -> Request.Response? {
         for _ in 0..<60 {
             if let response = call(request, within: 3 * second) { return response }
             if let error, done.contains(error) { return nil }
@@ -145,7 +145,7 @@ final class Client {
 
     /// Clients rest between bursts, because a request costs real time and rest does not.
     func work(_ action: () -> Void) {
-        isImpatient = true
+        usesShortTimeouts = true
         while !run.isEnding {
             for _ in 0..<roll(1...6) { action() }
             pause(roll(0...(run.traffic.clients * 300)) * millisecond)

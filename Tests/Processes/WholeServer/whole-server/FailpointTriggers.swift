@@ -23,7 +23,7 @@ extension Operator {
             client.writeMany(compacting: point.cause == .defragmentation)
         }
         var steps = point.steps[...]
-        server.trap = { [self] step in
+        server.stepObserver = { [self] step in
             guard steps.first?(step, server) == true else { return }
             steps.removeFirst()
             guard steps.isEmpty else { return }
@@ -31,12 +31,12 @@ extension Operator {
             run.count(point.name)
             if point.delays { kernel.sleep(pick([10, 200, 1_500]) * millisecond) } else { crash(server) }
         }
-        let causing = run.startClient("cause") { [self] in cause(point.cause, at: server) }
+        let trigger = run.startClient("cause") { [self] in cause(point.cause, at: server) }
         if point.cause == .snapshot { run.disturb { makeLag(server) } }
         if point.cause == .membershipChange { run.disturb { replace(pick(servers.filter { $0 !== server })) } }
         kernel.poll(upTo: 4 * second) { steps.isEmpty }
-        server.trap = nil
-        kernel.kill(causing)
+        server.stepObserver = nil
+        kernel.kill(trigger)
         client.etcd.close()
     }
 

@@ -129,7 +129,7 @@ struct Failpoint {
     /// The first two pages of the database are its meta pages.
     private static func writesDatabase(_ step: Step, meta: Bool) -> Bool {
         if case .before(.write(let offset), let path) = step {
-            path.hasSuffix(database) && (offset < 8192) == meta
+            path.hasSuffix(database) && (offset < 2 * 4096) == meta
         } else {
             false
         }

@@ -29,7 +29,7 @@ extension Operator {
     func checkLeftovers() {
         if let proxy { kernel.kill(proxy) }
         if exchange(&run.hasUsers, with: false) {
-            client.insist(AuthDisableRequest())
+            client.callWithRetries(AuthDisableRequest())
             reconnect()
         }
         RawClient(run: run, server: pick(servers)).requestPages(isLarge: run.hasLargeValues)
@@ -71,7 +71,7 @@ extension Operator {
             survivor.start(with: flags)
             waitForCluster()
             client = Client(run)
-            client.insist(PutRequest(key: Client.lastKey, value: run.newValue()))
+            client.callWithRetries(PutRequest(key: Client.lastKey, value: run.newValue()))
             require(run.history.model.members.ids == [survivor.id], "a forced cluster has other members")
             client.etcd.close()
             crash(survivor)
@@ -79,13 +79,13 @@ extension Operator {
     }
 
     private func checkHashes() {
-        client.insist(PutRequest(key: Client.lastKey))
+        client.callWithRetries(PutRequest(key: Client.lastKey))
         client.compact(leaving: 0)
         let hashes = servers.map { server in
             let client = Client(run, of: [server])
             defer { client.etcd.close() }
-            client.insist(RangeRequest(key: Client.lastKey))
-            return client.insist(HashKVRequest())?.hash
+            client.callWithRetries(RangeRequest(key: Client.lastKey))
+            return client.callWithRetries(HashKVRequest())?.hash
         }
         if Set(hashes).count > 1 { fail(.hashesAreEqual, "the members have the hashes \(hashes)") }
     }
@@ -93,9 +93,9 @@ extension Operator {
     /// One client holds the office. Another one campaigns through the gateway, and disconnects.
     private func checkGivingUp() {
         let leases = [LeaseID(rawValue: 101), LeaseID(rawValue: 102)]
-        for lease in leases { client.insist(LeaseGrantRequest(ttl: 60, id: lease), unless: .leaseExists) }
+        for lease in leases { client.callWithRetries(LeaseGrantRequest(ttl: 60, id: lease), unless: .leaseExists) }
         let candidates = { [self] in client.call(RangeRequest(key: "last/", rangeEnd: "last0"))?.count }
-        client.insist(CampaignRequest(name: "last", lease: leases[0]))
+        client.callWithRetries(CampaignRequest(name: "last", lease: leases[0]))
         let connection = RawClient(run: run, server: pick(servers)).dial()
         let request = RawClient.request("/v3/election/campaign", #"{"name":"bGFzdA==","lease":\#(leases[1].rawValue)}"#)
         connection?.send(ByteSlice(request), until: kernel.now + second)
@@ -105,7 +105,7 @@ extension Operator {
         require(
             kernel.poll(upTo: 3 * second, every: 200 * millisecond) { candidates() == 1 },
             "a client that is gone still campaigns")
-        for lease in leases { client.insist(LeaseRevokeRequest(id: lease), unless: .leaseNotFound) }
+        for lease in leases { client.callWithRetries(LeaseRevokeRequest(id: lease), unless: .leaseNotFound) }
     }
 
     private func checkShutdown(of server: Server) {

@@ -13,15 +13,15 @@ import SimulatedKernel
 extension Client {
     func requestTooMuch() {
         guard chance(200) else { return }
-        var open = 0
+        var pendingCalls = 0
         for _ in 0..<roll(2...40) {
-            let request = someLongResponse()
+            let request = randomLargeRead()
             let checkResult = checker(of: request)
             var hasEnded = false
-            open += 1
+            pendingCalls += 1
             etcd.call(request) { [self] result in
                 require(!exchange(&hasEnded, with: true), "a long call has ended twice")
-                open -= 1
+                pendingCalls -= 1
                 checkResult(result)
                 switch result {
                 case .success: run.count("long responses")
@@ -30,14 +30,14 @@ extension Client {
             }
         }
         // While it sleeps, it reads nothing. The longest time is enough to be given up for a compaction.
-        for _ in 0..<3 where open > 0 {
+        for _ in 0..<3 where pendingCalls > 0 {
             pause(roll(1...20) * millisecond)
             kernel.sleep(pick([1, 100, 500, chance(200) ? 8_000 : 1]) * millisecond)
         }
-        pause(600 * second) { open == 0 }
+        pause(600 * second) { pendingCalls == 0 }
     }
 
-    private func someLongResponse() -> TxnRequest {
+    private func randomLargeRead() -> TxnRequest {
         let ranges = (0..<roll(1...2)).map { _ in
             var range =
                 chance(600) ? RangeRequest(key: "big/", rangeEnd: "big0") : RangeRequest(key: "k/", rangeEnd: "k0")
@@ -45,6 +45,6 @@ extension Client {
             if chance(200) { range.sortOrder = .descend }
             return RequestOp(request: .requestRange(range))
         }
-        return TxnRequest(success: (chance(200) ? [putting("k/pair")] : []) + ranges)
+        return TxnRequest(success: (chance(200) ? [putOperation("k/pair")] : []) + ranges)
     }
 }

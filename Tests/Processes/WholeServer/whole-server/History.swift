@@ -53,7 +53,7 @@ final class History {
     /// The values that were written or refused. Each request has new ones (`newValue`).
     private var usedValues: Set<ByteSlice> = []
     /// Until when a client may rely on each lease, and when each has expired.
-    private var promises: [LeaseID: Int] = [:]
+    private var guaranteedUntil: [LeaseID: Int] = [:]
     private var expiries: [LeaseID: Int] = [:]
 
     var model: Model { steps[steps.count - 1].model }
@@ -84,13 +84,15 @@ final class History {
     }
 
     private func checkCause(of command: Command, at index: LogIndex) {
-        if !use(valuesOf: command) { fail(.requestsAreAppliedOnce, "entry \(index) was applied or refused before") }
+        if !markUsed(valuesOf: command) {
+            fail(.requestsAreAppliedOnce, "entry \(index) was applied or refused before")
+        }
         switch command {
         case .alarm(let request) where request.action == .activate:
             require(expectedAlarms.contains(request.alarm), "entry \(index) raises an alarm without a reason")
         case .leaseRevoke(let request) where !requested.contains(command):
             expiries[request.id] = kernel.now
-            promise(request.id, until: 0)
+            recordGuarantee(request.id, until: 0)
         case .compaction(let request) where !requested.contains(command) && !compactsForV2:
             // The period is checked ten times within itself.
             let old = steps.last { $0.time <= kernel.now - Server.retentionTime * 9 / 10 }?.revision.rawValue
@@ -101,15 +103,15 @@ final class History {
     }
 
     /// Returns false if they were used before.
-    private func use(valuesOf command: Command) -> Bool {
+    private func markUsed(valuesOf command: Command) -> Bool {
         let values = (command.operation?.puts ?? []).map(\.value).filter { $0.view.starts(with: "#") }
         return values.allSatisfy { usedValues.insert($0.prefix(8)).inserted }
     }
 
     /// A member has confirmed a lease. Its TTL counts from the time at which the client sent the request.
-    func promise(_ lease: LeaseID, until time: Int) {
-        let promised = max(time, promises[lease] ?? 0)
-        promises[lease] = promised
+    func recordGuarantee(_ lease: LeaseID, until time: Int) {
+        let promised = max(time, guaranteedUntil[lease] ?? 0)
+        guaranteedUntil[lease] = promised
         // Members count whole milliseconds.
         if let expiry = expiries[lease], expiry < promised - millisecond {
             fail(.leasesEndInTime, "lease \(lease) has expired \((promised - expiry) / millisecond) ms too early")
@@ -138,14 +140,14 @@ final class History {
                 fail(.acknowledgedWritesAreKept, "\(command) has the reply \(reply), not \(entries.map(\.result))")
             }
             if client.usesProxy, entries.count == 1, let version = entries[0].written { proxyWrites.append(version) }
-        case .failure(let error) where Self.refusals.contains(error) || Self.verdicts.contains(error):
-            if Self.verdicts.contains(error), !entries.contains(where: { $0.result == result }),
+        case .failure(let error) where Self.admissionErrors.contains(error) || Self.stateErrors.contains(error):
+            if Self.stateErrors.contains(error), !entries.contains(where: { $0.result == result }),
                 !wouldFail(command, with: error, of: client, since: start)
             {
                 fail(.readsAreCorrect, "\(command) has failed with \(error), not \(entries.map(\.result))")
             }
             require(error != .permissionDenied || client.user != "root", "root may not send \(command)")
-            if !use(valuesOf: command) {
+            if !markUsed(valuesOf: command) {
                 fail(.requestsAreAppliedOnce, "\(command) has failed with \(error), but was applied")
             }
         case .failure: break
@@ -167,12 +169,12 @@ final class History {
     }
 
     /// Errors that only the data can cause.
-    private static let verdicts: Set<APIError> = [
+    private static let stateErrors: Set<APIError> = [
         .keyNotFound, .compacted, .futureRevision, .leaseNotFound, .leaseExists, .corrupt, .userNotFound, .roleNotFound,
         .roleExists, .roleNotGranted, .permissionNotGranted,
     ]
     /// Errors that a member may also return before it proposes anything.
-    private static let refusals: Set<APIError> = [.tooManyRequests, .noSpace, .permissionDenied, .duplicateKey]
+    private static let admissionErrors: Set<APIError> = [.tooManyRequests, .noSpace, .permissionDenied, .duplicateKey]
 
     private func checkRead(
         _ operation: RequestOp.Request, _ result: Result<Reply, APIError>, of client: Client,
@@ -195,7 +197,7 @@ final class History {
             checkAge(of: operation, at: response.revision, of: client, since: start)
         case .failure(.permissionDenied):
             require(possible.contains { !$0.allows(operation, for: client.user) }, "\(operation) is denied")
-        case .failure(let error) where Self.verdicts.contains(error):
+        case .failure(let error) where Self.stateErrors.contains(error):
             guard possible.reversed().contains(where: { read($0) == result }) else {
                 fail(.readsAreCorrect, "\(operation) has failed with \(error)")
             }

@@ -15,16 +15,20 @@ import Simulation
 
 extension Operator {
     var faults: [(name: String, inject: (Server) -> Void)] {
-        var any: [(String, (Server) -> Void)] = [
+        var common: [(String, (Server) -> Void)] = [
             ("KillFailpoint", crash), ("SIGTERM", terminate), ("paused", pause), ("hanging disk", hangDisk),
-            ("disk error", breakDisk), ("no descriptors", takeDescriptors), ("broken client connections", breakClients),
+            ("disk error", breakDisk), ("no descriptors", exhaustDescriptors),
+            ("broken client connections", breakClients),
             ("alarm", raiseAlarm), ("full database", fillDatabase), ("long jobs", delayJobs),
             ("damaged log", corruptLog),
         ]
-        if run.hasProxy { any.append(("restarted proxy", { [self] _ in startProxy() })) }
-        guard servers.count > 1 else { return any }
-        return any + [
-            ("BlackholePeerNetwork", { [self] server in disconnect(server) { [self] in kernel.sleep(someTime) } }),
+        if run.hasProxy { common.append(("restarted proxy", { [self] _ in startProxy() })) }
+        guard servers.count > 1 else { return common }
+        return common + [
+            (
+                "BlackholePeerNetwork",
+                { [self] server in disconnect(server) { [self] in kernel.sleep(randomDuration) } }
+            ),
             ("BlackholeUntilSnapshot", { [self] server in makeLag(server) }),
             (
                 "DelayPeerNetwork",
@@ -37,7 +41,7 @@ extension Operator {
         ]
     }
 
-    var someTime: Int { roll(100...2_500) * millisecond }
+    var randomDuration: Int { roll(100...2_500) * millisecond }
 
     func crash(_ server: Server) {
         guard server.isRunning else { return }
@@ -59,13 +63,13 @@ extension Operator {
         let holder = Client(run, of: [server])
         let lease = holder.call(LeaseGrantRequest(ttl: 2), within: second)?.id
         if let lease { holder.renew(lease) }
-        let time = 2 * someTime
+        let time = 2 * randomDuration
         server.process.plannedPause = (afterCalls: pick([0, roll(0...30)]), time: time)
         // If the member stops just before it reads this request, the same read will find the renewal.
         holder.call(StatusRequest(), within: time - 50 * millisecond)
         let sent = kernel.now
         if let lease, let ttl = holder.renew(lease), ttl > 0 {
-            run.history.promise(lease, until: sent + Int(ttl) * second)
+            run.history.recordGuarantee(lease, until: sent + Int(ttl) * second)
         }
         holder.etcd.close()
         kernel.poll(upTo: second) { server.process.plannedPause == nil }
@@ -75,21 +79,21 @@ extension Operator {
 
     /// An expensive entry takes long on all members.
     private func delayJobs(_: Server) {
-        for server in servers where server.isReady { server.process.jobsWaitUntil = kernel.now + someTime }
+        for server in servers where server.isReady { server.process.jobsWaitUntil = kernel.now + randomDuration }
     }
 
     private func hangDisk(_ server: Server) {
-        server.machine.diskHangsUntil = kernel.now + 2 * someTime
+        server.machine.diskHangsUntil = kernel.now + 2 * randomDuration
         kernel.sleep(server.machine.diskHangsUntil - kernel.now)
     }
 
     /// A failed sync loses data that can still be read, so the machine must be restarted, too.
     private func breakDisk(_ server: Server) {
-        server.excusedExits = [1]
+        server.expectedExitCodes = [1]
         let operation: DiskOperation = pick([.write, .sync])
         server.machine.disk.settings.errorsPerMille = [operation: 300]
         if operation == .write { server.hadWriteErrors = true }
-        kernel.poll(upTo: someTime) { !server.isRunning }
+        kernel.poll(upTo: randomDuration) { !server.isRunning }
         kernel.cutPower(of: server.process)
     }
 
@@ -104,10 +108,10 @@ extension Operator {
         guard try! server.log.lastSyncs.corrupt(logIn: directories[0], on: disk, random: &kernel.random) else { return }
         let before = try! disk.files(in: directories)
         server.start()
-        server.excusedExits = [1]
+        server.expectedExitCodes = [1]
         let isDecided = kernel.poll(upTo: 30 * second) { !server.isRunning || server.has { _ in true } }
         require(isDecided, "\(server.name) neither starts nor refuses")
-        guard !server.isRunning else { return server.excusedExits = [] }
+        guard !server.isRunning else { return server.expectedExitCodes = [] }
         run.count("refused starts")
         if try! server.machine.disk.files(in: directories) != before {
             fail(.refusedStartsChangeNothing, "\(server.name) has changed its files")
@@ -115,11 +119,11 @@ extension Operator {
         server.machine.disk = intactDisk
     }
 
-    private func takeDescriptors(_ server: Server) {
+    private func exhaustDescriptors(_ server: Server) {
         guard server.isReady else { return }
-        server.excusedExits = [1]
+        server.expectedExitCodes = [1]
         server.process.descriptorLimit = server.process.descriptorCount + roll(0...2)
-        kernel.sleep(someTime)
+        kernel.sleep(randomDuration)
         server.process.descriptorLimit = Process.usualDescriptorLimit
         // An error that a storage thread has just met still has to reach the event loop.
         kernel.sleep(100 * millisecond)
@@ -129,10 +133,10 @@ extension Operator {
         for id in [server.id, pick(servers).id].prefix(roll(1...2)) {
             let type: AlarmType = pick([.nospace, .corrupt])
             run.history.expectedAlarms.insert(type)
-            client.insist(AlarmRequest(action: .activate, memberID: id, alarm: type))
+            client.callWithRetries(AlarmRequest(action: .activate, memberID: id, alarm: type))
         }
         if chance(300) { crash(server) }
-        kernel.sleep(someTime)
+        kernel.sleep(randomDuration)
         disarm()
     }
 
@@ -143,7 +147,7 @@ extension Operator {
             server.quota = quota
             crash(server)
             waitForCluster()
-            kernel.sleep(someTime / 2)
+            kernel.sleep(randomDuration / 2)
         }
         disarm()
     }
@@ -151,8 +155,8 @@ extension Operator {
     func disarm() {
         guard !run.history.expectedAlarms.isEmpty else { return }
         waitForCluster()
-        for alarm in client.insist(AlarmRequest())?.alarms ?? [] {
-            client.insist(AlarmRequest(action: .deactivate, memberID: alarm.memberID, alarm: alarm.alarm))
+        for alarm in client.callWithRetries(AlarmRequest())?.alarms ?? [] {
+            client.callWithRetries(AlarmRequest(action: .deactivate, memberID: alarm.memberID, alarm: alarm.alarm))
         }
     }
 
@@ -167,7 +171,7 @@ extension Operator {
             let other = from == number ? to : to == number ? from : Machine.ofOperator
             return (toClients ? other > Machine.ofOperator : other < Machine.ofOperator) ? fault : nil
         }
-        if let action { action() } else { kernel.sleep(someTime) }
+        if let action { action() } else { kernel.sleep(randomDuration) }
         kernel.network.fault = nil
     }
 
@@ -181,9 +185,9 @@ extension Operator {
 
     /// The others write and delete their log while this member is unavailable, so it will need a snapshot.
     func makeLag(_ server: Server) {
-        if run.hasLargeValues { visitors += beginLongCalls(at: server) }
+        if run.hasLargeValues { temporaryClients += beginLongCalls(at: server) }
         if server.isReady, chance(300) {
-            server.process.jobsWaitUntil = kernel.now + 2 * someTime
+            server.process.jobsWaitUntil = kernel.now + 2 * randomDuration
             client.call(DeleteRangeRequest(key: "k/", rangeEnd: "k0"), within: 100 * millisecond)
         }
         disconnect(server) { [self] in
@@ -195,7 +199,8 @@ extension Operator {
             others.pause(300 * millisecond)
             others.etcd.close()
         }
-        visitors.append(run.startClient("reader") { [run] in Client(run, of: [server]).readDuringSnapshot(of: server) })
+        temporaryClients.append(
+            run.startClient("reader") { [run] in Client(run, of: [server]).readDuringSnapshot(of: server) })
         kernel.sleep(300 * millisecond)
     }
 
@@ -235,8 +240,8 @@ extension Operator {
     func replace(_ server: Server) {
         waitForCluster()
         let others = Client(run, of: servers.filter { $0 !== server })
-        server.excusedExits = [0]
-        others.insist(MemberRemoveRequest(id: server.id), unless: .memberNotFound)
+        server.expectedExitCodes = [0]
+        others.callWithRetries(MemberRemoveRequest(id: server.id), unless: .memberNotFound)
         require(kernel.poll(upTo: 20 * second) { !server.isRunning }, "\(server.name) continues after its removal")
         server.checkExit()
         server.machine.disk = Machine(number: 0, random: &kernel.random).disk
@@ -245,15 +250,15 @@ extension Operator {
         server.log = SyncedLog()
         let isLearner = chance(500)
         // If an attempt that timed out has added a voter, the next one finds too few started members.
-        others.insist(
+        others.callWithRetries(
             MemberAddRequest(peerURLs: [server.peerURL], isLearner: isLearner), unless: .peerURLExists,
             .notEnoughStartedMembers)
         // A new member asks one of the others for the list of members, so all must have applied the change.
         kernel.sleep(second)
         server.start()
         waitForCluster()
-        if isLearner { others.insist(MemberPromoteRequest(id: server.id), unless: .memberNotLearner) }
-        others.insist(MemberUpdateRequest(id: server.id, peerURLs: [server.peerURL]))
+        if isLearner { others.callWithRetries(MemberPromoteRequest(id: server.id), unless: .memberNotLearner) }
+        others.callWithRetries(MemberUpdateRequest(id: server.id, peerURLs: [server.peerURL]))
         others.etcd.close()
     }
 }

@@ -27,10 +27,10 @@ extension Client {
 
     func useAnyField() {
         switch roll(0...9) {
-        case 0...2: call(run.somePut())
-        case 3: call(run.someDeletion())
-        case 4...6: call(run.someTransaction())
-        default: call(run.someRange())
+        case 0...2: call(run.randomPut())
+        case 3: call(run.randomDeletion())
+        case 4...6: call(run.randomTransaction())
+        default: call(run.randomRange())
         }
     }
 
@@ -39,15 +39,15 @@ extension Client {
         call(PutRequest(key: key, value: run.newValue(), lease: lease, prevKV: chance(300))) != nil
     }
 
-    func putting(_ key: ByteSlice) -> RequestOp {
+    func putOperation(_ key: ByteSlice) -> RequestOp {
         RequestOp(request: .requestPut(PutRequest(key: key, value: run.newValue())))
     }
 
     /// The first read fills the cache of the proxy, and the write may have to remove that entry.
     private func readAroundWrite() {
-        let (key, end) = run.someKeys()
+        let (key, end) = run.randomKeys()
         call(RangeRequest(key: key, rangeEnd: end, serializable: true))
-        let deletion = RequestOp(request: .requestDeleteRange(run.someDeletion()))
+        let deletion = RequestOp(request: .requestDeleteRange(run.randomDeletion()))
         if chance(300) { call(TxnRequest(success: [deletion])) } else { useAnyField() }
         pause(20 * millisecond)
         call(RangeRequest(key: key, rangeEnd: end, serializable: true))
@@ -55,16 +55,17 @@ extension Client {
 
     /// How Kubernetes creates, updates and deletes an object.
     private func changeIfUnchanged() {
-        let key = run.someKey()
-        let change = chance(850) ? putting(key) : RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
+        let key = run.randomKey()
+        let change =
+            chance(850) ? putOperation(key) : RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
         let request = TxnRequest(
-            compare: [Compare(target: .mod, key: key, targetUnion: .modRevision(known[key] ?? .zero))],
+            compare: [Compare(target: .mod, key: key, targetUnion: .modRevision(knownRevisions[key] ?? .zero))],
             success: [change],
             failure: [RequestOp(request: .requestRange(RangeRequest(key: key)))])
         switch call(request)?.responses.first?.response {
-        case .responseRange(let range): known[key] = range.kvs.first?.modRevision
-        case .responsePut(let put): known[key] = put.header?.revision
-        default: known[key] = nil
+        case .responseRange(let range): knownRevisions[key] = range.kvs.first?.modRevision
+        case .responsePut(let put): knownRevisions[key] = put.header?.revision
+        default: knownRevisions[key] = nil
         }
     }
 
@@ -73,7 +74,7 @@ extension Client {
         var request = RangeRequest(key: "k/", rangeEnd: "k0", limit: Int64(roll(1...2 + run.keyCount / 4)))
         for _ in 0..<6 {
             guard let page = call(request) else { return }
-            for keyValue in page.kvs { known[keyValue.key] = keyValue.modRevision }
+            for keyValue in page.kvs { knownRevisions[keyValue.key] = keyValue.modRevision }
             guard page.more, let last = page.kvs.last else { return }
             request.key = ByteSlice(last.key.array + [0])
             if request.revision == .zero { request.revision = page.header?.revision ?? .zero }
@@ -82,16 +83,16 @@ extension Client {
 
     private func putAndRevoke() {
         guard let lease = call(LeaseGrantRequest(ttl: 2))?.id else { return }
-        for _ in 0..<roll(1...3) { put(run.someKey(), lease: lease) }
+        for _ in 0..<roll(1...3) { put(run.randomKey(), lease: lease) }
         if chance(800) { call(LeaseRevokeRequest(id: lease)) }
     }
 
     func useSharedLease() {
-        let lease = run.someLease()
+        let lease = run.randomLease()
         switch roll(0...5) {
         case 0...2:
             call(LeaseGrantRequest(ttl: Int64(roll(1...4)), id: lease))
-            let keys = Set((0..<roll(1...5)).map { _ in run.someKey() }).sorted()
+            let keys = Set((0..<roll(1...5)).map { _ in run.randomKey() }).sorted()
             call(TxnRequest(success: keys.map { RequestOp(request: .requestPut(PutRequest(key: $0, lease: lease))) }))
         case 3: call(LeaseRevokeRequest(id: lease))
         case 4: renew(lease)
@@ -105,19 +106,19 @@ extension Client {
     }
 
     private func readStream() {
-        let (key, end) = run.someKeys()
-        let revision = chance(300) ? run.someRevision() : .zero
+        let (key, end) = run.randomKeys()
+        let revision = chance(300) ? run.randomRevision() : .zero
         readStream(RangeRequest(key: key, rangeEnd: end, limit: pick([0, 0, 3]), revision: revision))
     }
 
     func readStream(_ request: RangeRequest) {
         let check = checker(of: request)
-        var whole = RangeResponse()
+        var merged = RangeResponse()
         let isComplete = stream("/etcdserverpb.KV/RangeStream", request) { (message: RangeStreamResponse) in
             guard let part = message.rangeResponse else { return }
-            whole = RangeResponse(header: part.header, kvs: whole.kvs + part.kvs, more: part.more, count: part.count)
+            merged = RangeResponse(header: part.header, kvs: merged.kvs + part.kvs, more: part.more, count: part.count)
         }
-        if isComplete { check(.success(whole)) }
+        if isComplete { check(.success(merged)) }
     }
 
     /// Makes a call with many replies, and returns whether it has succeeded.

@@ -26,7 +26,7 @@ struct Liveness {
     private static let keyCount = 150
 
     private let run: Run
-    private let person: Operator
+    private let clusterOperator: Operator
     private let leader: Server
     private let follower: Server
 
@@ -41,8 +41,8 @@ struct Liveness {
         run.servers = (1...3).map { Server($0, of: run) }
         for server in run.servers { server.start() }
         self.run = run
-        person = Operator(run)
-        person.waitForCluster()
+        clusterOperator = Operator(run)
+        clusterOperator.waitForCluster()
         leader = run.servers.first(where: \.isLeader)!
         follower = run.servers.first { !$0.isLeader }!
     }
@@ -50,9 +50,11 @@ struct Liveness {
     func check() -> Never {
         let client = Client(run, of: [leader])
         for number in 0..<Self.keyCount {
-            client.insist(PutRequest(key: ByteSlice(utf8: "k/\(number)"), value: .dots(10)))
+            client.callWithRetries(PutRequest(key: ByteSlice(utf8: "k/\(number)"), value: .dots(10)))
         }
-        for number in 0..<4 { client.insist(PutRequest(key: ByteSlice(utf8: "big/\(number)"), value: .dots(250_000))) }
+        for number in 0..<4 {
+            client.callWithRetries(PutRequest(key: ByteSlice(utf8: "big/\(number)"), value: .dots(250_000)))
+        }
 
         // This write load is at most 50 KB/s.
         for _ in 0..<4 {
@@ -78,7 +80,7 @@ struct Liveness {
 
     private func limitLinks(delay: Int, bytesPerSecond: Int, while action: @escaping () -> Void) {
         kernel.log("links of \(follower.name): \(delay / millisecond) ms each way, \(bytesPerSecond) bytes/s")
-        person.degradeLinks(of: follower, while: action) {
+        clusterOperator.degradeLinks(of: follower, while: action) {
             $0.delay = delay...delay
             $0.bytesPerSecond = bytesPerSecond
         }
@@ -88,7 +90,7 @@ struct Liveness {
         kernel.kill(follower.process)
         kernel.sleep(2 * second)
         var snapshots: Set<LogIndex> = []
-        leader.trap = { _ in
+        leader.stepObserver = { _ in
             let progress = leader.read { $0.raft.tracker.progress }?.first { $0.member == follower.id }
             if case .snapshot(let index)? = progress?.mode { snapshots.insert(index) }
             if snapshots.count > 1 { fail(.clusterRecovers, "\(follower.name) needs a second snapshot") }
@@ -103,7 +105,7 @@ struct Liveness {
             if !hasCaughtUp { fail(.clusterRecovers, "\(follower.name) doesn't catch up") }
             follower.machine.syncTime = usual
         }
-        leader.trap = nil
+        leader.stepObserver = nil
         require(snapshots.count == 1, "the test is too easy: \(follower.name) needed no snapshot")
     }
 

@@ -86,10 +86,11 @@ struct ModelKeys {
             let old = write(put)
             return .responsePut(PutResponse(header: header, prevKV: put.prevKV ? old : nil))
         case .requestDeleteRange(let deletion):
-            let found = keyValues.find(deletion.key, deletion.rangeEnd)
-            for keyValue in found { delete(keyValue.key) }
+            let matches = keyValues.find(deletion.key, deletion.rangeEnd)
+            for keyValue in matches { delete(keyValue.key) }
             return .responseDeleteRange(
-                DeleteRangeResponse(header: header, deleted: Int64(found.count), prevKVs: deletion.prevKV ? found : []))
+                DeleteRangeResponse(
+                    header: header, deleted: Int64(matches.count), prevKVs: deletion.prevKV ? matches : []))
         case .requestTxn(let txn):
             let succeeded = txn.compare.allSatisfy(holds)
             let responses = (succeeded ? txn.success : txn.failure).map {
@@ -119,13 +120,13 @@ struct ModelKeys {
     private func read(_ range: RangeRequest) -> RangeResponse {
         let all = (range.revision == .zero ? keyValues : versions(from: range.revision).last!.keyValues)
             .find(range.key, range.rangeEnd)
-        var found = range.countOnly ? [] : all.filter(range.passes)
+        var matches = range.countOnly ? [] : all.filter(range.passes)
         // Swift's sort is stable, so equal key-value pairs stay in the order of their keys.
-        found.sort { range.sortOrder == .descend ? range.isBefore($1, $0) : range.isBefore($0, $1) }
-        var keyValues = Array(found.prefix(range.limit > 0 ? Int(range.limit) : .max))
+        matches.sort { range.sortOrder == .descend ? range.isBefore($1, $0) : range.isBefore($0, $1) }
+        var keyValues = Array(matches.prefix(range.limit > 0 ? Int(range.limit) : .max))
         if range.keysOnly { for index in keyValues.indices { keyValues[index].value = ByteSlice() } }
         return RangeResponse(
-            header: header, kvs: keyValues, more: keyValues.count < found.count, count: Int64(all.count))
+            header: header, kvs: keyValues, more: keyValues.count < matches.count, count: Int64(all.count))
     }
 
     // MARK: Comparisons
@@ -137,18 +138,18 @@ struct ModelKeys {
 
     /// Comparisons never see the writes of their own transaction.
     private func holds(_ compare: Compare) -> Bool {
-        func holds<Value: Comparable>(_ actual: Value, _ wanted: Value) -> Bool {
+        func holds<Value: Comparable>(_ actual: Value, _ operand: Value) -> Bool {
             switch compare.result {
-            case .equal: actual == wanted
-            case .notEqual: actual != wanted
-            case .greater: actual > wanted
-            default: actual < wanted
+            case .equal: actual == operand
+            case .notEqual: actual != operand
+            case .greater: actual > operand
+            default: actual < operand
             }
         }
-        let found = newest.keyValues.find(compare.key, compare.rangeEnd)
-        return (found.isEmpty ? [KeyValue()] : found).allSatisfy { keyValue in
+        let matches = newest.keyValues.find(compare.key, compare.rangeEnd)
+        return (matches.isEmpty ? [KeyValue()] : matches).allSatisfy { keyValue in
             switch compare.targetUnion {
-            case .value(let value): !found.isEmpty && holds(keyValue.value, value)
+            case .value(let value): !matches.isEmpty && holds(keyValue.value, value)
             case .version(let version): holds(keyValue.version, version)
             case .createRevision(let revision): holds(keyValue.createRevision, revision)
             case .modRevision(let revision): holds(keyValue.modRevision, revision)

@@ -20,14 +20,14 @@ struct ModelMembers: Equatable {
     /// An invalid change has no effect.
     mutating func apply(_ change: ConfChange) {
         let id = change.nodeID
-        let wanted = (try? ClusterPeer(json: change.context.view))?.peerURLs ?? []
-        guard !removed.contains(id), !urls.contains(where: { $0.key != id && $0.value == wanted }) else { return }
+        let newURLs = (try? ClusterPeer(json: change.context.view))?.peerURLs ?? []
+        guard !removed.contains(id), !urls.contains(where: { $0.key != id && $0.value == newURLs }) else { return }
         switch (change.type, isMember: urls[id] != nil) {
         // A promotion has no URLs.
-        case (.addNode, _) where wanted.isEmpty: learners.remove(id)
-        case (.addNode, isMember: false), (.updateNode, isMember: true): urls[id] = wanted
+        case (.addNode, _) where newURLs.isEmpty: learners.remove(id)
+        case (.addNode, isMember: false), (.updateNode, isMember: true): urls[id] = newURLs
         case (.addLearnerNode, isMember: false) where learners.isEmpty:
-            urls[id] = wanted
+            urls[id] = newURLs
             learners = [id]
         case (.removeNode, isMember: true) where confState.voters != [id]:
             urls[id] = nil

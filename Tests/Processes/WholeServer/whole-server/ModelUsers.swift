@@ -59,9 +59,9 @@ struct ModelUsers {
     ) throws(APIError) {
         if caller.authRevision == 0 { throw .userEmpty }
         if caller.authRevision < revision { throw .authOldRevision }
-        let own = users[caller.username] ?? []
-        if own.contains("root") { return }
-        let granted = own.flatMap { roles[$0] ?? [] }.filter { [access, .readwrite].contains($0.permType) }
+        let callerRoles = users[caller.username] ?? []
+        if callerRoles.contains("root") { return }
+        let granted = callerRoles.flatMap { roles[$0] ?? [] }.filter { [access, .readwrite].contains($0.permType) }
         // A gap begins at the first key, or where a permission ends.
         let ends = granted.map { $0.rangeEnd.isEmpty ? ByteSlice($0.key.array + [0]) : $0.rangeEnd }
         for boundary in [key] + ends.filter({ $0.isIn(key, end) }) {

@@ -20,7 +20,7 @@ final class Operator {
     private(set) var idleObjects: [String: Int] = [:]
     private var clients: [(kind: String, main: () -> Void, process: Process)] = []
     /// Clients that a fault has started. Their calls must end, too.
-    var visitors: [Process] = []
+    var temporaryClients: [Process] = []
     var servers: [Server] { run.servers }
 
     init(_ run: Run) { self.run = run }
@@ -35,31 +35,32 @@ final class Operator {
         let hasUsers = exchange(&run.hasUsers, with: false)
         client = Client(run)
         if hasUsers {
-            client.insist(AuthUserAddRequest(name: "root", password: "secret"))
-            client.insist(AuthUserGrantRoleRequest(user: "root", role: "root"))
-            client.insist(AuthEnableRequest())
+            client.callWithRetries(AuthUserAddRequest(name: "root", password: "secret"))
+            client.callWithRetries(AuthUserGrantRoleRequest(user: "root", role: "root"))
+            client.callWithRetries(AuthEnableRequest())
             run.hasUsers = true
             reconnect()
         }
         for first in stride(from: 0, to: run.keyCount, by: 100) {
             let keys = (first..<min(first + 100, run.keyCount)).map { ByteSlice(utf8: "k/\($0)") }
-            client.insist(TxnRequest(success: keys.map { RequestOp(request: .requestPut(PutRequest(key: $0))) }))
+            client.callWithRetries(
+                TxnRequest(success: keys.map { RequestOp(request: .requestPut(PutRequest(key: $0))) }))
         }
         // More than a response can hold without being sent in parts.
         for number in 0..<(run.hasLargeValues ? 8 : 0) {
-            client.insist(PutRequest(key: ByteSlice(utf8: "big/\(number)"), value: .dots(250_000)))
+            client.callWithRetries(PutRequest(key: ByteSlice(utf8: "big/\(number)"), value: .dots(250_000)))
         }
         if run.hasProxy { startProxy() }
         for _ in 0..<run.traffic.clients { add("writer") { client in client.work(client.useKeys) } }
         for _ in 0..<2 {
             add("holder") { client in client.work { chance(500) ? client.useLease() : client.maintain() } }
         }
-        add("watcher") { $0.watchAgainAndAgain() }
+        add("watcher") { $0.watchRepeatedly() }
         add("sharer") { client in while !client.run.isEnding { client.shareStream() } }
-        add("raw") { [run] client in client.work { RawClient(run: run, server: pick(run.servers)).visit() } }
+        add("raw") { [run] client in client.work { RawClient(run: run, server: pick(run.servers)).misbehave() } }
         if run.hasUsers {
             add("administrator") { client in client.work(client.manageUsers) }
-            add("visitor") { client in client.work(client.visitAsUser) }
+            add("visitor") { client in client.work(client.actAsUser) }
         }
         if run.hasLargeValues { add("greedy") { client in client.work(client.requestTooMuch) } }
         if run.hasV2 { add("v2-") { [run] client in client.work(V2Client(run: run).useNode) } }
@@ -75,13 +76,13 @@ final class Operator {
     /// Replaces the proxy that runs.
     func startProxy() {
         if let proxy { kernel.kill(proxy) }
-        let words = [
+        let arguments = [
             "grpc-proxy", "start", "--listen-addr=\(Self.proxyAddress)",
             "--endpoints=" + servers.map(\.clientURL).joined(separator: ","),
             "--experimental-serializable-ordering=\(chance(200))",
         ]
         proxy = kernel.start("proxy", on: Machine(number: 251, random: &kernel.random)) {
-            fail("the proxy has ended with code \(ProxyCommand.run(words))")
+            fail("the proxy has ended with code \(ProxyCommand.run(arguments))")
         }
     }
 
@@ -117,13 +118,13 @@ final class Operator {
         disarm()
         kernel.log("all faults have ended")
         run.faultsEndedAt = kernel.now
-        let processes = clients.map(\.process) + visitors
+        let processes = clients.map(\.process) + temporaryClients
         let isDone = kernel.poll(upTo: 45 * second) { processes.allSatisfy { $0.end != nil } }
         require(isDone, "calls never end: \(processes.filter { $0.end == nil }.map(\.name))")
         // A member that has lost its power may wait some seconds for a snapshot.
         for server in servers {
             let client = Client(run, of: [server])
-            client.insist(RangeRequest(key: Client.lastKey))
+            client.callWithRetries(RangeRequest(key: Client.lastKey))
             client.etcd.close()
         }
     }
@@ -131,13 +132,13 @@ final class Operator {
     // MARK: Faults
 
     // A run has only some kinds of faults. If every run had all of them, each rare pair would be rarer still.
-    private lazy var allowedFaults = someOf(faults.map(\.name))
-    private lazy var points = someOf(
+    private lazy var allowedFaults = randomSubset(faults.map(\.name))
+    private lazy var failpoints = randomSubset(
         Failpoint.all.filter {
             servers.count > 1 || ![.leaderWrite, .followerWrite, .snapshot, .membershipChange].contains($0.cause)
         })
 
-    private func someOf<Choice>(_ all: [Choice]) -> [Choice] {
+    private func randomSubset<Choice>(_ all: [Choice]) -> [Choice] {
         Array(all.shuffled(using: &kernel.random).prefix(pick([2, 5, all.count / 2, all.count])))
     }
 
@@ -145,11 +146,11 @@ final class Operator {
         kernel.sleep(roll(0...400) * millisecond)
         if chance(400) { disturbClient() }
         let faults = self.faults.filter { allowedFaults.contains($0.name) }
-        let choice = roll(0...(points.count + faults.count - 1))
-        if choice < points.count {
-            stop(at: points[choice])
+        let choice = roll(0...(failpoints.count + faults.count - 1))
+        if choice < failpoints.count {
+            stop(at: failpoints[choice])
         } else {
-            let (name, inject) = faults[choice - points.count]
+            let (name, inject) = faults[choice - failpoints.count]
             let server = pick(servers)
             kernel.log("\(name): \(server.name)")
             run.count(name)
@@ -165,7 +166,7 @@ final class Operator {
         let (kind, main, process) = clients[index]
         kernel.log("disturbing \(process.name)")
         run.count("disturbed clients")
-        if chance(400) { return process.pausedUntil = kernel.now + 2 * someTime }
+        if chance(400) { return process.pausedUntil = kernel.now + 2 * randomDuration }
         if chance(500) { kernel.kill(process) } else { kernel.cutPower(of: process) }
         clients[index].process = run.startClient(kind, main: main)
     }

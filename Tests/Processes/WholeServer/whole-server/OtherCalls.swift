@@ -17,7 +17,7 @@ extension Client {
     func useLease() {
         let sent = kernel.now
         guard let grant = call(LeaseGrantRequest(ttl: Int64(roll(2...3)))), case let lease = grant.id else { return }
-        history.promise(lease, until: sent + Int(grant.ttl) * second)
+        history.recordGuarantee(lease, until: sent + Int(grant.ttl) * second)
         if chance(500) {
             let keeper = etcd.keepAlive(lease) { [self] result in
                 if case .failure(let status) = result { check(status, of: "LeaseKeepAlive") }
@@ -28,7 +28,7 @@ extension Client {
             for _ in 0..<roll(1...3) {
                 pause(roll(0...1_500) * millisecond)
                 if case let sent = kernel.now, let ttl = renew(lease), ttl > 0 {
-                    history.promise(lease, until: sent + Int(ttl) * second)
+                    history.recordGuarantee(lease, until: sent + Int(ttl) * second)
                 }
             }
             listKeys(of: lease)
@@ -70,9 +70,11 @@ extension Client {
             return
         }
         checkIsFirst(key.key, in: "office/")
-        let isVerbose = run.hasLargeValues && chance(500)
-        if isVerbose { pause(second) }
-        for _ in 0..<(isVerbose ? 4 : 1) { call(ProclaimRequest(leader: key, value: .dots(isVerbose ? 200_000 : 10))) }
+        let usesLargeValues = run.hasLargeValues && chance(500)
+        if usesLargeValues { pause(second) }
+        for _ in 0..<(usesLargeValues ? 4 : 1) {
+            call(ProclaimRequest(leader: key, value: .dots(usesLargeValues ? 200_000 : 10)))
+        }
         call(LeaderRequest(name: "office"))
         call(ResignRequest(leader: key))
     }
@@ -100,7 +102,7 @@ extension Client {
         case 7: call(DowngradeRequest(action: .validate, version: "3.4.0"))
         case 8: call(DefragmentRequest())
         case 9, 10: backUp()
-        default: admitGuest()
+        default: checkRevokedAccess()
         }
     }
 
@@ -117,7 +119,7 @@ extension Client {
     func manageUsers() {
         let user = "user\(roll(0...2))"
         let role = "role\(roll(0...2))"
-        let permission = run.somePermission()
+        let permission = run.randomPermission()
         switch roll(0...13) {
         case 0...4:
             call(AuthUserAddRequest(name: user, password: "secret"))
@@ -136,19 +138,19 @@ extension Client {
     }
 
     /// What one of those users tries, whatever its permissions are.
-    func visitAsUser() {
-        let visitor = Client(run, as: "user\(roll(0...2))", usesProxy: usesProxy)
-        defer { visitor.etcd.close() }
-        for _ in 0..<4 { pick([visitor.useAnyField, visitor.useAnyField, visitor.useSharedLease])() }
-        if chance(200) { visitor.manageUsers() }
-        if chance(200) { visitor.shareStream() }
-        if chance(100), call(AuthenticateRequest(name: visitor.user, password: "guess")) != nil {
-            fail(.deletedUsersCanDoNothing, "\(visitor.user) has logged in with a wrong password")
+    func actAsUser() {
+        let userClient = Client(run, as: "user\(roll(0...2))", usesProxy: usesProxy)
+        defer { userClient.etcd.close() }
+        for _ in 0..<4 { pick([userClient.useAnyField, userClient.useAnyField, userClient.useSharedLease])() }
+        if chance(200) { userClient.manageUsers() }
+        if chance(200) { userClient.shareStream() }
+        if chance(100), call(AuthenticateRequest(name: userClient.user, password: "guess")) != nil {
+            fail(.deletedUsersCanDoNothing, "\(userClient.user) has logged in with a wrong password")
         }
     }
 
     /// Creates a user, who writes a key. After the user is deleted, the same connection must not write again.
-    private func admitGuest() {
+    private func checkRevokedAccess() {
         let name = "guest\(run.newNumber())"
         let key = ByteSlice(utf8: name)
         let permission = AuthPermission(permType: .readwrite, key: key)
@@ -161,14 +163,14 @@ extension Client {
         defer { guest.etcd.close() }
         guest.put(key)
         call(AuthUserChangePasswordRequest(name: name, password: "secret"))
-        let isExpelled =
+        let isRevoked =
             switch roll(0...3) {
             case 0: call(AuthUserDeleteRequest(name: name)) != nil
             case 1: call(AuthRoleDeleteRequest(role: name)) != nil
             case 2: call(AuthUserRevokeRoleRequest(name: name, role: name)) != nil
             default: call(AuthRoleRevokePermissionRequest(role: name, key: key)) != nil
             }
-        if isExpelled, guest.put(key) { fail(.deletedUsersCanDoNothing, "\(name) has written without a permission") }
+        if isRevoked, guest.put(key) { fail(.deletedUsersCanDoNothing, "\(name) has written without a permission") }
     }
 }
 

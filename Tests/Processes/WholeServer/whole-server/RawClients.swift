@@ -20,7 +20,7 @@ struct RawClient {
     let run: Run
     let server: Server
 
-    func visit() {
+    func misbehave() {
         let port = chance(100) ? Server.peerPort : Server.clientPort
         if port == Server.clientPort, chance(400) { return requestPages(isLarge: run.hasLargeValues && chance(100)) }
         if run.hasLargeValues, chance(30) { return flood() }
@@ -63,12 +63,14 @@ struct RawClient {
         defer { connection.close() }
         let count = roll(1...5)
         let process = server.process
-        let stops = run.disturbances
+        let disturbancesBefore = run.disturbances
         let closed = server.memory?.counts[.closed]
         let requests = (1...count).flatMap { page(isLast: $0 == count, isLarge: isLarge && $0 <= 2) }
         guard connection.send(ByteSlice(requests), until: kernel.now + 600 * second) else { return }
         let received = connection.receiveAll()
-        guard !connection.isBroken, process?.end == nil, stops == run.disturbances, !run.isDisturbed else { return }
+        guard !connection.isBroken, process?.end == nil, disturbancesBefore == run.disturbances, !run.isDisturbed else {
+            return
+        }
         guard closed == server.memory?.counts[.closed] else { return }
         let responses = received.occurrences(of: "HTTP/1.1 ")
         require(responses == count, "\(server.name) has sent \(responses) responses to \(count) pipelined requests")
@@ -130,8 +132,17 @@ struct RawClient {
 
     /// HTTP/2 by hand: calls that stay open, end, or are reset.
     private func grpc() -> [UInt8] {
-        func frame(_ type: UInt8, _ flags: UInt8, _ stream: UInt8, _ payload: [UInt8]) -> [UInt8] {
-            [0, 0, UInt8(payload.count), type, flags, 0, 0, 0, stream] + payload
+        enum FrameType: UInt8 {
+            case data = 0
+            case headers = 1
+            case resetStream = 3
+            case settings = 4
+        }
+        let endStream: UInt8 = 1
+        let endHeaders: UInt8 = 4
+
+        func frame(_ type: FrameType, flags: UInt8, stream: UInt8, _ payload: [UInt8]) -> [UInt8] {
+            [0, 0, UInt8(payload.count), type.rawValue, flags, 0, 0, 0, stream] + payload
         }
         func field(_ name: UInt8, _ text: String) -> [UInt8] { [0x40 | name, UInt8(text.utf8.count)] + text.utf8 }
         let calls: [(path: String, request: ByteSlice)] = [
@@ -143,13 +154,16 @@ struct RawClient {
                 WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "k/", rangeEnd: "k0"))).encoded()
             ),
         ]
-        var bytes = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8) + frame(4, 0, 0, [])
+        var bytes = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8) + frame(.settings, flags: 0, stream: 0, [])
         for stream in stride(from: 1, to: UInt8(roll(2...20)), by: 2) {
             let (path, request) = pick(calls)
             bytes += frame(
-                1, 4, stream, [0x83, 0x86] + field(4, path) + field(1, "etcd") + field(31, "application/grpc"))
-            bytes += frame(0, chance(700) ? 1 : 0, stream, [0, 0, 0, 0, UInt8(request.count)] + request.array)
-            if chance(300) { bytes += frame(3, 0, stream, [0, 0, 0, 8]) }
+                .headers, flags: endHeaders, stream: stream,
+                [0x83, 0x86] + field(4, path) + field(1, "etcd") + field(31, "application/grpc"))
+            bytes += frame(
+                .data, flags: chance(700) ? endStream : 0, stream: stream,
+                [0, 0, 0, 0, UInt8(request.count)] + request.array)
+            if chance(300) { bytes += frame(.resetStream, flags: 0, stream: stream, [0, 0, 0, 8]) }
         }
         return bytes
     }
@@ -169,11 +183,11 @@ extension Connection {
 extension ByteSlice {
     func occurrences(of text: ByteSlice) -> Int {
         var rest = view
-        var found = 0
+        var total = 0
         while let offset = rest.firstIndex(of: text.view[0]) {
-            if rest.dropFirst(offset).starts(with: text.view) { found += 1 }
+            if rest.dropFirst(offset).starts(with: text.view) { total += 1 }
             rest = rest.dropFirst(offset + 1)
         }
-        return found
+        return total
     }
 }

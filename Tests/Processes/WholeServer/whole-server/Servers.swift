@@ -32,9 +32,11 @@ internal import V2Server
 
 /// One member of the cluster, through all its restarts.
 final class Server {
-    static let clientPort = 2379, peerPort = 2380
+    static let clientPort = 2379
+    static let peerPort = 2380
     /// How many revisions an automatic compaction keeps, or for how long.
-    static let retention: Int64 = 20, retentionTime = 2 * second
+    static let retention: Int64 = 20
+    static let retentionTime = 2 * second
 
     let machine: Machine
     unowned let run: Run
@@ -45,11 +47,11 @@ final class Server {
     /// Whether it joins a running cluster when its disk is empty.
     var joins = false
     /// The exit codes for which the operator has given it a reason.
-    var excusedExits: [Int32] = []
+    var expectedExitCodes: [Int32] = []
     /// A failed write can end at any byte of a record. The next start may be unable to tell that from damage.
     var hadWriteErrors = false
     /// Waits for a certain step (Failpoints.swift).
-    var trap: ((Step) -> Void)?
+    var stepObserver: ((Step) -> Void)?
     /// The last entry that it believes to be on its disk.
     var durable = LogIndex.zero
     var log = SyncedLog()
@@ -104,7 +106,7 @@ final class Server {
     func start(with more: [String] = []) {
         let flags = flags + more
         running = nil
-        excusedExits = []
+        expectedExitCodes = []
         emptyTurns = (0, 0)
         checkedIndex = nil
         run.starts += 1
@@ -149,7 +151,7 @@ final class Server {
     }
 
     func checkExit() {
-        guard case .exited(let code) = process.end, !excusedExits.contains(code) else { return }
+        guard case .exited(let code) = process.end, !expectedExitCodes.contains(code) else { return }
         fail(.correctMembersKeepRunning, "\(name) has exited with code \(code)")
     }
 
@@ -170,7 +172,7 @@ final class Server {
         case .unmapped: require(kernel.threadNumber != loopThread, "the event loop of \(name) frees a database")
         default: break
         }
-        trap?(step)
+        stepObserver?(step)
     }
 
     private func check(_ member: borrowing Member) {
@@ -201,7 +203,7 @@ final class Server {
         let output = total.output - before.output
         let allocations = total.allocations - before.allocations
         // The data, the log and the queues for other members are not part of the budget.
-        require(process.bytesInUse < run.memoryBytes + 40 << 20, "\(name) uses \(process.bytesInUse) bytes of memory")
+        require(process.bytesInUse < run.memoryBytes + (40 << 20), "\(name) uses \(process.bytesInUse) bytes of memory")
         if input > 1 << 20 || output > 8 << 20 || allocations > 250_000 {
             fail(
                 .turnsAreShort,

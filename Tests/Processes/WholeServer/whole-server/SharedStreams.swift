@@ -15,7 +15,7 @@ import Simulation
 extension Client {
     func shareStream() {
         let watchers = SharedStream(of: self)
-        let stream = OpenStream("/etcdserverpb.Watch/Watch", watchers.nextRequest(), of: self) { watchers.take($0) }
+        let stream = OpenStream("/etcdserverpb.Watch/Watch", watchers.nextRequest(), of: self) { watchers.receive($0) }
         defer { stream.call.cancel() }
         for _ in 0..<roll(1...8) where stream.status == nil && !run.isEnding {
             for _ in 0..<pick([1, 2, 2, 15]) { stream.call.send(watchers.nextRequest()) }
@@ -48,13 +48,13 @@ private final class SharedStream {
             cancelled.insert(id)
             return WatchRequest(requestUnion: .cancelRequest(WatchCancelRequest(watchID: id)))
         }
-        var request = run.someWatch()
+        var request = run.randomWatch()
         if chance(300) { request.watchID = Int64(1000 + run.newNumber()) }
         pending.append(request)
         return WatchRequest(requestUnion: .createRequest(request))
     }
 
-    func take(_ message: ByteView) {
+    func receive(_ message: ByteView) {
         guard var response = try? WatchResponse(decoding: ByteSlice(copying: message)) else {
             fail("a watch stream has sent a malformed message")
         }
@@ -62,11 +62,11 @@ private final class SharedStream {
         if response.created { return create(response) }
         if response.canceled { return cancel(response) }
         // A progress notification for the stream is a promise to all of its watchers.
-        if id == -1, response.events.isEmpty { return checks.values.forEach { $0.take(.success(response)) } }
+        if id == -1, response.events.isEmpty { return checks.values.forEach { $0.receive(.success(response)) } }
         guard let check = checks[id] else { fail(.watchersMissNothing, "a response for no watcher: \(response)") }
         require(check.request.fragment || !response.fragment, "a watcher gets fragments without asking for them")
         response.events = (fragments.removeValue(forKey: id) ?? []) + response.events
-        if response.fragment { fragments[id] = response.events } else { check.take(.success(response)) }
+        if response.fragment { fragments[id] = response.events } else { check.receive(.success(response)) }
     }
 
     private func create(_ response: WatchResponse) {
@@ -81,7 +81,7 @@ private final class SharedStream {
             fail(.deletedUsersCanDoNothing, "\(user) watches without a permission: \(request)")
         }
         checks[id] = WatchCheck(request, in: run)
-        checks[id]?.take(.success(response))
+        checks[id]?.receive(.success(response))
     }
 
     private func cancel(_ response: WatchResponse) {

@@ -38,7 +38,7 @@ extension Client {
 
     /// All members that have compacted equally far must have the same hash for a revision.
     func checkHash() {
-        let revision = run.someRevision()
+        let revision = run.randomRevision()
         guard let reply = call(HashKVRequest(revision: revision)) else { return }
         let hashed = [reply.compactRevision, revision]
         if let other = exchange(&history.hashes[hashed], with: reply.hash), other != reply.hash {

@@ -42,7 +42,7 @@ extension StrictChecker {
     /// The new client keeps its token, and does not log in again when that is rejected.
     private func logIn(_ user: String, password: String = "secret") -> StrictChecker {
         let token = expect(AuthenticateRequest(name: user, password: password)).token
-        return StrictChecker(of: server, by: person, as: user, token: token)
+        return StrictChecker(of: server, by: clusterOperator, as: user, token: token)
     }
 
     private func administration(by ann: StrictChecker) {
@@ -90,10 +90,10 @@ extension StrictChecker {
         expect(AuthUserChangePasswordRequest(name: "ann", password: "new"))
         ann.expect(StatusRequest(), fails: .invalidAuthToken)
         expect(AuthenticateRequest(name: "ann", password: "secret"), fails: .authenticationFailed)
-        let again = logIn("ann", password: "new")
+        let newSession = logIn("ann", password: "new")
         expect(AuthUserDeleteRequest(name: "ann"))
         expect(AuthUserAddRequest(name: "ann", options: .init(noPassword: true)))
-        again.expect(StatusRequest(), fails: .invalidAuthToken)
+        newSession.expect(StatusRequest(), fails: .invalidAuthToken)
         expect(AuthenticateRequest(name: "ann"), fails: .passwordNotAllowed)
         for step in run.history.steps {
             if case .authUserAdd(let user) = step.command { require(user.password.isEmpty, "the log has a password") }
@@ -103,7 +103,7 @@ extension StrictChecker {
         }
         // The member waits for the entry that this token names, but not forever.
         guard chance(200) else { return }
-        StrictChecker(of: server, by: person, token: "forged.1000000").expect(
+        StrictChecker(of: server, by: clusterOperator, token: "forged.1000000").expect(
             StatusRequest(), fails: .invalidAuthToken, within: 8 * second)
     }
 }

@@ -37,16 +37,16 @@ extension Operator {
 }
 
 final class StrictChecker {
-    let person: Operator
+    let clusterOperator: Operator
     let server: Server
     private(set) var client: Client
-    var run: Run { person.run }
+    var run: Run { clusterOperator.run }
     var model: Model { run.history.model }
 
-    init(of server: Server, by person: Operator, as user: String = "root", token: String? = nil) {
+    init(of server: Server, by clusterOperator: Operator, as user: String = "root", token: String? = nil) {
         self.server = server
-        self.person = person
-        client = Client(person.run, of: [server], as: user, token: token)
+        self.clusterOperator = clusterOperator
+        client = Client(clusterOperator.run, of: [server], as: user, token: token)
     }
 
     deinit { client.etcd.close() }
@@ -87,9 +87,9 @@ final class StrictChecker {
     func restart() {
         client.etcd.close()
         kernel.kill(server.process)
-        person.waitForCluster()
+        clusterOperator.waitForCluster()
         kernel.sleep(second)
         client = Client(run, of: [server])
-        client.insist(DeleteRangeRequest(key: "nothing"))
+        client.callWithRetries(DeleteRangeRequest(key: "nothing"))
     }
 }

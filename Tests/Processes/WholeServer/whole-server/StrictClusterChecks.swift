@@ -16,22 +16,24 @@ extension StrictChecker {
         expect(DeleteRangeRequest(key: "nothing"))
         let status = expect(StatusRequest())
         let version = run.optionalFlags.first { $0.hasPrefix("--cluster-version") }?.suffix(3) ?? "3.7"
-        let isNew = version != "3.5"
+        let isAfterV35 = version != "3.5"
         guard (before..<run.history.steps.count).contains(Int(status.raftAppliedIndex.rawValue)),
             status.leader == leader.id, status.version.hasPrefix(version), status.dbSizeInUse > 0,
             status.errors.isEmpty,
-            status.storageVersion == (isNew ? "\(version).0" : ""), status.dbSizeQuota == (isNew ? 2 << 30 : 0)
+            status.storageVersion == (isAfterV35 ? "\(version).0" : ""),
+            status.dbSizeQuota == (isAfterV35 ? 2 << 30 : 0)
         else { fail(.readsAreCorrect, "after entry \(before), \(server.name) has the status \(status)") }
         let members = run.servers.sorted { $0.id < $1.id }.map {
             ClusterMember(id: $0.id, name: $0.name, peerURLs: [$0.peerURL], clientURLs: [$0.clientURL])
         }
         require(expect(MemberListRequest(linearizable: true)).members == members, "the list of members is wrong")
-        require((expect(HashKVRequest()).hashRevision != .zero) == isNew, "a hash has the fields of another version")
+        require(
+            (expect(HashKVRequest()).hashRevision != .zero) == isAfterV35, "a hash has the fields of another version")
         expect(DowngradeRequest(action: .validate, version: ClusterVersion(version)!.previous.description))
         expect(DowngradeRequest(action: .enable, version: "3.1.0"), fails: .invalidDowngradeTarget)
         expect(DowngradeRequest(action: .enable, version: "three"), fails: .wrongDowngradeFormat)
         expect(DowngradeRequest(action: .unrecognized(9)), fails: .unknownMethod)
-        if !isNew { expect(DowngradeRequest(action: .cancel), fails: .noDowngradeInProgress) }
+        if !isAfterV35 { expect(DowngradeRequest(action: .cancel), fails: .noDowngradeInProgress) }
     }
 
     func metrics() {
@@ -69,24 +71,28 @@ extension StrictChecker {
         defer { connection.close() }
         connection.send(
             ByteSlice(RawClient.request("/metrics", fields: "Connection: close\r\n")), until: kernel.now + second)
-        let lines = connection.receiveAll().lossyText.utf8.split(separator: 10).filter { $0.starts(with: "etcd_".utf8) }
-        return lines.map { $0.split(separator: 32).map(Substring.init) }.reduce(into: [:]) { $0[$1[0]] = Double($1[1]) }
+        let lines = connection.receiveAll().lossyText.utf8.split(separator: UInt8(ascii: "\n")).filter {
+            $0.starts(with: "etcd_".utf8)
+        }
+        return lines.map { $0.split(separator: UInt8(ascii: " ")).map(Substring.init) }.reduce(into: [:]) {
+            $0[$1[0]] = Double($1[1])
+        }
     }
 
     /// Some of these errors come from a committed entry, which must have no effect in Raft, also when it is replayed.
     func members() {
         let unknown = MemberID(rawValue: 7)
-        let free = ["http://10.0.0.50:2380"]
-        let other = ["http://10.0.0.51:2380"]
+        let unusedURLs = ["http://10.0.0.50:2380"]
+        let otherURLs = ["http://10.0.0.51:2380"]
         // A member accepts an addition only when its connections are five seconds old.
-        let learner = client.insist(MemberAddRequest(peerURLs: free, isLearner: true))!.member!.id
-        expect(MemberAddRequest(peerURLs: other, isLearner: true), fails: .tooManyLearners)
-        expect(MemberAddRequest(peerURLs: free), fails: .peerURLExists)
+        let learner = client.callWithRetries(MemberAddRequest(peerURLs: unusedURLs, isLearner: true))!.member!.id
+        expect(MemberAddRequest(peerURLs: otherURLs, isLearner: true), fails: .tooManyLearners)
+        expect(MemberAddRequest(peerURLs: unusedURLs), fails: .peerURLExists)
         expect(MemberAddRequest(peerURLs: ["nowhere"]), fails: .badMemberURLs)
         expect(MemberUpdateRequest(id: learner, peerURLs: []), fails: .badMemberURLs)
         expect(MemberUpdateRequest(id: learner, peerURLs: [server.peerURL]), fails: .peerURLExists)
-        expect(MemberUpdateRequest(id: unknown, peerURLs: other), fails: .memberNotFound)
-        expect(MemberUpdateRequest(id: learner, peerURLs: other))
+        expect(MemberUpdateRequest(id: unknown, peerURLs: otherURLs), fails: .memberNotFound)
+        expect(MemberUpdateRequest(id: learner, peerURLs: otherURLs))
         expect(MemberPromoteRequest(id: learner), fails: .learnerNotReady)
         expect(MemberPromoteRequest(id: leader.id), fails: .memberNotLearner)
         expect(MemberPromoteRequest(id: unknown), fails: .memberNotFound)
@@ -108,18 +114,18 @@ extension StrictChecker {
     }
 
     func leadership() {
-        let old = StrictChecker(of: leader, by: person)
+        let old = StrictChecker(of: leader, by: clusterOperator)
         old.expect(MoveLeaderRequest(targetID: MemberID(rawValue: 7)), fails: .badLeaderTransferee)
         if !server.isLeader { expect(MoveLeaderRequest(targetID: server.id), fails: .notLeader) }
         old.expect(MoveLeaderRequest(targetID: server.id))
         require(server.isLeader, "the leadership has not moved")
         expect(PutRequest(key: "a"))
         guard run.servers.count > 1 else { return }
-        person.terminate(server)
+        clusterOperator.terminate(server)
         require(run.servers.contains(where: \.isLeader), "a leader has stopped without passing on its role")
         if run.servers.count == 3 {
             kernel.sleep(500 * millisecond)
-            StrictChecker(of: leader, by: person).expect(MemberRemoveRequest(id: leader.id), fails: .unhealthy)
+            StrictChecker(of: leader, by: clusterOperator).expect(MemberRemoveRequest(id: leader.id), fails: .unhealthy)
         }
         restart()
     }

@@ -22,7 +22,7 @@ extension StrictChecker {
             (.requestRange(.init(key: "a", sortOrder: .unrecognized(9))), .invalidSortOption),
             (.requestRange(.init(key: "a", sortTarget: .unrecognized(9))), .invalidSortOption),
             (.requestPut(.init(key: "a", value: "b", ignoreValue: true)), .valueProvided),
-            (.requestPut(.init(key: "a", lease: run.someLease(), ignoreLease: true)), .leaseProvided),
+            (.requestPut(.init(key: "a", lease: run.randomLease(), ignoreLease: true)), .leaseProvided),
             (.requestTxn(.init(compare: [Compare()])), .emptyKey),
             (.requestTxn(.init(compare: .init(repeating: Compare(key: "a"), count: 129))), .tooManyOperations),
         ]
@@ -37,8 +37,8 @@ extension StrictChecker {
         }
         expect(PutRequest(key: "a", value: .dots(300_000)), fails: .requestTooLarge)
         let future = RequestOp(request: .requestRange(.init(key: "a", revision: 1_000_000)))
-        expect(TxnRequest(success: [client.putting("a"), future]), fails: .futureRevision)
-        expect(TxnRequest(success: [client.putting("a")], failure: [future]))
+        expect(TxnRequest(success: [client.putOperation("a"), future]), fails: .futureRevision)
+        expect(TxnRequest(success: [client.putOperation("a")], failure: [future]))
         expect(LeaseGrantRequest(ttl: .max), fails: .leaseTTLTooLarge)
         expect(AlarmRequest(action: .unrecognized(9)), fails: .unknownAlarm)
         expect(AlarmRequest(action: .activate, alarm: .unrecognized(9)), fails: .unknownAlarm)
@@ -49,8 +49,8 @@ extension StrictChecker {
 
     /// A transaction may delete a key twice, or put it in both branches. It must not put a key that it changes otherwise.
     private func overlappingWrites() {
-        let deletions = (0..<roll(0...3)).map { _ in run.someKeys() }
-        let keys = (0..<roll(1...2)).map { _ in run.someKey() }
+        let deletions = (0..<roll(0...3)).map { _ in run.randomKeys() }
+        let keys = (0..<roll(1...2)).map { _ in run.randomKey() }
         let writes =
             deletions.map { RequestOp(request: .requestDeleteRange(.init(key: $0.key, rangeEnd: $0.end))) }
             + keys.map { RequestOp(request: .requestPut(.init(key: $0))) }
@@ -78,7 +78,7 @@ extension StrictChecker {
         require(expect(LeaseTimeToLiveRequest(id: long)).ttl == 58, "a lease does not age")
         let renewed = kernel.now
         require(client.renew(short) == 3 && client.renew(long) == 60, "a lease cannot be renewed")
-        run.history.promise(short, until: renewed + 3 * second)
+        run.history.recordGuarantee(short, until: renewed + 3 * second)
         require(expect(LeaseTimeToLiveRequest(id: long)).ttl == 59, "a renewal has no effect")
         expect("a lease expires on time", within: 3_500 * millisecond) { model.leases[short] == nil }
         require(
@@ -156,12 +156,12 @@ extension StrictChecker {
         run.history.expectedAlarms.insert(.nospace)
         server.quota = 1
         restart()
-        let nested = RequestOp(request: .requestTxn(TxnRequest(failure: [client.putting("a")])))
+        let nested = RequestOp(request: .requestTxn(TxnRequest(failure: [client.putOperation("a")])))
         let writes: [any UnaryRequest] = [
             PutRequest(key: "a"), LeaseGrantRequest(ttl: 5), TxnRequest(success: [nested]),
         ]
         if let other = run.servers.first(where: { $0 !== server }), chance(500) {
-            let writer = StrictChecker(of: other, by: person)
+            let writer = StrictChecker(of: other, by: clusterOperator)
             expect("writes of another member raise the alarm") { !writer.client.put("a") }
         }
         for write in writes.shuffled(using: &kernel.random) { expect(write, fails: .noSpace) }

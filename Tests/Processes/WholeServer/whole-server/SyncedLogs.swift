@@ -31,7 +31,7 @@ final class SyncedLog {
     func read(_ path: String, on disk: SimulatedDisk) {
         if exchange(&name, with: path.split(separator: "/").last) != name { offset = 0 }
         let file = try! disk.open(path, .reading)
-        do { while let record = try nextRecord(in: file) { try keep(record) } } catch { fail("\(path): \(error)") }
+        do { while let record = try nextRecord(in: file) { try apply(record) } } catch { fail("\(path): \(error)") }
         if let segment = SegmentName(String(name ?? "")) { lastSyncs.add((segment, offset)) }
     }
 
@@ -46,7 +46,7 @@ final class SyncedLog {
         return try Record(decoding: bytes.slice())
     }
 
-    private func keep(_ record: Record) throws {
+    private func apply(_ record: Record) throws {
         switch record.type {
         case .state: synced.recordDurable(try HardState(decoding: record.data))
         case .entry:

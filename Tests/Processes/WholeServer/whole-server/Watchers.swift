@@ -25,9 +25,9 @@ extension Client {
     static let lastKey: ByteSlice = "k/last"
 
     /// Keeps a few watchers for some seconds at a time. The last watch must receive the last key.
-    func watchAgainAndAgain() {
+    func watchRepeatedly() {
         while !run.isEnding {
-            let checks = (0..<roll(1...3)).map { _ in watch(run.someWatch()) }
+            let checks = (0..<roll(1...3)).map { _ in watch(run.randomWatch()) }
             let end = kernel.now + roll(100...8_000) * millisecond
             while !checks.allSatisfy(\.hasEnded), kernel.now < end, !run.isEnding {
                 pause(roll(0...1_000) * millisecond)
@@ -37,14 +37,14 @@ extension Client {
         }
         let start = Revision(rawValue: history.revision)
         let check = watch(WatchCreateRequest(key: "k/", rangeEnd: "k0", startRevision: start))
-        insist(PutRequest(key: Self.lastKey))
+        callWithRetries(PutRequest(key: Self.lastKey))
         pause(600 * second) { check.hasEnded || check.sawLastKey }
         check.watcher?.cancel()
     }
 
     private func watch(_ request: WatchCreateRequest) -> WatchCheck {
         let check = WatchCheck(request, in: run)
-        check.watcher = etcd.watch(request) { check.take($0) }
+        check.watcher = etcd.watch(request) { check.receive($0) }
         return check
     }
 }
@@ -64,12 +64,14 @@ final class WatchCheck {
         next = request.startRevision.rawValue
     }
 
-    func take(_ result: Result<WatchResponse, GRPCStatus>) {
+    func receive(_ result: Result<WatchResponse, GRPCStatus>) {
         require(!hasEnded, "a watch continues after its end")
         guard let response = try? result.get() else {
             // A member may refuse to create a watcher. After a restart, it may not even know a new token.
-            let refusals: [APIError] = [.tooManyRequests, .invalidAuthToken]
-            if case .failure(let status) = result, refusals.contains(where: { status.message.hasSuffix($0.text) }) {
+            let admissionErrors: [APIError] = [.tooManyRequests, .invalidAuthToken]
+            if case .failure(let status) = result,
+                admissionErrors.contains(where: { status.message.hasSuffix($0.text) })
+            {
                 return hasEnded = true
             }
             guard case .failure(let status) = result, status.apiError == .compacted,

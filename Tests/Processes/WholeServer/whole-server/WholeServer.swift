@@ -91,10 +91,10 @@ final class Run {
     func count(_ event: String) { counts[event, default: 0] += 1 }
 
     func disturb(_ fault: () -> Void) {
-        disturbances = disturbances + 1
+        disturbances += 1
         isDisturbed = true
         fault()
-        disturbances = disturbances + 1
+        disturbances += 1
         isDisturbed = false
     }
 
@@ -168,13 +168,13 @@ struct WholeServer {
             "\(run.traffic.rawValue), members: \(run.memberCount), users: \(run.hasUsers), v2: \(run.hasV2), "
                 + "large values: \(run.hasLargeValues), proxy: \(run.hasProxy), flags: \(run.optionalFlags)"
         )
-        let person = Operator(run)
-        person.startCluster()
-        for _ in 0..<8 { person.injectFault() }
-        person.endFaults()
-        person.checkLeftovers()
-        person.inspect()
-        person.stopCluster()
+        let clusterOperator = Operator(run)
+        clusterOperator.startCluster()
+        for _ in 0..<8 { clusterOperator.injectFault() }
+        clusterOperator.endFaults()
+        clusterOperator.checkLeftovers()
+        clusterOperator.inspect()
+        clusterOperator.stopCluster()
         run.report()
     }
 
