@@ -29,18 +29,21 @@ internal import HTTP
 internal import HTTP2Session
 internal import Protobuf
 
+/// The state that all calls through one proxy share.
 final class GRPCProxy {
     /// The minimum time a call runs before the proxy may cancel it, in nanoseconds. A member treats a burst of
     /// immediately canceled calls as an attack and closes the connection, which all the proxy's clients share
     /// (HTTPLimits.swift).
     static let minimumCallDuration: UInt64 = 250_000_000
 
+    /// The proxy's own client for the cluster.
     let client: EtcdCaller
     let namespace: Namespace
     let discovery: ProxyDiscovery
     var cache: ReadCache
     let watches: SharedWatches
     let renewals: KeepAliveBatcher
+    /// The memory budget for all of the proxy's clients combined.
     let memory: ClientMemory
     let loginQueue = LogInQueue()
 
@@ -57,7 +60,8 @@ final class GRPCProxy {
         renewals = KeepAliveBatcher(client)
     }
 
-    /// The error for a request that is too large to be sent. Without this check, its call would be canceled at once.
+    /// Returns an error if a request exceeds `--max-send-bytes`. We check before starting a call to a member, which
+    /// would otherwise be canceled immediately (see `minimumCallDuration`).
     func sizeError(withRequestOf bytes: Int) -> GRPCStatus? {
         let limit = client.settings.maxRequestBytes
         guard bytes > limit else { return nil }
@@ -90,8 +94,9 @@ struct Caller: Hashable {
         token = field.map { ByteSlice(copying: $0.prefix(min($0.count, 16 << 10))) }
     }
 
+    /// The token's size, for memory accounting.
     var bytes: Int { token?.count ?? 0 }
-    /// The header fields for a member.
+    /// The gRPC metadata that passes the token to a member.
     var fields: [(String, String)] { token.map { [("token", $0.lossyText)] } ?? [] }
 }
 

@@ -22,13 +22,14 @@ internal import HTTP2Session
 internal import Identifiers
 internal import Protobuf
 
-/// For each lease, the calls that wait for its renewal, once for each of their requests.
+/// The client streams waiting for each lease's renewal. A stream appears once per keepalive it has sent.
 private typealias Renewals = [LeaseID: [ProxiedKeepAliveCall]]
 
 final class KeepAliveBatcher {
     static let path = "/etcdserverpb.Lease/LeaseKeepAlive"
-    /// In nanoseconds. A lease lasts at least two seconds, so this leaves time to try another member.
+    /// A batch's timeout in nanoseconds. A lease lasts at least two seconds, so this leaves time to try another member.
     private static let initialTimeout: UInt64 = 1_000_000_000
+    /// The timeout doubles with each consecutive failure, up to this many times.
     private static let maxTimeoutDoublings = 3
     /// Each consecutive failure adds this many nanoseconds to the delay before a retry.
     private static let backoffStep: UInt64 = 25_000_000
@@ -40,6 +41,7 @@ final class KeepAliveBatcher {
 
     init(_ client: EtcdCaller) { self.client = client }
 
+    /// Adds a keepalive to the caller's next batch, and sends that right away if no batch is in progress.
     fileprivate func renew(_ lease: LeaseID, for call: ProxiedKeepAliveCall) {
         let isIdle = waiting[call.caller] == nil
         waiting[call.caller, default: [:]][lease, default: []].append(call)
@@ -48,12 +50,15 @@ final class KeepAliveBatcher {
 
     /// Sends the caller's waiting keepalives. `failures` counts the consecutive batches that got no response at all.
     private func sendBatch(of caller: Caller, failures: Int) {
+        // Drop the keepalives of streams that have ended. If none remain, the caller becomes idle.
         let renewals = (waiting[caller] ?? [:]).mapValues { $0.filter { !$0.call.isEnded } }.filter { !$1.isEmpty }
         guard !renewals.isEmpty else { return waiting[caller] = nil }
         waiting[caller] = [:]
         let timeout = Self.initialTimeout << min(failures, Self.maxTimeoutDoublings)
         Batch(renewals).send(for: caller, timeout: timeout, with: client) { [self] status, unanswered in
             if unanswered.isEmpty { return sendBatch(of: caller, failures: 0) }
+
+            // Any other status means the member rejected something in the batch, so resending it wouldn't help.
             guard status.isUnavailable || [.deadlineExceeded, .ok].contains(status.code) else {
                 renewSeparately(unanswered, of: caller)
                 return sendBatch(of: caller, failures: 0)
@@ -83,14 +88,14 @@ final class KeepAliveBatcher {
     }
 }
 
-/// One call to a member.
+/// One LeaseKeepAlive call to a member, which renews each lease once and fans out the responses.
 private final class Batch: GRPCClientHandler {
     private var unanswered: Renewals
     private var ended: ((GRPCStatus, Renewals) -> Void)?
 
     init(_ renewals: Renewals) { unanswered = renewals }
 
-    /// `ended` receives the renewals that have no reply.
+    /// Starts the call. When it ends, `ended` receives its status and the renewals that got no response.
     func send(
         for caller: Caller, timeout: UInt64, with client: EtcdCaller, ended: @escaping (GRPCStatus, Renewals) -> Void
     ) {
@@ -119,7 +124,9 @@ final class ProxiedKeepAliveCall: GRPCCallHandler {
     fileprivate let call: GRPCServerCall
     fileprivate let caller: Caller
     private let batcher: KeepAliveBatcher
+    /// The number of keepalives awaiting a response. They count against the client's memory.
     private var unanswered = 0 { didSet { call.queuedBytes = Self.bytesPerRequest * unanswered } }
+    /// Whether the client has finished sending. The stream then ends after our last response.
     private var isHalfClosed = false
 
     /// Backpressure: we stop reading requests while this is true.

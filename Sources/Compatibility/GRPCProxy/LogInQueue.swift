@@ -11,11 +11,14 @@ internal import GRPC
 internal import HTTP
 
 final class LogInQueue {
+    /// How many logins may be in flight to the members at once.
     private static let maxRunning = 16
 
     /// The closure that starts each queued login, by its call's `tag`. Tags of canceled logins stay in `order`.
     private var waiting: [UInt64: () -> Void] = [:]
+    /// The tags of queued logins, served round-robin by connection number.
     private var order = FairQueue<Int, UInt64>()
+    /// The tags of the logins in flight.
     private var running: Set<UInt64> = []
     private var lastTag: UInt64 = 0
     private var isStarting = false

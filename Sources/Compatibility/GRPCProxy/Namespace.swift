@@ -50,6 +50,7 @@ struct Namespace {
         }
     }
 
+    /// Adds the prefix to a watch's key range.
     func watch(_ request: WatchCreateRequest) -> WatchCreateRequest {
         guard !prefix.isEmpty else { return request }
         var request = request
@@ -65,6 +66,7 @@ struct Namespace {
     /// An empty key stays empty, so that the member rejects the request.
     private func addPrefix(_ key: inout ByteSlice) { if !key.isEmpty { key = self.key(key) } }
 
+    /// Adds the prefix to both ends of a range. An empty `end` means a single key, and stays empty.
     private func addPrefix(_ key: inout ByteSlice, _ end: inout ByteSlice) {
         addPrefix(&key)
         if key.isEmpty {
@@ -127,6 +129,7 @@ struct Namespace {
         case TxnRequest.path: return try recode(bytes) { (message: inout TxnResponse) in stripPrefix(&message) }
         case LeaseTimeToLiveRequest.path:
             return try recode(bytes) { (message: inout LeaseTimeToLiveResponse) in
+                // A lease can also have keys outside the namespace, which we leave out.
                 message.keys = message.keys.filter { $0.view.starts(with: prefix.view) }.map(unprefixedKey)
             }
         case LockRequest.path:
@@ -140,6 +143,7 @@ struct Namespace {
         }
     }
 
+    /// Strips the prefix from the keys in a watch event.
     func event(_ event: Event) -> Event {
         guard !prefix.isEmpty else { return event }
         var event = event
@@ -176,6 +180,7 @@ struct Namespace {
         }
     }
 
+    /// Applies `change` to an election's name and to its leader's key.
     private func rewriteKeys(_ leader: inout LeaderKey?, _ change: (ByteSlice) -> ByteSlice) {
         guard var changed = leader else { return }
         changed.name = change(changed.name)
@@ -183,6 +188,7 @@ struct Namespace {
         leader = changed
     }
 
+    /// Decodes a message, modifies it and encodes it again.
     private func recode<Message: WireMessage>(
         _ bytes: ByteSlice, _ change: (inout Message) -> Void
     ) throws(WireError) -> ByteSlice {

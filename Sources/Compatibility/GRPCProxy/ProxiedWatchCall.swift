@@ -29,16 +29,19 @@ final class ProxiedWatchCall: GRPCCallHandler {
 
     let call: GRPCServerCall
     let proxy: GRPCProxy
+    /// Requests that we've received but not yet processed.
     private var requests = Queue<WatchRequest>()
-    /// The watcher that waits for a member to create it.
+    /// The watcher that a member is creating. Later requests wait until it's accepted or rejected.
     private var pendingWatcher: ProxiedWatcher?
+    /// The accepted watchers, by watch ID.
     private var watchers: [Int64: ProxiedWatcher] = [:]
-    /// The watchers that have left their watches while the stream was blocked.
+    /// Watchers that left their upstream watches because this stream was blocked. They resume in `callDrained`.
     private var paused: [ProxiedWatcher] = []
     private var nextID: Int64 = 0
 
     /// Defers the next round, so that a burst of progress requests shares one.
     private let nextRound = Deadline()
+    /// How many more rounds we'll run for the current progress request.
     private var roundsLeft = 0
     /// The IDs of the watchers whose members haven't responded in this round.
     private var awaitingProgress: Set<Int64> = []
@@ -67,6 +70,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
         processRequests()
     }
 
+    /// Processes queued requests in order, until we have to wait for a member or for the client to read.
     private func processRequests() {
         while pendingWatcher == nil, !isBlocked, !call.isEnded, let request = requests.popFirst() {
             switch request.requestUnion {
@@ -81,10 +85,13 @@ final class ProxiedWatchCall: GRPCCallHandler {
             }
         }
         guard !call.isEnded else { return }
+
+        // Stop reading from the client while there's a backlog, and resume once it's gone.
         if requests.isEmpty { call.queuedBytes = 0 }
         if !requests.isEmpty { call.holdsMessages = true } else if call.holdsMessages { call.releaseMessages() }
     }
 
+    /// Resumes the paused watchers that haven't been canceled since, and then the queued requests.
     func callDrained(_ call: GRPCServerCall) {
         guard !waitsForMemory else { return }
         let waiting = paused
@@ -104,6 +111,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
 
     // MARK: Watchers
 
+    /// Starts creating a watcher. The member's answer arrives in `accept` or `reject`.
     private func create(_ request: WatchCreateRequest) {
         if request.watchID != 0, let other = watchers[request.watchID] {
             let reason = "mvcc: duplicate watch ID provided on the WatchStream"
@@ -128,6 +136,8 @@ final class ProxiedWatchCall: GRPCCallHandler {
         watcher.id = id
         watchers[id] = watcher
         pendingWatcher = nil
+
+        // A progress response covers the whole stream, so a round that's under way must include the new watcher.
         if !awaitingProgress.isEmpty { awaitingProgress.insert(id) }
         call.send(WatchResponse(header: watcher.header, watchID: id, created: true))
         processRequests()
@@ -143,10 +153,14 @@ final class ProxiedWatchCall: GRPCCallHandler {
     /// Whether there's memory to send `batch`. Copying one event to thousands of streams could exceed any budget. If
     /// not, the stream blocks until memory is free, and its watchers then fetch their events from a member again.
     func hasMemory(for batch: EventBatch) -> Bool {
+        // If we've just waited for memory, this batch takes the place of the reservation.
         if exchange(&hasReservation, with: false) {
             call.exchange.hold(0, for: .events)
             return true
         }
+
+        // Send right away if the budget has room, or if this connection is using very little. The connection's buffered
+        // events count a second time, so those with the largest backlog are blocked first.
         let memory = proxy.memory
         let smallUsage = ClientMemory.smallUsageBytes
         let bytes = batch.encoded.count
@@ -165,11 +179,13 @@ final class ProxiedWatchCall: GRPCCallHandler {
         return !waitsForMemory
     }
 
+    /// Detaches a watcher from its upstream watch until the stream drains.
     func pause(_ watcher: ProxiedWatcher) {
         watcher.source?.remove(watcher)
         paused.append(watcher)
     }
 
+    /// Removes a watcher and sends its final response.
     func end(_ watcher: ProxiedWatcher, _ response: WatchResponse) {
         guard let id = watcher.id else { return }
         watcher.source?.remove(watcher)
@@ -184,6 +200,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
 
     private func scheduleRound() { if !nextRound.isArmed { proxy.loop.deadlines.arm(nextRound, after: 0) } }
 
+    /// Requests progress from every upstream watch that this stream uses, once each.
     private func beginRound() {
         roundsLeft -= 1
         awaitingProgress = Set(watchers.keys)
@@ -196,13 +213,15 @@ final class ProxiedWatchCall: GRPCCallHandler {
 
     func awaitsProgress(of id: Int64) -> Bool { awaitingProgress.contains(id) }
 
-    /// The watcher has received all its events up to the revision of `header`.
+    /// Records that watcher `id` has received all its events up to the revision in `header`.
     func recordProgress(_ id: Int64, _ header: ResponseHeader) {
         guard awaitingProgress.remove(id) != nil else { return }
         if lowestHeader.map({ header.revision < $0.revision }) ?? true { lowestHeader = header }
         endRoundIfComplete()
     }
 
+    /// Once every watcher has reported, sends the lowest revision. If a watcher is already past it or the stream is
+    /// blocked, tries another round instead.
     private func endRoundIfComplete() {
         guard awaitingProgress.isEmpty, let lowestHeader, !call.isEnded else { return }
         if watchers.values.allSatisfy({ $0.next <= lowestHeader.revision.next }), !isBlocked {

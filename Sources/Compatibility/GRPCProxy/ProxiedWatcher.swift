@@ -19,7 +19,7 @@ final class ProxiedWatcher {
     let sharingKey: SharedWatchKey
     /// Nil until a member has accepted the watcher.
     var id: Int64?
-    /// Nil while the watcher is paused.
+    /// The upstream watch that supplies our events. Nil while the watcher is paused.
     var source: SharedWatch?
     /// The first revision whose events the client has not received. Zero, at first, means "from now on".
     private(set) var next: Revision
@@ -35,6 +35,7 @@ final class ProxiedWatcher {
         next = request.startRevision
     }
 
+    /// Opens a new upstream watch that starts at `next`.
     func open() { SharedWatch.open(for: self, in: stream.proxy.namespace, stream.proxy.watches) }
 
     // MARK: Callbacks from the shared watch
@@ -52,8 +53,10 @@ final class ProxiedWatcher {
     /// Resends any pending progress request after a move, since the new upstream watch hasn't received it.
     func moved() { if let id, stream.awaitsProgress(of: id) { source?.requestProgress() } }
 
+    /// Handles the member's response to a progress request.
     func receivedProgress(_ header: ResponseHeader) { if let id { stream.recordProgress(id, header) } }
 
+    /// Handles a prolonged outage, by ending the stream if its client requires a leader.
     func lacksLeader() { if stream.call.requiresLeader { stream.call.finish(.noLeader) } }
 
     /// Handles the end of the upstream watch. `response` is the member's cancellation, if it sent one.
@@ -61,7 +64,9 @@ final class ProxiedWatcher {
         guard let response else { return stream.call.finish(status) }
         if id == nil { return stream.reject(with: response) }
         if response.compactRevision != .zero { return stream.end(self, response) }
-        // The token was valid when the watch began. After this error, a client logs in and continues where it was.
+
+        // The member refused to recreate a watch it had accepted, for example because the token has expired. Reporting
+        // Unavailable lets the client log in again and resume where it left off.
         stream.call.finish(GRPCStatus(.unavailable, "the proxy cannot continue a watch: \(response.cancelReason)"))
     }
 
@@ -73,6 +78,9 @@ final class ProxiedWatcher {
             next = max(next, batch.events.first?.revision ?? next)
             return stream.pause(self)
         }
+
+        // A batch without events is a progress notification. In any other, skip the events that we already delivered
+        // from a previous upstream watch.
         guard let last = batch.events.last else { return advance(id, to: batch.header) }
         let unseen = batch.events.drop { $0.revision < next }
         guard !unseen.isEmpty else { return }
@@ -88,6 +96,7 @@ final class ProxiedWatcher {
         send(unseen, to: id)
     }
 
+    /// Moves `next` past a progress notification, and forwards it if the client asked for those. Ignores a stale one.
     private func advance(_ id: Int64, to progress: ResponseHeader) {
         guard progress.revision.next >= next else { return }
         header = progress
@@ -95,6 +104,7 @@ final class ProxiedWatcher {
         if request.progressNotify { stream.call.send(WatchResponse(header: progress, watchID: id)) }
     }
 
+    /// Encodes and sends events, splitting them into fragments if the client allows it.
     private func send(_ events: ArraySlice<Event>, to id: Int64) {
         var part = [Event]()
         var bytes = 0

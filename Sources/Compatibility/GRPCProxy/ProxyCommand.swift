@@ -103,6 +103,8 @@ private struct ProxyStartup {
     /// Runs the proxy until the process is killed. Throws if it can't start.
     func run() throws {
         try validateFlags()
+
+        // Build the proxy's components.
         let loop = EventLoop()
         let client = try EtcdCaller(clusterSettings(), on: loop)
         let namespace = Namespace(prefix: ShellWords.bytes(flags["namespace"]))
@@ -114,6 +116,8 @@ private struct ProxyStartup {
         let memoryLimit = max(Int(flags.integer("max-client-memory-bytes")), Self.minimumMemoryBytes)
         let memory = ClientMemory(limit: memoryLimit, on: loop)
         log.reportPressure(of: memory)
+
+        // Listen for clients, connect to the cluster, and start the optional registration and endpoint updates.
         let servers = try listen(
             for: GRPCProxy(client, namespace: namespace, discovery: discovery, cache: cache, memory: memory))
         client.channel.connect()
@@ -130,6 +134,7 @@ private struct ProxyStartup {
         withExtendedLifetime((servers, signals)) { loop.run() }
     }
 
+    /// Rejects invalid or conflicting flags, and warns about those that have no effect.
     private func validateFlags() throws(CommandFailure) {
         let versions = [flags["tls-min-version"], flags["tls-max-version"]]
         if let unknown = versions.first(where: { !["", "TLS1.2", "TLS1.3"].contains($0) }) {
@@ -173,6 +178,8 @@ private struct ProxyStartup {
         let domain = flags["discovery-srv"]
         if !domain.isEmpty {
             settings.endpoints = try DNSEndpoint.all(in: domain, service: flags["discovery-srv-name"]).map(\.url)
+
+            // DNS responses can be forged, so only use endpoints that can present a certificate for the domain.
             if !flags.isOn("insecure-discovery") {
                 settings.endpoints.removeAll { !$0.hasPrefix("https://") }
                 settings.serverName = domain
@@ -190,20 +197,23 @@ private struct ProxyStartup {
             time: max(Self.minimumKeepaliveNanoseconds, flags.duration("dial-keepalive-time")),
             timeout: timeout > 0 ? timeout : Self.defaultKeepaliveTimeoutNanoseconds)
         settings.keepalive.permitsWithoutStream = flags.isOn("permit-without-stream")
-        // Otherwise, the watchers of one client could use all streams, and the calls of the others would wait forever.
+
+        // Open more connections when one runs out of HTTP/2 streams. Otherwise, one client's watchers could use them
+        // all, and other clients' calls would wait forever.
         settings.addsConnections = true
         settings.maxRequestBytes = limit("max-send-bytes")
         settings.maxReplyBytes = limit("max-recv-bytes")
         return settings
     }
 
-    /// Zero means no limit.
+    /// Reads a flag that sets a limit. Zero means unlimited, which we represent as the largest 32-bit integer.
     private func limit(_ flag: String) -> Int {
         Int(flags.integer(flag) > 0 ? Int32(clamping: flags.integer(flag)) : .max)
     }
 
     // MARK: Listening for clients
 
+    /// Starts the client listener, and a second one for metrics if `--metrics-addr` is set.
     private func listen(for proxy: GRPCProxy) throws -> [HTTPServer] {
         var options = GRPCServer.Options()
         options.maxReceiveBytes = max(options.maxReceiveBytes, limit("max-send-bytes"))
@@ -239,6 +249,7 @@ private struct ProxyStartup {
         return server
     }
 
+    /// The ping policy and resource limits for client connections.
     private var limits: HTTPLimits {
         var limits = HTTPLimits()
         var pings = PingPolicy()
@@ -255,7 +266,8 @@ private struct ProxyStartup {
         return limits
     }
 
-    /// Nil if clients connect without TLS.
+    /// The TLS configuration for client connections, or nil for plaintext. With `--auto-tls`, it uses a self-signed
+    /// certificate.
     private func listenerTLS() throws -> TLSContext? {
         var files = TLSFiles(
             certificate: flags["cert-file"], key: flags["key-file"], trustedCA: flags["trusted-ca-file"],

@@ -61,6 +61,7 @@ final class ProxyDiscovery {
         }
     }
 
+    /// Parses a proxy's registration, or returns nil if it's malformed.
     private static func member(in value: ByteSlice) -> ClusterMember? {
         guard let json = try? JSONValue(parsing: value.view), let address = json["Addr"]?.string else { return nil }
         let metadata = json["Metadata"]?.string.flatMap { try? JSONValue(parsing: $0) }
@@ -78,6 +79,8 @@ final class ProxyDiscovery {
             log.warn("failed to register this proxy; trying again") { $0.error(status) }
             client.loop.deadlines.arm(Deadline { self.register(seconds: seconds) }, after: Self.retryNanoseconds)
         }
+
+        // Grant a lease, attach our key to it and keep it alive. If any step fails, start over.
         client.call(LeaseGrantRequest(ttl: seconds)) { [self] result in
             guard case .success(let lease) = result else { return result.ifFailed(failed) }
             let key = ByteSlice(prefix.array + Array(address.utf8))
@@ -92,6 +95,7 @@ final class ProxyDiscovery {
         }
     }
 
+    /// The value of this proxy's key. Its metadata is JSON nested in a string (see the example above).
     private var registration: ByteSlice {
         func text(_ members: [JSONValue.Member]) -> String {
             var writer = JSONWriter(escaping: .asGo)

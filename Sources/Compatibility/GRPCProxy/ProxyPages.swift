@@ -41,6 +41,8 @@ final class ProxyPages: HTTPService {
         guard exchange.method.equals("GET") else { return exchange.respond(405, [("allow", "GET")]) }
         if path.hasSuffix("health") { return checkHealth(exchange) }
         if path == "/proxy/metrics" { return respond(exchange, metrics: ownMetrics + processMetrics) }
+
+        // Concurrent requests for /metrics share one scrape, which the first of them starts.
         scrapes.append(exchange)
         if scrapes.count == 1 { scrape(proxy.client.channel.addresses[...]) }
     }
@@ -60,7 +62,7 @@ final class ProxyPages: HTTPService {
 
     // MARK: Metrics
 
-    /// Asks one member after another. If none responds, the page has only the proxy's own metrics.
+    /// Fetches the metrics of the first member that responds. If none does, we serve only the proxy's own.
     private func scrape(_ endpoints: ArraySlice<Endpoint>) {
         guard let endpoint = endpoints.first else { return finishScrapes(adding: "") }
         let member = HTTPClient(to: endpoint, tls: tls, serverName: proxy.client.settings.serverName, on: proxy.loop)
@@ -73,6 +75,7 @@ final class ProxyPages: HTTPService {
         }
     }
 
+    /// Answers all waiting requests with the proxy's metrics, followed by the member's in `others`.
     private func finishScrapes(adding others: String) {
         let waiting = scrapes
         let text = ownMetrics + others
@@ -107,6 +110,7 @@ final class ProxyPages: HTTPService {
             + Self.metric("process_resident_memory_bytes", "gauge", "Memory in use.", "\(usage.residentBytes)")
     }
 
+    /// Formats one metric in Prometheus's text format.
     private static func metric(_ name: String, _ type: String, _ help: String, _ value: String) -> String {
         "# HELP \(name) \(help)\n# TYPE \(name) \(type)\n\(name) \(value)\n"
     }

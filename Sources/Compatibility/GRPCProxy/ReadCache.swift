@@ -7,7 +7,7 @@
 // A read can race with a write, so that its response is already stale when it arrives:
 //
 //     read sent --- member reads "red" ------------------------------------ reply "red" arrives
-//                         put "blue" sent --- executed --- confirmed
+//                         put "blue" sent --- executed --- acknowledged
 //
 // To avoid caching that response, we add an empty entry when the read is sent. The write removes the entry, and the
 // late response finds nothing to fill.
@@ -35,6 +35,7 @@ struct ReadCache {
         fileprivate let oldestAllowed: Revision
         /// Nil until a member has replied.
         fileprivate(set) var reply: ByteSlice?
+        /// The revision in the header of `reply`.
         fileprivate var revision = Revision.zero
         fileprivate var bytes: Int { key.caller.bytes + key.range.encodedSize + (reply?.count ?? 0) }
 
@@ -57,6 +58,7 @@ struct ReadCache {
     /// Whether no read may return an older revision than an earlier one (`--experimental-serializable-ordering`).
     let keepsOrder: Bool
     private var entries: [CacheKey: Entry] = [:]
+    /// The total size of `entries`.
     private var bytes = 0
     /// The revision of the latest write that has passed through. With `keepsOrder`, reads count, too.
     private(set) var newest = Revision.zero
@@ -76,10 +78,14 @@ struct ReadCache {
     mutating func entry(for range: RangeRequest, of caller: Caller, at now: UInt64) -> Entry {
         if let entry = entries[CacheKey(caller: caller, range: range)] {
             let isFresh = now - entry.sentAt < lifetime
+
+            // An identical read was sent but hasn't filled the entry. Share it, and the first response will.
             if isFresh, entry.reply == nil {
                 misses += 1
                 return entry
             }
+
+            // With `keepsOrder`, a cached response is only usable if we haven't seen a newer revision.
             if isFresh, !keepsOrder || entry.revision >= newest {
                 hits += 1
                 return entry
@@ -88,7 +94,8 @@ struct ReadCache {
         }
         misses += 1
         var range = range
-        // A slice would keep the whole request in memory, with any number of unknown fields.
+
+        // Add an empty entry. Copy its keys, since slices would keep the whole request in memory.
         range.key = ByteSlice(copying: range.key.view)
         range.rangeEnd = ByteSlice(copying: range.rangeEnd.view)
         let entry = Entry(CacheKey(caller: caller, range: range), at: now, after: newest)
@@ -97,6 +104,7 @@ struct ReadCache {
         return entry
     }
 
+    /// Caches a member's response, unless the entry was invalidated, evicted or filled in the meantime.
     mutating func fill(_ entry: Entry, with reply: ByteSlice, of revision: Revision) {
         guard entries[entry.key] === entry, entry.reply == nil else { return }
         // A lagging member may be missing a write that the proxy has already acknowledged.
@@ -106,7 +114,7 @@ struct ReadCache {
         grow(by: reply.count)
     }
 
-    /// Removes the oldest entries if the cache is full.
+    /// Accounts for added bytes, then evicts the oldest entries until the cache is within its limits.
     private mutating func grow(by addedBytes: Int) {
         bytes += addedBytes
         while bytes > Self.maxBytes || entries.count > Self.maxEntries {
@@ -158,6 +166,7 @@ struct ReadCache {
         }
     }
 
+    /// Invalidates the entries whose key range overlaps the given one.
     private mutating func remove(_ key: ByteSlice, _ end: ByteSlice) {
         let outdated = entries.values.filter {
             let read = $0.key.range

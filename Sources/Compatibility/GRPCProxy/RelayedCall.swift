@@ -28,9 +28,9 @@ internal import Protobuf
 internal import Work
 
 final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
-    /// While more than this waits for the client, no further replies are read.
+    /// Backpressure: we stop reading from the member while more than this is waiting to be sent to the client.
     private static let holdAboveBytes = threshold(1 << 20, atLeast: 1)
-    /// How much the member may still send after that.
+    /// The HTTP/2 flow control window, which bounds what the member can send after we stop reading.
     private static let windowBytes: Int32 = 1 << 20
     /// The memory reserved for a streaming call: `holdAboveBytes`, `windowBytes` and two more responses.
     private static let streamBytes = 4 << 20
@@ -41,18 +41,22 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     private let call: GRPCServerCall
     private let schema: CallSchema
     private let proxy: GRPCProxy
+    /// The encoded request, with the namespace prefix added.
     private var request = ByteSlice()
     /// The memory that is held for the reply.
     private var reservedBytes = 0
     private var waitsForMemory = false
-    /// The entry of the cache that waits for the reply, if this is a serializable read.
+    /// The cache entry to fill, if this is a serializable read.
     private var entry: ReadCache.Entry?
     /// `ReadCache.newest` when the request arrived.
     private var revisionAtStart = Revision.zero
+    /// The current call to a member. Each retry makes a new one.
     private var attempt: GRPCClientCall?
-    /// The connection of the attempt, if the call has many replies.
+    /// The attempt's own connection, if this is a bulk stream.
     private var dedicatedChannel: GRPCChannel?
+    /// When the attempt started, in nanoseconds on the event loop's clock.
     private var attemptedAt: UInt64 = 0
+    /// The delay between retries, which doubles from 25 ms up to 500 ms.
     private var backoff = Backoff(base: 25_000_000, factor: 2, limit: 500_000_000)
     /// The reply of a unary call, until its status has arrived.
     private var reply: ByteSlice?
@@ -70,15 +74,19 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
             request = try proxy.namespace.request(ByteSlice(copying: message), of: schema.path)
         } catch { return call.finish(GRPCStatus(malformed: error)) }
         if let sizeError = proxy.sizeError(withRequestOf: request.count) { return call.finish(sizeError) }
+
+        // Logins wait for their turn and bulk streams wait for memory. Everything else starts now.
         if schema.path == AuthenticateRequest.path { return proxy.loginQueue.add(call) { [self] in begin() } }
         guard isBulkStream else { return begin() }
         call.exchange.reserve(Self.streamBytes, for: .responses) { [self] in begin() }
     }
 
+    /// Whether the call streams a large amount of data in many responses.
     private var isBulkStream: Bool {
         schema.path == "/etcdserverpb.Maintenance/Snapshot" || schema.path == "/etcdserverpb.KV/RangeStream"
     }
 
+    /// Answers a serializable read from the cache if possible, and otherwise forwards the request.
     private func begin() {
         revisionAtStart = proxy.cache.newest
         if schema.path == RangeRequest.path, let range = try? RangeRequest(decoding: request), range.serializable {
@@ -113,6 +121,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
             exchange.hold(bytes, for: .responses)
             return true
         }
+
+        // Cancel the read and queue for memory. If the response could never fit, fail the call.
         waitsForMemory = true
         attempt?.cancel()
         let fits = exchange.reserve(bytes, for: .responses) { [self] in
@@ -124,6 +134,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         return false
     }
 
+    /// Whether the request is a range read or a read-only transaction.
     private var isRead: Bool {
         guard schema.path == TxnRequest.path, let txn = try? TxnRequest(decoding: request) else {
             return schema.path == RangeRequest.path
@@ -146,6 +157,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
 
     // MARK: The member's side
 
+    /// Starts an attempt, passing on the client's token, deadline and leader requirement.
     private func send() {
         guard !call.isEnded else { return }
         attemptedAt = proxy.loop.now
@@ -160,6 +172,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         attempt.finishSending()
     }
 
+    /// Called when a response's length prefix arrives, before we've buffered its body.
     func call(_ attempt: GRPCClientCall, expects byteCount: Int) {
         if schema.kind == .unary, !call.isEnded { _ = hasMemory(for: byteCount) }
     }
@@ -177,6 +190,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         self.attempt = nil
         // Defer closing the connection, because we're inside one of its callbacks.
         if let channel = dedicatedChannel.take() { proxy.loop.deadlines.arm(Deadline { channel.close() }, after: 0) }
+
+        // If `hasMemory` canceled this attempt, it will also restart the call.
         if waitsForMemory { return }
         // Invalidate the cache even after an error, since a failed write may still have been executed.
         if attempt.reachedServer { proxy.cache.remove(changedBy: request, schema) }
@@ -192,6 +207,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         proxy.loop.deadlines.arm(Deadline { self.send() }, after: backoff.next())
     }
 
+    /// Updates the cache after a successful unary call, and responds to the client.
     private func succeeded(_ reply: ByteSlice) {
         // Track revisions for KV calls and all replicated calls. Revoking a lease, for example, also deletes keys.
         guard schema.path.hasPrefix("/etcdserverpb.KV/") || schema.served == .replicated else { return respond(reply) }
@@ -206,7 +222,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         respond(reply)
     }
 
-    /// Makes a member that lags catch up before it replies. Returns false if the read was linearizable already.
+    /// Resends a stale read as a linearizable one, which makes a lagging member catch up first. Returns false if it was
+    /// already linearizable.
     private func retryAsLinearizable() -> Bool {
         guard var range = try? RangeRequest(decoding: request), range.serializable else { return false }
         range.serializable = false

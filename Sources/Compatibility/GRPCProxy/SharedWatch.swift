@@ -28,7 +28,7 @@ internal import Protobuf
 /// What watchers must have in common to share a watch.
 struct SharedWatchKey: Hashable {
     let caller: Caller
-    /// Without the fields that concern only one watcher.
+    /// The create request, with the fields that only concern one watcher normalized.
     let request: WatchCreateRequest
 
     init(_ original: WatchCreateRequest, of caller: Caller) {
@@ -56,6 +56,7 @@ final class SharedWatches {
     init(_ client: EtcdCaller) { self.client = client }
 }
 
+/// One upstream watch on a member, and the client watchers that it feeds.
 final class SharedWatch {
     /// How long a watch may be without a member that has a leader, in nanoseconds, before clients that require one get
     /// an error. It is longer than an election.
@@ -64,6 +65,7 @@ final class SharedWatch {
     private let registry: SharedWatches
     private let sharingKey: SharedWatchKey
     private let namespace: Namespace
+    /// The watch on the cluster, which fails over between members. Nil once closed.
     private var upstream: Watcher?
     private var watchers: [ObjectIdentifier: ProxiedWatcher] = [:]
     /// The member's revision when it created the watch. Earlier events are history.
@@ -105,13 +107,14 @@ final class SharedWatch {
         watcher.source = self
     }
 
+    /// Detaches a watcher, and closes the upstream watch if that was the last one.
     func remove(_ watcher: ProxiedWatcher) {
         guard watchers.removeValue(forKey: ObjectIdentifier(watcher)) != nil else { return }
         watcher.source = nil
         if watchers.isEmpty { close() } else { registry.savedWatches -= 1 }
     }
 
-    /// A watcher may remove itself and others in `body`.
+    /// Visits each watcher that's still attached. It's safe for `body` to remove watchers.
     private func forEachWatcher(_ body: (ProxiedWatcher) -> Void) {
         for watcher in Array(watchers.values) where watcher.source === self { body(watcher) }
     }
@@ -122,6 +125,9 @@ final class SharedWatch {
         deadlines.cancel(outageDeadline)
         guard let upstream else { return }
         self.upstream = nil
+
+        // If no member is serving the watch, its call may have only just started. Delay canceling it, so the member
+        // doesn't mistake that for an attack.
         if isServed { return upstream.cancel() }
         deadlines.arm(Deadline { upstream.cancel() }, after: GRPCProxy.minimumCallDuration)
     }
@@ -146,6 +152,7 @@ final class SharedWatch {
 
     func requestProgress() { upstream?.requestProgress() }
 
+    /// Fans out a member's response. After a creation or a batch of events, tries to merge with the primary watch.
     private func received(_ response: WatchResponse) {
         guard upstream != nil, let header = response.header else { return }
         if response.created {
@@ -164,6 +171,7 @@ final class SharedWatch {
         }
     }
 
+    /// Detaches all watchers after the upstream watch has ended for good.
     private func failed(_ status: GRPCStatus) {
         let response = upstream?.lastResponse
         let next = next
@@ -176,6 +184,7 @@ final class SharedWatch {
         }
     }
 
+    /// Starts timing an outage. Until a member creates the watch, we notify the watchers every `outageTimeout`.
     private func beginOutage() {
         guard !outageDeadline.isArmed, !watchers.isEmpty else { return }
         outageDeadline.action = { [weak self] in

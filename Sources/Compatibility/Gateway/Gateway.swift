@@ -19,16 +19,19 @@ internal import HTTP
 internal import ServerSettings
 
 final class Gateway {
+    /// A member that we can forward connections to.
     struct Target {
         let endpoint: Endpoint
         /// Members with a lower number are preferred.
         var priority = 0
-        /// Until then, other members are tried first.
+        /// After a failure, other members are tried first until this time (nanoseconds on the event loop's clock).
         var avoidedUntil: UInt64 = 0
     }
 
     private var targets: [Target]
+    /// The round-robin offset, which advances with each connection.
     private var rotation = 0
+    /// How long to avoid a member after a failure, in nanoseconds.
     private let retryDelay: UInt64
     private let loop: EventLoop
     private let log: ServerLog
@@ -42,6 +45,7 @@ final class Gateway {
 
     /// Forwards a connection that has just been accepted.
     func forward(_ client: Socket) {
+        // Order the members round-robin. Those that failed recently go last, but we still try them if all others fail.
         rotation += 1
         let rotated = targets.indices.map { ($0 + rotation) % targets.count }
         let now = loop.now
@@ -58,6 +62,7 @@ final class Gateway {
         }
     }
 
+    /// Tries the targets at the indexes in `order` until one accepts. Closes the client's connection if none does.
     private func connect(_ client: Socket, toFirstOf order: [Int]) {
         guard let first = order.first else { return client.close() }
         let endpoint = targets[first].endpoint
@@ -102,6 +107,7 @@ private final class ForwardingSocket: SocketHandler {
     private static let maxWaitingBytes = 256 * 1024
 
     private var socket: Socket!
+    /// The opposite side of the connection.
     private var other: ForwardingSocket?
     /// What the other end has received and this one has not sent yet.
     private var sendBuffer = ByteBuffer()
@@ -124,6 +130,9 @@ private final class ForwardingSocket: SocketHandler {
         refused = nil
         socket.loop.deadlines.cancel(timeout)
         guard let other else { return socket.close() }
+
+        // The member has accepted, so link the two sides and start reading. Nothing has been read from the client until
+        // now, which is why a failed attempt can be retried on another member.
         other.other = self
         other.socket.handler = other
         other.socket.startReading()
@@ -137,6 +146,7 @@ private final class ForwardingSocket: SocketHandler {
         if other.sendBuffer.count > Self.maxWaitingBytes { socket.pauseReading() }
     }
 
+    /// Hands buffered bytes to the socket, and resumes the other side once they're gone. Returns whether any remain.
     func socket(_ socket: Socket, produce output: inout ByteBuffer, limit: Int) -> Bool {
         let part = sendBuffer.view.prefix(min(limit, sendBuffer.count))
         output.append(part)

@@ -36,11 +36,13 @@ package struct GatewayCommand {
 
         """
 
+    /// Each flag's value by name, starting with the defaults.
     private var values = [
         "endpoints": "127.0.0.1:2379", "listen-addr": "127.0.0.1:23790", "retry-delay": "1m", "discovery-srv": "",
         "discovery-srv-name": "", "insecure-discovery": "false", "trusted-ca-file": "",
     ]
 
+    /// Parses the arguments after `etcd gateway`.
     package init(_ arguments: ArraySlice<String>) throws(Failure) {
         var rest = arguments
         while let word = rest.popFirst() {
@@ -56,6 +58,8 @@ package struct GatewayCommand {
                 isComplete = true
                 continue
             }
+
+            // A value follows an equals sign or is the next word. The one Boolean flag doesn't need a value.
             let parts = word.dropFirst(2).split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             let name = String(parts[0])
             guard values[name] != nil else { throw Failure(description: "unknown flag: --\(name)") }
@@ -83,6 +87,8 @@ package struct GatewayCommand {
         guard let endpoint = Endpoint(self["listen-addr"]), let address = try? endpoint.resolve().first else {
             throw Failure(description: "failed to validate listen address: \(self["listen-addr"])")
         }
+
+        // A gateway that forwarded to itself would open connections in an endless loop.
         for target in targets where (try? target.endpoint.resolve())?.contains(address) == true {
             throw Failure(
                 description: "endpoint \(target.endpoint) should not resolve to the gateway listen addr (\(endpoint))")
@@ -100,6 +106,7 @@ package struct GatewayCommand {
 
     private subscript(_ name: String) -> String { values[name] ?? "" }
 
+    /// The members to forward to, from DNS or `--endpoints`. The port defaults to etcd's client port, 2379.
     private func targets(_ log: ServerLog) throws(Failure) -> [Gateway.Target] {
         var endpoints = self["endpoints"].split(separator: ",").map { DNSEndpoint(url: String($0), priority: 0) }
         if !self["discovery-srv"].isEmpty {

@@ -78,9 +78,11 @@ package struct StoreCounts {
 
     package func total(_ action: NodeAction) -> Int { successes[action, default: 0] + failures[action, default: 0] }
 
+    /// Builds /v2/stats/store.
     package func response(watchers: Int) -> V2Response {
         V2Response(endsLine: false) { json in
             for action in [.get] + Self.writes {
+                // etcd's field names are irregular: "getsSuccess" and "setsSuccess", but "deleteSuccess".
                 let name = action.rawValue + (action == .get || action == .set ? "s" : "")
                 for (outcome, counts) in [("Success", successes), ("Fail", failures)] {
                     json.key(text: name + outcome)
@@ -125,7 +127,7 @@ package struct PeerTraffic {
         followers[member] = follower
     }
 
-    /// Builds /v2/stats/self. Times are in nanoseconds since 1970.
+    /// Builds /v2/stats/self. `since` is when the leader last changed. Times are in nanoseconds since 1970.
     package func response(
         of member: ClusterMember, startedAt: Int64, leader: MemberID, since: Int64, now: Int64
     ) -> V2Response {
@@ -150,6 +152,8 @@ package struct PeerTraffic {
         let reports = failures.map { id, failures in
             let follower = followers[id] ?? Follower()
             let average = follower.sum / max(follower.count, 1)
+
+            // The variance is the mean of the squares minus the squared mean. Rounding can make it slightly negative.
             let deviation = max(0, follower.sumOfSquares / max(follower.count, 1) - average * average).squareRoot()
             return """
                 "\(id)":{"latency":{"current":\(follower.last),"average":\(average),"standardDeviation":\(deviation),\

@@ -25,11 +25,14 @@ internal import Identifiers
 extension NodeChange {
     /// How many in-order names a retry offers. Each carries a copy of the value, so a value over 16 KiB gets only one.
     private var candidateCount: Int { request.value.count <= 16 << 10 ? 8 : 1 }
+    /// Whether the node's parent directory existed at the time of the lookup.
     private var hasParent: Bool { lookup.nodes.count >= node.path.depth - 1 }
 
     /// Builds the guarded transaction. Pass `isFull` if the database is out of space: it then rejects any transaction
     /// with a put, so a deletion omits the put that records its action.
     package func transaction(isRetry: Bool, isFull: Bool) -> TxnRequest {
+        // Every write depends on its existing ancestors and on the legacy auth key. An in-order key in an existing
+        // directory guards its own name in a nested transaction.
         var guards = lookup.nodes.prefix(node.path.depth - 1).map { Compare(exists: $0.key) }
         guards.append(Compare(LegacyAuth.key, isAt: lookup.legacyAuth.revision))
         if request.isInOrder, hasParent {
@@ -50,6 +53,7 @@ extension NodeChange {
         return TxnRequest(compare: guards, success: isFull ? removal.dropLast() : removal)
     }
 
+    /// Comparisons that hold if there's neither a directory nor a file at `path`.
     private static func isFree(_ path: NodePath) -> [Compare] {
         [true, false].map { Compare(isMissing: path.key(isDirectory: $0)) }
     }
@@ -62,6 +66,8 @@ extension NodeChange {
             return parent
         }
         nodes.append(node)
+
+        // Files and directories have different keys, so replacing one with the other must delete the old key.
         var deletions: [RequestOp] = []
         if let previous, previous.isDirectory != node.isDirectory {
             deletions.append(RequestOp(deleting: previous.key))
@@ -72,10 +78,14 @@ extension NodeChange {
             var rest = nodes[0].path.descendants
             for key in nodes.dropFirst().map(\.key).sorted() {
                 deletions.append(RequestOp(deleting: rest.lowerBound..<key))
+
+                // Appending a zero byte gives the smallest key after this one.
                 rest = ByteSlice(joining: [key, [0]])..<rest.upperBound
             }
             deletions.append(RequestOp(deleting: rest))
         }
+
+        // An unconditional set doesn't guard the old value, so the lookup's may be stale. Have the put return it.
         var puts = nodes.map(\.put)
         puts[puts.count - 1].prevKV = request.isUnconditionalSet && hasParent
         return deletions + puts.map { RequestOp(request: .requestPut($0)) }
@@ -133,13 +143,14 @@ extension NodeChange {
 }
 
 extension TxnResponse {
+    /// The nested transaction's response, if the first operation was one.
     fileprivate var inner: TxnResponse? {
         if case .responseTxn(let inner) = responses.first?.response { inner } else { nil }
     }
 }
 
 extension Compare {
-    /// A key that does not exist is at revision zero.
+    /// Holds if `key` was last modified at `revision`. A missing key counts as revision zero.
     fileprivate init(_ key: ByteSlice, isAt revision: Revision) {
         self.init(result: .equal, target: .mod, key: key, targetUnion: .modRevision(revision))
     }

@@ -20,17 +20,25 @@ package struct KeyRequest: Sendable {
     package private(set) var value = ByteSlice()
     private(set) var isDirectory = false
     package private(set) var isRecursive = false
-    /// The conditions. An empty value and the index 0 match everything.
+    /// The prevValue condition. Empty if there is none.
     package private(set) var previousValue = ByteSlice()
+    /// The prevIndex condition. Zero if there is none.
     private(set) var previousIndex: UInt64 = 0
+    /// The prevExist condition. Nil if there is none.
     private(set) var mustExist: Bool?
+    /// Whether to renew only the TTL, keeping the value and not notifying watchers.
     private(set) var refreshes = false
-    /// In seconds.
+    /// The node's time to live in seconds, or nil if it's permanent.
     package private(set) var ttl: Int64?
+    /// Whether a read must be linearizable.
     package private(set) var needsQuorum = false
+    /// Whether this is a watch.
     package private(set) var waits = false
+    /// The first index that the watch may report. Zero means "from now on".
     package private(set) var waitIndex: Int64 = 0
+    /// Whether the watch stays open after its first event.
     package private(set) var streams = false
+    /// Whether the client set noValueOnSuccess, to leave the nodes out of the response.
     package private(set) var omitsNodes = false
 
     /// A hundred years. The expiration must fit into 64 bits of nanoseconds.
@@ -62,6 +70,8 @@ package struct KeyRequest: Sendable {
         previousValue = form["prevValue"] ?? ""
         if refreshes, !value.isEmpty { throw KeyError(.refreshWithValue, "A value was provided on a refresh") }
         if refreshes, ttl == nil { throw KeyError(.refreshWithoutTTL, "No TTL value set") }
+
+        // Generated names all have the same length, so any one will do for checking the path's limits.
         guard (isInOrder ? path.appending(NodeChange.name(at: 0)) : path).isWithinLimits else { throw .tooLong }
     }
 
@@ -111,6 +121,7 @@ private struct KeyForm {
 
     subscript(name: ByteSlice) -> ByteSlice? { fields[name] }
 
+    /// Parses an unsigned integer field, which defaults to 0. Throws `code` if it's invalid.
     func number(_ name: String, or code: KeyError.Code) throws(KeyError) -> UInt64 {
         guard let text = fields[ByteSlice(utf8: name)]?.lossyText else { return 0 }
         guard text.first?.isNumber == true, let number = UInt64(text) else {
@@ -119,6 +130,7 @@ private struct KeyForm {
         return number
     }
 
+    /// Parses a Boolean field, which defaults to false. `isQuoted` matches etcd's errors, which only quote some names.
     func flag(_ name: String, isQuoted: Bool = true) throws(KeyError) -> Bool {
         guard let text = fields[ByteSlice(utf8: name)]?.lossyText else { return false }
         guard let flag = GoValues.boolean(text) else {

@@ -17,12 +17,14 @@
 internal import Bytes
 internal import Identifiers
 
+/// A write that is valid for the tree as it was at the time of `lookup`.
 package struct NodeChange: Sendable {
     package let request: KeyRequest
     var lookup: NodeLookup
     /// The node to write or to delete. The caller adds the lease and the expiration.
     package var node: TreeNode
 
+    /// Validates the request, throwing the error for the client if it isn't allowed.
     package init(_ request: KeyRequest, after lookup: NodeLookup) throws(KeyError) {
         try lookup.legacyAuth.checkIsDisabled()
         self.request = request
@@ -36,6 +38,8 @@ package struct NodeChange: Sendable {
         case .update, .compareAndSwap: try prepareUpdate()
         default: try prepareRemoval()
         }
+
+        // Store the action with the node, since watch events are built from it. A refresh produces no event.
         node.action = request.refreshes && action != .create ? .refresh : action
     }
 
@@ -45,8 +49,10 @@ package struct NodeChange: Sendable {
         return ByteSlice(utf8: String(repeating: "0", count: 20 - digits.count) + digits)
     }
 
+    /// The node that this write replaces or deletes, if any.
     package var previous: TreeNode? { lookup.node }
 
+    /// Validates a set or a create. A set that refreshes a file's TTL keeps its value.
     private mutating func checkCreation() throws(KeyError) {
         try lookup.checkDirectories()
         if request.action == .create {
@@ -59,6 +65,7 @@ package struct NodeChange: Sendable {
         if !request.isDirectory { node.value = old.value }
     }
 
+    /// Validates an update or a compare-and-swap, and carries over the node's createdIndex.
     private mutating func prepareUpdate() throws(KeyError) {
         let old = try lookup.existingNode()
         if request.action == .compareAndSwap { try compare(with: old) }
@@ -67,6 +74,7 @@ package struct NodeChange: Sendable {
         node.created = old.created
     }
 
+    /// Validates a delete or a compare-and-delete.
     private mutating func prepareRemoval() throws(KeyError) {
         node = try lookup.existingNode()
         if request.action == .compareAndDelete { return try compare(with: node) }
@@ -85,6 +93,8 @@ package struct NodeChange: Sendable {
         if request.previousIndex > 0, request.previousIndex != old.modified.rawValue {
             cause.append(ByteSlice(utf8: " [\(request.previousIndex) != \(old.modified)]"))
         }
+
+        // Each mismatch starts with a space, so drop the first one.
         if !cause.isEmpty { throw KeyError(.compareFailed, ByteSlice(joining: cause).dropFirst(1)) }
     }
 }

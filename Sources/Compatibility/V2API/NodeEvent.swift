@@ -18,7 +18,9 @@ internal import JSON
 package struct NodeEvent: Sendable {
     package private(set) var action: NodeAction
     package internal(set) var node: TreeNode
+    /// The node before the change, or nil if it's new.
     package internal(set) var previous: TreeNode?
+    /// The revision of the change, which v2 clients know as its index.
     package let index: Revision
 
     init(_ action: NodeAction, _ node: TreeNode, previous: TreeNode? = nil, index: Revision) {
@@ -42,6 +44,8 @@ package struct NodeEvent: Sendable {
 
     /// Reconstructs an event from one revision's v3 events. Returns nil for changes that watchers don't see.
     private init?(_ changes: ArraySlice<Event>) {
+        // A write puts any new parent directories first, so its last put is the node itself. A delete ends by putting
+        // the `removal` key, and an expiry has no put at all.
         let put = changes.last { $0.type == .put }?.kv
         if let put, put.key != V2Keys.removal {
             guard let node = TreeNode(put), [.set, .create, .update, .compareAndSwap].contains(node.action) else {
@@ -69,7 +73,7 @@ package struct NodeEvent: Sendable {
         return event
     }
 
-    /// `now` is in nanoseconds since 1970.
+    /// Builds the JSON response, with status 201 if the node is new. `now` is in nanoseconds since 1970.
     package func response(omittingNodes: Bool = false, at now: Int64) -> V2Response {
         let isNew = previous == nil && !action.removes
         return V2Response(isNew ? 201 : 200) { json in

@@ -34,6 +34,8 @@ package struct NodeHistory {
 
         /// Whether a watcher of this path receives the event.
         package func concerns(_ watched: NodePath, isRecursive: Bool) -> Bool {
+            // An event matches at the watched path itself, or above it if a whole directory was removed. Below it, only
+            // recursive watches match, and not for hidden names.
             if watched.starts(with: path) { return watched.depth == path.depth || removesDirectory }
             return isRecursive && path.starts(with: watched) && !path.isHidden(below: watched.depth)
         }
@@ -41,6 +43,7 @@ package struct NodeHistory {
 
     /// The same limit as in etcd.
     package static let maximumEvents = 1000
+    /// Limits the total size of the events' JSON. The newest event is kept even if it's larger.
     private static let maximumBytes = 64 << 20
     /// How many evicted entries may stay in the storage of `entries` before we copy it to free them.
     private static let maximumEvictedEntries = 16
@@ -52,6 +55,7 @@ package struct NodeHistory {
 
     package init(from start: Revision) { self.start = start }
 
+    /// Adds an event, evicting the oldest ones if the history exceeds either limit.
     package mutating func append(_ entry: Entry) {
         entries.append(entry)
         bytes += entry.line.count
@@ -63,6 +67,7 @@ package struct NodeHistory {
         if entries.startIndex > Self.maximumEvictedEntries { entries = Array(entries)[...] }
     }
 
+    /// Throws if events at `index` may already have been evicted.
     package func checkContains(_ index: Revision) throws(KeyError) {
         guard index >= start else {
             throw KeyError(

@@ -33,6 +33,8 @@ package struct NodeLookup: Sendable {
 
         // There are two ranges per path component (directory, then file), and optionally one more for the children.
         hasChildren = ranges.count > 2 * path.depth && ranges[2 * path.depth].count > 0
+
+        // Walk down from the root, for as long as each component so far exists and is a directory.
         for depth in 0..<path.depth where nodes.count == depth && nodes.last?.isDirectory != false {
             let stored = ranges[2 * depth].kvs.first ?? ranges[2 * depth + 1].kvs.first
             if let node = stored.flatMap({ TreeNode($0) }) { nodes.append(node) }
@@ -87,6 +89,7 @@ package struct NodeLookup: Sendable {
         if node == nil, let last = nodes.last, !last.isDirectory { throw KeyError(.notADirectory, last.path.text) }
     }
 
+    /// Returns the node, or throws an error naming the path component that's missing or isn't a directory.
     func existingNode() throws(KeyError) -> TreeNode {
         try checkDirectories()
         guard let node else { throw KeyError(.notFound, path.prefix(nodes.count + 1).text) }
@@ -101,6 +104,8 @@ package struct NodeLookup: Sendable {
             try lookup.legacyAuth.checkIsDisabled()
             top = try lookup.existingNode()
         } catch { return error.response(at: lookup.index) }
+
+        // The last range holds the directory's contents as a flat list. Group them by parent to rebuild the tree.
         var children: [NodePath: [TreeNode]] = [:]
         for stored in response.responses.last?.range.kvs ?? [] {
             guard let node = TreeNode(stored), !node.path.isHidden(below: path.depth) else { continue }

@@ -33,10 +33,13 @@ package struct NodePath: Hashable, Sendable {
         }
     }
 
-    /// Nil if no node can have this key.
+    /// Parses a v3 key, or returns nil if it isn't a node's.
     init?(key: ByteSlice) {
+        // The length check is only a rough bound that avoids parsing huge keys. The exact limits follow.
         guard key.view.starts(with: V2Keys.tree.view), key.count < 2 * Self.maximumBytes else { return nil }
         self.init(key.dropFirst(V2Keys.tree.count))
+
+        // Parsing ignores repeated slashes, so encode the path again to check that the key is in canonical form.
         guard !isRoot, isWithinLimits, key == self.key(isDirectory: Self.isDirectory(key: key)) else { return nil }
     }
 
@@ -48,7 +51,7 @@ package struct NodePath: Hashable, Sendable {
         depth <= Self.maximumDepth && names.reduce(0) { $0 + 1 + $1.count } <= Self.maximumBytes
     }
 
-    /// Such as `/app/port`. As in etcd's responses, it is empty for the root.
+    /// The path as clients see it, such as `/app/port`. As in etcd's responses, it's empty for the root.
     package var text: ByteSlice { ByteSlice(joining: names.flatMap { ["/", $0] }) }
 
     /// The ancestor at this depth.
@@ -61,12 +64,14 @@ package struct NodePath: Hashable, Sendable {
 
     // MARK: Keys
 
-    /// The root has no key.
+    /// The node's v3 key. Don't call this for the root, which isn't stored.
     func key(isDirectory: Bool) -> ByteSlice {
         ByteSlice(joining: [V2Keys.tree, prefix(depth - 1).text, "//", names[depth - 1], isDirectory ? "/" : ""])
     }
 
+    /// The key range of this directory's direct children.
     var children: Range<ByteSlice> { V2Keys.keys(beginningWith: ByteSlice(joining: [V2Keys.tree, text, "//"])) }
+    /// The key range of everything below this directory.
     package var descendants: Range<ByteSlice> {
         V2Keys.keys(beginningWith: ByteSlice(joining: [V2Keys.tree, text, "/"]))
     }

@@ -31,8 +31,9 @@ package struct TreeNode: Sendable {
     private static let maximumMetadataBytes = 64
 
     package var path: NodePath
-    /// Nil for a directory.
+    /// A file's contents, or nil for a directory.
     package var value: ByteSlice?
+    /// The node's createdIndex. Zero for the root and for a new node that hasn't been written yet.
     var created = Revision.zero
     /// The revision of the last write of its key.
     var modified = Revision.zero
@@ -76,6 +77,7 @@ package struct TreeNode: Sendable {
     package var isDirectory: Bool { value == nil }
     var key: ByteSlice { path.key(isDirectory: isDirectory) }
 
+    /// The request that stores this node: the metadata line followed by the value.
     var put: PutRequest {
         let head = ByteSlice(utf8: "\(action.rawValue) \(created) \(expiration)\n")
         return PutRequest(key: key, value: ByteSlice(joining: [head, value ?? ""]), lease: lease)
@@ -99,6 +101,7 @@ extension JSONWriter {
         field("ttl", number: max(0, node.expiration - now - 1) / 1_000_000_000 + 1)
     }
 
+    /// Writes modifiedIndex and createdIndex, except for the root, which has neither.
     mutating func indexes(created: Revision, modified: Revision) {
         guard created > .zero else { return }
         field("modifiedIndex", number: modified.rawValue)
@@ -128,6 +131,7 @@ extension JSONWriter {
 
 /// Formats nanoseconds since 1970 as Go does: RFC 3339, without trailing zeros in the fraction.
 func timeText(_ nanoseconds: Int64) -> String {
+    // Take off the final "Z", trim the fraction and put it back.
     var text = wallClockText(nanoseconds).dropLast()
     while text.last == "0" { text.removeLast() }
     return (text.last == "." ? text.dropLast() : text) + "Z"

@@ -29,11 +29,11 @@ package enum V2Keys {
     /// A transaction that deletes a node also writes its action here, so that watchers can tell it from an expiry.
     static let removal: ByteSlice = "/_v2/keys-removed"
 
-    /// The tree and `removal`.
+    /// The range that the server watches for v2 events: the tree and `removal`.
     package static var watched: Range<ByteSlice> { keys(beginningWith: tree) }
     package static var all: Range<ByteSlice> { keys(beginningWith: "/_v2/") }
 
-    /// The last byte of `prefix` must be below 255.
+    /// The range of all keys that start with `prefix`, whose last byte must be below 255.
     static func keys(beginningWith prefix: ByteSlice) -> Range<ByteSlice> {
         var end = prefix.array
         end[end.count - 1] += 1
@@ -56,6 +56,7 @@ extension ByteSlice {
         let separator: UInt8
 
         mutating func next() -> ByteSlice? {
+            // Skip any separators, then take everything up to the next one.
             var start = 0
             while start < rest.count, rest.view[start] == separator { start += 1 }
             guard start < rest.count else { return nil }

@@ -14,6 +14,7 @@ internal import JSON
 /// A complete response. Functions throw it if it reports an error.
 package struct V2Response: Error {
     package var status: Int
+    /// The response headers.
     package var fields: [(String, String)]
     package var body: ByteSlice
 
@@ -68,6 +69,7 @@ package struct KeyError: Error {
     }
 
     let code: Code
+    /// Details for the client, such as the path that wasn't found.
     let cause: ByteSlice
 
     package init(_ code: Code, _ cause: ByteSlice) {
@@ -79,7 +81,7 @@ package struct KeyError: Error {
         .invalidField,
         ByteSlice(utf8: "a key has at most \(NodePath.maximumDepth) parts and \(NodePath.maximumBytes) bytes"))
 
-    /// `index` is zero for errors that do not depend on the store.
+    /// The HTTP response for this error. `index` is zero if the error doesn't depend on the store.
     package func response(at index: Revision = .zero) -> V2Response {
         let (status, message) = code.meaning
         return V2Response(status) { json in
@@ -102,6 +104,7 @@ package struct KeyError: Error {
 }
 
 extension KeyError.Code {
+    /// The HTTP status and message that etcd uses for this code.
     fileprivate var meaning: (status: Int, message: String) {
         switch self {
         case .notFound: (404, "Key not found")

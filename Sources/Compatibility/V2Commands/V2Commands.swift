@@ -54,8 +54,9 @@ package enum V2Commands {
 enum V2Failure: Error {
     /// A request has failed. Commands for keys treat this as `labelled` with the exit code 4, all others as `plain`.
     case request(String)
+    /// Printed after "Error: ".
     case labelled(String, exitCode: Int32)
-    /// The exit code is 1.
+    /// Printed as is, with exit code 1.
     case plain(String)
 
     var text: String {
@@ -66,7 +67,7 @@ enum V2Failure: Error {
 }
 
 extension Command {
-    /// Defines a v2 command.
+    /// Defines a v2 command. `isForKeys` selects how a failed request is reported (see `V2Failure`).
     static func v2(
         _ name: String, taking arguments: String = "", _ about: String, flags: [Flag] = [], example: String,
         isForKeys: Bool = false, run action: @escaping @Sendable (Invocation) throws(V2Failure) -> Void
@@ -74,6 +75,7 @@ extension Command {
         Command(name, taking: arguments, about, flags: flags, example: "etcdctl \(example)") {
             (invocation) throws(CommandFailure) in
             do throws(V2Failure) { try action(invocation) } catch {
+                // The added space matches etcdctl 3.4, which prints two after "Error:".
                 switch error {
                 case .labelled(let text, let code): throw CommandFailure(text.isEmpty ? "" : " " + text, exitCode: code)
                 case .request(let text) where isForKeys: throw CommandFailure(" " + text, exitCode: 4)

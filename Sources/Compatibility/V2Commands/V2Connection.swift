@@ -39,7 +39,7 @@ final class V2Connection {
         Flag("total-timeout", .duration, initial: "5s", "how long a request may take, except for a watch"),
         Flag("debug", "print each request as a curl command"),
     ]
-    /// A year, in nanoseconds.
+    /// Stands in for "no timeout": a year, in nanoseconds.
     private static let forever: UInt64 = 365 * 86_400 * 1_000_000_000
     private static let maxConnectNanoseconds: UInt64 = 30_000_000_000
     private static let maxResponseBytes = 1 << 30
@@ -48,10 +48,13 @@ final class V2Connection {
     private let invocation: Invocation
     /// The URLs in the order we'll try them. The one that responded most recently is first.
     private var endpoints: [String] = []
+    /// The name that the members' certificates must have, if we discovered them through DNS.
     private var serverName: String?
+    /// One HTTP client per URL, so that connections are reused.
     private var clients: [ByteSlice: HTTPClient] = [:]
     private var interrupt: SignalWatch?
 
+    /// Determines the endpoints. If `syncs` is set, this includes asking the cluster for its members' URLs.
     init(_ invocation: Invocation, syncs: Bool = true) throws(V2Failure) {
         guard invocation["username"].isEmpty else { throw .plain("--username: " + LegacyAuth.replacement) }
         self.invocation = invocation
@@ -67,6 +70,7 @@ final class V2Connection {
 
     // MARK: Finding the members
 
+    /// The endpoints from DNS or the flags. The default includes etcd's legacy client port, 4001.
     private func givenEndpoints() throws(V2Failure) -> [String] {
         let domain = invocation["discovery-srv"]
         guard !domain.isEmpty else {
@@ -91,7 +95,7 @@ final class V2Connection {
         case .failure(let failures):
             if failures.areUnreachable { throw .labelled(failures.description, exitCode: 2) }
         case .success(let reply):
-            // A server that lists no members may still have keys.
+            // Put the member that just responded first. If the server lists no members, keep our endpoints.
             let urls = reply.json?["members"]?.elements?.flatMap { V2Member($0).clientURLs } ?? []
             let responding = endpoints[0].exact
             if !urls.isEmpty {
@@ -103,11 +107,13 @@ final class V2Connection {
 
     // MARK: Requests
 
+    /// Sends a request with failover. Throws if no member can serve it, or if the v2 API is disabled.
     func send(_ call: V2ClientRequest) throws(V2Failure) -> V2ClientResponse {
         switch try attempt(call) {
         case .failure(let failures): throw .request(failures.description)
         case .success(let reply):
-            // Without the API, etcd responds with plain text, and this server with the error 300.
+            // A 404 can mean a missing key or a disabled v2 API. In the second case, etcd responds with plain text, and
+            // this server with v2 error code 300.
             let isV2Response = reply.json != nil && reply.json?["errorCode"] != .number("300")
             guard reply.status != 404 || isV2Response else {
                 throw .request(
@@ -118,7 +124,7 @@ final class V2Connection {
         }
     }
 
-    /// Tries one endpoint after another.
+    /// Tries each endpoint at most once, until one responds without a server error or the total timeout expires.
     private func attempt(_ call: V2ClientRequest) throws(V2Failure) -> Result<V2ClientResponse, MemberFailures> {
         func limit(_ flag: String) -> UInt64 {
             call.waits || invocation.duration(flag) == 0 ? Self.forever : min(invocation.duration(flag), Self.forever)
@@ -140,6 +146,8 @@ final class V2Connection {
                 failures.reasons.append(reason)
                 mayHaveBeenSent = connectFailure == nil
             }
+
+            // Move the failed endpoint to the back and try the next, unless that could execute a write twice.
             guard call.method == "GET" || !mayHaveBeenSent else { break }
             endpoints.append(endpoints.removeFirst())
         }
@@ -154,7 +162,8 @@ final class V2Connection {
         // Make connecting time out before the request does, so we can tell that the request was never sent.
         client.connectTimeout = min(timeout / 4 * 3, Self.maxConnectNanoseconds)
         let fields = call.body.map { [("content-type", $0.type)] } ?? []
-        // The loop has not run since the last request, so it has not noticed connections that were closed meanwhile.
+
+        // Run the event loop once, so it notices connections that have closed since the last request.
         loop.runTurn()
         var reply: HTTPReply?
         client.fetch(
@@ -193,6 +202,7 @@ final class V2Connection {
 /// Why no member has responded to a request.
 private struct MemberFailures: Error, CustomStringConvertible {
     var reasons: [String] = []
+    /// False if at least one member responded, even though it was with a server error.
     var areUnreachable = true
 
     /// Lists each reason twice, as etcdctl 3.4 does.

@@ -15,6 +15,7 @@ struct V2Event {
     let action: String
     let node: V2PrintedNode
     private let previous: V2PrintedNode?
+    /// The store's index at the time of the response, from the X-Etcd-Index header.
     private let index: String
 
     /// Parses a response, throwing the server's error if it reports one.
@@ -33,6 +34,7 @@ struct V2Event {
         index = response.index
     }
 
+    /// Prints the event in the format that `--output` selects.
     func print(for invocation: Invocation) {
         let previousLines = previous.map { ["PrevNode.Value: \($0.value)"] } ?? []
         switch invocation["output"] {
@@ -53,6 +55,7 @@ struct V2Event {
     }
 }
 
+/// A file or directory in a response.
 struct V2PrintedNode {
     /// The node's JSON object, as the server sent it.
     let fields: JSONValue
@@ -66,7 +69,7 @@ struct V2PrintedNode {
     var ttl: Int64 { fields.number("ttl") }
 
     private var children: [V2PrintedNode]? { fields["nodes"]?.elements?.map(V2PrintedNode.init) }
-    /// Each directory comes before its content.
+    /// Everything below this node, with each directory listed before its contents.
     var descendants: [V2PrintedNode] { (children ?? []).flatMap { [$0] + $0.descendants } }
 
     /// The node as etcdctl 3.4 prints it, which reorders the fields and includes some that the server omits.

@@ -43,6 +43,7 @@ struct V2ClientRequest {
         return "/" + names.joined(separator: "/") + (path.hasSuffix("/") && !names.isEmpty ? "/" : "")
     }
 
+    /// Form-encodes the parameters in alphabetical order, such as "ttl=60&value=light+blue".
     private static func encoded(_ parameters: [String: String?]) -> String {
         parameters.compactMapValues { $0 }.sorted { $0.key < $1.key }
             .map { "\($0.key)=" + escaped($0.value, keeping: " ").replacing(" ", with: "+") }.joined(separator: "&")
@@ -64,6 +65,7 @@ struct V2ClientResponse {
     let status: Int
     /// The index of the latest change in the store.
     let index: String
+    /// Whether the body is empty.
     let isEmpty: Bool
     /// Nil if the body is not JSON.
     let json: JSONValue?
@@ -77,6 +79,7 @@ struct V2ClientResponse {
 
     /// The body of a response about members. Throws the server's error.
     @discardableResult
+    /// Returns the body of a successful (2xx) response from /v2/members, or throws the server's error message.
     func accepted() throws(V2Failure) -> JSONValue {
         guard status / 100 == 2 else { throw .request(json?["message"]?.string ?? "unexpected status code \(status)") }
         return json ?? .null
@@ -86,6 +89,7 @@ struct V2ClientResponse {
 extension JSONValue {
     init(texts: [String]) { self = .array(texts.map { .string($0) }) }
 
+    /// Builds an object with the fields in the given order, omitting those that are nil.
     init(fields: KeyValuePairs<String, JSONValue?>) {
         self = .object(fields.compactMap { name, value in value.map { Member(name, $0) } })
     }
@@ -95,7 +99,7 @@ extension JSONValue {
     func texts(_ name: String) -> [String] { self[name]?.elements?.compactMap(\.string) ?? [] }
     func number(_ name: String) -> Int64 { self[name]?.integer() ?? 0 }
 
-    /// On one line, as a Go program writes it.
+    /// The value as compact JSON, escaped the way Go does it.
     var goText: String {
         var writer = JSONWriter(escaping: .asGo)
         writer.value(self)

@@ -79,6 +79,7 @@ let keyCommands: [Command] = [
     },
 ]
 
+/// Defines a command that writes a directory. `mustExist` is its prevExist condition, or nil for none.
 private func directoryCommand(_ name: String, _ about: String, mustExist: Bool?) -> Command {
     .v2(name, taking: "<key>", about, flags: [ttl], example: "\(name) /colors", isForKeys: true) {
         (invocation) throws(V2Failure) in
@@ -110,6 +111,7 @@ private func write(_ invocation: Invocation, method: String = "PUT", if query: [
         invocation)
 }
 
+/// Sends a write or a delete and prints the result. The simple format prints nothing for a directory.
 private func sendAndPrint(_ call: V2ClientRequest, _ invocation: Invocation) throws(V2Failure) {
     let event = try V2Event(V2Connection(invocation).send(call))
     if !event.node.isDirectory || invocation["output"] != "simple" { event.print(for: invocation) }
@@ -121,6 +123,7 @@ extension Invocation {
         return key
     }
 
+    /// The value of `--ttl` in seconds, or nil if the node shouldn't expire.
     fileprivate var ttlParameter: String? { integer("ttl") > 0 ? "\(integer("ttl"))" : nil }
 
     /// The parameters of a compare-and-swap, from the flags with these names.

@@ -81,6 +81,9 @@ private func addMember(_ invocation: Invocation) throws(V2Failure) {
     let connection = try V2Connection(invocation)
     let id = try connection.send(V2ClientRequest("POST", "/v2/members", json: body)).accepted().text("id")
     printLines(["Added member named \(name) with ID \(id) to cluster"])
+
+    // Print the configuration to start the new member with. The cluster won't know its name until it has started, so we
+    // fill that in.
     let cluster = try connection.members().flatMap { member in
         member.peerURLs.map { "\(member.id == id ? name : member.name)=\($0)" }
     }
@@ -120,6 +123,7 @@ private func updateMember(_ invocation: Invocation) throws(V2Failure) {
     printLines(["Updated member with ID \(id) in cluster"])
 }
 
+/// Validates the URLs and builds the request body for adding or updating a member.
 private func peerURLs(_ urls: [String]) throws(V2Failure) -> JSONValue {
     do { for url in urls { _ = try MemberURL(url) } } catch { throw .plain("\(error)") }
     return JSONValue(fields: ["peerURLs": JSONValue(texts: urls)])
@@ -131,6 +135,7 @@ private let healthIntervalNanoseconds: UInt64 = 10_000_000_000
 /// This is generous because a member takes several seconds to discover that it has lost quorum.
 private let healthTimeoutNanoseconds: UInt64 = 15_000_000_000
 
+/// Checks every member and prints a summary, once or until interrupted. V2Commands.swift lists the exit codes.
 private func checkHealth(_ invocation: Invocation) throws(V2Failure) {
     let connection = try V2Connection(invocation, syncs: false)
     let members: [V2Member]

@@ -62,6 +62,8 @@ extension Tool {
         let name = text.prefix { $0 != "=" }
         let flag = knownFlags.first { $0.name == name || name.count == 1 && $0.short == name.first }
         guard let flag else { return nil }
+
+        // `value` includes its equals sign. Without one, a flag that isn't Boolean takes the next word.
         let value = text[name.endIndex...]
         let takesNext = value.isEmpty && flag.kind != .boolean
         let longForm = "--" + flag.name + value

@@ -39,14 +39,18 @@ final class V2Call: HTTPReceiver {
     let server: EtcdServer
     let service: V2Server
     let method: String
+    /// The first path component after /v2/, such as "keys".
     private let resource: String
     /// The path after the resource, still percent-encoded.
     private let subpath: ByteSlice
+    /// Headers to add to every response.
     let fields: [(String, String)]
     private var body = ByteBuffer()
+    /// Sends a large response in chunks.
     private var output: GatewayOutput?
     /// The listing in progress, which ends if the client disconnects.
     private var pendingRead: RequestID?
+    /// Set if this request is a watch.
     var waiter: V2Watchers.Waiter?
     /// Whether the client has closed its sending side. It may still read, or it may be gone.
     private(set) var hasClientClosed = false
@@ -85,10 +89,14 @@ final class V2Call: HTTPReceiver {
         if let allowed = Self.methods[resource], !allowed.contains(method) {
             return respond(V2Response(allowing: allowed))
         }
+
+        // Reject huge paths before decoding them. The bound is loose to allow for percent-encoding.
         guard subpath.count <= 4 * NodePath.maximumBytes else { return reject(414, .tooLong, "Request URI Too Long") }
         guard let path = try? subpath.percentDecoded(isForm: false) else {
             return respond(V2Response(400, text: "400 Bad Request"))
         }
+
+        // Outside /v2/keys, a valid path has at most one more component, so we only convert the first few.
         let names = NodePath(path).names.prefix(3).map(\.lossyText)
         switch resource {
         case "keys": parseKeyRequest(at: path)
@@ -145,6 +153,7 @@ final class V2Call: HTTPReceiver {
         }
     }
 
+    /// Translates a v3 error into a v2 response: an auth failure, a membership conflict or an internal error.
     func fail(_ status: GRPCStatus) {
         let isDenied =
             [.permissionDenied, .unauthenticated].contains(status.code) || status.message == APIError.userEmpty.rawValue
@@ -171,6 +180,7 @@ final class V2Call: HTTPReceiver {
 
     private func deny(_ reason: String) { reject(401, KeyError(.unauthorized, ByteSlice(utf8: reason)), reason) }
 
+    /// The headers that report this member's commit index and term.
     var raftFields: [(String, String)] {
         [("x-raft-index", "\(server.member.committed)"), ("x-raft-term", "\(server.member.term)")]
     }
@@ -185,6 +195,7 @@ final class V2Call: HTTPReceiver {
         output?.respond(bytes: response.body.count, headers) { response.body }
     }
 
+    /// Responds to a key request and counts it for /v2/stats/store.
     func respond(to request: KeyRequest, with response: V2Response) {
         service.requests.count(request, response)
         respond(response)
@@ -192,6 +203,7 @@ final class V2Call: HTTPReceiver {
 
     // MARK: Keys
 
+    /// Parses the form and the query, on another thread if they're large, then authorizes and serves the request.
     private func parseKeyRequest(at path: ByteSlice) {
         let type = exchange.head["content-type"]?.lossyText.prefix { $0 != ";" }.lowercased()
         let hasForm = (method == "PUT" || method == "POST") && type == "application/x-www-form-urlencoded"
@@ -209,10 +221,12 @@ final class V2Call: HTTPReceiver {
         }
     }
 
+    /// Dispatches an authorized request as a write, a watch or a read.
     private func serve(_ request: KeyRequest) {
         guard !exchange.isEnded else { return }
         guard request.action == .get else { return V2Write(request, for: self).begin() }
-        // As in etcd, a read with `quorum` does not wait.
+
+        // As in etcd, `quorum` overrides `wait`, making the request an ordinary read.
         guard !request.waits || request.needsQuorum else { return service.watchers.add(self, request) }
         let reading = NodeLookup.reading(for: request, isLocal: !request.needsQuorum)
         pendingRead = server.callMember(.txn, reading, as: credentials, for: exchange.connection, charging: exchange) {

@@ -70,6 +70,7 @@ extension V2Call {
         } catch { respond(error) }
     }
 
+    /// Parses the hexadecimal member ID in the path. Throws unless it's a current member.
     private func member(_ names: [String]) throws(V2Response) -> MemberID {
         guard !names.isEmpty else { throw V2Response(405, text: "Method Not Allowed\n") }
         let name = names.joined(separator: "/")
@@ -81,6 +82,7 @@ extension V2Call {
         return id
     }
 
+    /// Parses and validates the peer URLs in a request body.
     private func urls(in body: ByteSlice) throws(V2Response) -> [String] {
         let urls = try peerURLs(in: body, ofType: exchange.head["content-type"]?.lossyText ?? "")
         do { _ = try MemberURL.list(urls) } catch { throw V2Response(400, message: error.description) }

@@ -33,6 +33,7 @@ final class V2Compactor {
         case idle
         /// The feed has not reached the revision yet. A compaction that overtook it would disconnect watchers.
         case planned(Revision, orElse: Revision)
+        /// We've requested the compaction and are waiting for it to finish.
         case proposed
     }
 
@@ -42,6 +43,7 @@ final class V2Compactor {
     private unowned let server: EtcdServer
     private let feed: V2Feed
     private lazy var timer = Timer(on: server.loop) { [unowned self] in tick() }
+    /// The writes waiting for space, oldest first. Deadlines are in milliseconds on the server's clock.
     private var waiting: [(bytes: Int, deadline: Int64, write: () -> Void)] = []
     /// The size of the writes in progress, which the database does not have yet.
     private var reservedBytes = 0
@@ -55,7 +57,9 @@ final class V2Compactor {
     private var isCompacting: Bool { stage != .idle || server.member.isCompacting }
     private var quota: Int { server.member.options.quotaBytes }
     private var usedBytes: Int { server.member.backendBytesInUse }
+    /// We compact above this size: 3/4 of the quota, or halfway from `baselineBytes` to the quota if that's more.
     private var compactionThreshold: Int { max(quota / 4 * 3, quota / 2 + baselineBytes / 2) }
+    /// Writes wait above this size, which is halfway from `compactionThreshold` to the quota.
     private var backpressureThreshold: Int { compactionThreshold / 2 + quota / 2 }
     /// A compaction should get down to this size. Stopping just below `compactionThreshold` would soon trigger another.
     private var targetBytes: Int { quota / 8 * 5 }
@@ -93,6 +97,8 @@ final class V2Compactor {
         let needsSpace = isFull || usedBytes + (waiting.first?.bytes ?? 0) > compactionThreshold
         let compacted = max(.zero, server.member.compacted)
         let newest = server.member.revision
+
+        // Plan to discard the older half of the remaining history, and start once the feed has passed it.
         if needsSpace, !isCompacting, compacted < newest {
             stage = .planned(Revision(rawValue: (compacted.rawValue + newest.rawValue + 1) / 2), orElse: newest)
         }
@@ -117,6 +123,7 @@ final class V2Compactor {
         }
     }
 
+    /// Compacts up to `revision`. If that doesn't reach `targetBytes`, plans a second compaction up to `newest`.
     private func compact(to revision: Revision, orElse newest: Revision) {
         stage = .proposed
         let before = usedBytes

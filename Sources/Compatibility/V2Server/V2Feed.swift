@@ -29,10 +29,13 @@ final class V2Feed {
 
     private unowned let server: EtcdServer
     private let watchers: V2Watchers
+    /// Our v3 watch stream. Zero until the first one is opened.
     private var stream = WatchStreamID(rawValue: 0)
+    /// Watch responses that haven't been decoded yet.
     private var messages = Queue<InternalReply>()
     /// The unprocessed events from the current message.
     private var events: ArraySlice<NodeEvent> = []
+    /// Whether processing is under way or scheduled, so a new message only needs to be queued.
     private var isWorking = false
     private var sliceStartedAt: UInt64 = 0
     private lazy var resumeTimer = Timer(on: server.loop) { [unowned self] in resume() }
@@ -40,12 +43,15 @@ final class V2Feed {
     private let firstRevision: Revision
     /// The revision up to which it's safe to compact without removing history that the feed still needs.
     private(set) var position = Revision.zero
+    /// How many nodes have expired since this process started.
     private(set) var expiries = 0
 
     init(of server: EtcdServer, _ watchers: V2Watchers) {
         self.server = server
         self.watchers = watchers
         firstRevision = server.member.revision.next
+
+        // Start in the past, to rebuild the recent history after a restart.
         open(from: Revision(rawValue: firstRevision.rawValue - Int64(NodeHistory.maximumEvents)))
     }
 
@@ -77,6 +83,7 @@ final class V2Feed {
         }
     }
 
+    /// Queues a watch response from the member, unless it's for another stream.
     func receive(_ message: @autoclosure () -> InternalReply, on stream: WatchStreamID) {
         guard stream == self.stream else { return }
         messages.append(message())
@@ -103,6 +110,7 @@ final class V2Feed {
         server.member.watchDrained(stream)
     }
 
+    /// Decodes a watch response into `events`. If a compaction has canceled the watch, opens a new one.
     private func read(_ message: InternalReply) {
         server.convert(isLong: message.isLong, for: self) {
             let response = message.decoded(as: WatchResponse.self)
@@ -120,6 +128,8 @@ final class V2Feed {
     /// Looks up the node's previous state, adds it to the event and publishes the result.
     private func complete(_ event: NodeEvent) {
         let path = event.node.path
+
+        // The lookup needs the revision before the event, so compaction mustn't go past it.
         position = event.index.previous
         server.callMember(.txn, NodeLookup.reading(path, at: event.index.previous), as: .server, for: self) {
             [self] result in
@@ -136,6 +146,8 @@ final class V2Feed {
                 watchers.restart(from: event.index.next)
                 return readMore()
             }
+
+            // Encode the JSON once for all watchers, on another thread if it's large.
             let isLong = reply.isLong || event.node.value?.count ?? 0 > InternalReply.longBytes
             server.convert(isLong: isLong, for: self) {
                 NodeHistory.Entry(event, at: SystemClock.wallNanoseconds)

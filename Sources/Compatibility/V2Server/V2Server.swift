@@ -25,6 +25,7 @@ internal import V2API
 internal import Watch
 
 extension Compatibility {
+    /// Plugs the v2 API into the server, or a stub if `--enable-v2` isn't set.
     package static var withV2API: Compatibility {
         Compatibility { server in
             if server.settings.forbidsV2Data { server.stopIfItHasV2Keys() }
@@ -36,6 +37,7 @@ extension Compatibility {
 final class V2Server: V2Service {
     let watchers: V2Watchers
     let feed: V2Feed
+    /// Nil if the operator has configured a compaction retention.
     let compactor: V2Compactor?
     var requests = StoreCounts()
     var traffic = PeerTraffic()
@@ -49,6 +51,7 @@ final class V2Server: V2Service {
         server.warnAboutLegacyAuth()
     }
 
+    /// The request counters, combined with the expiries that the feed has seen.
     var counts: StoreCounts {
         var counts = requests
         counts.expiries = feed.expiries
@@ -113,6 +116,7 @@ extension EtcdServer {
         }
     }
 
+    /// Enforces `--v2-deprecation` by stopping the server if the store has any v2 keys.
     fileprivate func stopIfItHasV2Keys() {
         let request = RangeRequest(
             key: V2Keys.all.lowerBound, rangeEnd: V2Keys.all.upperBound, limit: 1, serializable: true, keysOnly: true)

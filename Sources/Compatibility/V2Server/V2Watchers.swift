@@ -24,6 +24,7 @@ internal import Member
 internal import V2API
 
 final class V2Watchers {
+    /// One watching client and its position in the history.
     final class Waiter {
         fileprivate let exchange: HTTPExchange
         fileprivate let request: KeyRequest
@@ -31,7 +32,9 @@ final class V2Watchers {
         fileprivate var next: Revision
         /// How much of that event it has received, if it is a large one.
         fileprivate var sentBytes = 0
+        /// Whether it has nothing to send, because it has caught up or ended.
         fileprivate var isIdle = false
+        /// Whether it's in `due`.
         fileprivate var isQueued = false
         /// False once the client has closed its sending side (see `stopWaiting`).
         fileprivate var mayWait = true
@@ -49,7 +52,9 @@ final class V2Watchers {
 
     private let loop: EventLoop
     private var history = NodeHistory(from: .zero)
+    /// All waiters, by the path they watch.
     private var waiters: [NodePath: [ObjectIdentifier: Waiter]] = [:]
+    /// The waiters that may have an event to send, in the order we'll serve them.
     private var due = Queue<Waiter>()
     private lazy var timer = Timer(on: loop) { [unowned self] in serveDue() }
     private(set) var count = 0
@@ -124,6 +129,7 @@ final class V2Watchers {
         }
     }
 
+    /// Serves queued waiters up to the per-turn limits, and schedules another turn if any remain.
     private func serveDue() {
         var bytes = 0
         for _ in 0..<Self.waitersPerTurn where bytes < Self.bytesPerTurn {
@@ -138,7 +144,11 @@ final class V2Watchers {
     private func serve(_ waiter: Waiter) -> Int {
         let exchange = waiter.exchange
         let request = waiter.request
+
+        // Skip a client whose send buffer is full. It's woken again when the buffer drains.
         guard !exchange.isEnded, exchange.outgoingBytes < InternalReply.longBytes else { return 0 }
+
+        // Find its next event. If it has fallen behind the history, it may have missed some, so end the watch.
         guard waiter.next >= history.start else {
             end(waiter)
             return 0
@@ -147,6 +157,8 @@ final class V2Watchers {
             if waiter.mayWait { waiter.isIdle = true } else { end(waiter) }
             return 0
         }
+
+        // Send one chunk, and only move the cursor past the event once all of it has gone out.
         let rest = entry.line.view.dropFirst(waiter.sentBytes)
         let part = rest.prefix(min(rest.count, InternalReply.longBytes))
         let isComplete = part.count == rest.count
@@ -162,6 +174,7 @@ final class V2Watchers {
         return part.count
     }
 
+    /// Ends the response. In the middle of an event we reset it, so truncated JSON doesn't look like a success.
     private func end(_ waiter: Waiter) {
         waiter.isIdle = true
         remove(waiter)

@@ -37,7 +37,9 @@ final class V2Write {
     private var server: EtcdServer { call.server }
     /// No attempt begins after this time, in milliseconds of `now`.
     private let deadline: Int64
+    /// The lease for the node's TTL, which retries reuse. The expiration is in nanoseconds since 1970.
     private var lease: (id: LeaseID, expiration: Int64)?
+    /// Whether an earlier attempt failed its guard or outlived its lease.
     private var hasConflicted = false
     /// Whether an attempt was rejected because of the NOSPACE alarm.
     private var isFull = false
@@ -71,7 +73,7 @@ final class V2Write {
         }
     }
 
-    /// Lets the next write to the same path begin.
+    /// Releases our reserved space and starts the next write to this path, skipping any that are abandoned or overdue.
     private func end() {
         if reservedBytes > 0 { call.service.compactor?.release(reservedBytes) }
         guard !request.isUnconditionalSet else { return }
@@ -83,6 +85,7 @@ final class V2Write {
         call.service.waitingWrites[request.path] = nil
     }
 
+    /// Starts an attempt: reads the nodes along the path, validates the write, and commits or rejects it.
     private func lookUp(isLocal: Bool) {
         callMember(.txn, NodeLookup.reading(for: request, isLocal: isLocal)) { [self] reply in
             let lookup = NodeLookup(request.path, reply.decoded(as: TxnResponse.self))
@@ -100,6 +103,7 @@ final class V2Write {
         }
     }
 
+    /// Submits the guarded transaction, first granting a lease if the node has a TTL. Retries if the guard fails.
     private func commit(_ validated: NodeChange) {
         var change = validated
         if let ttl = request.ttl, !request.action.removes {
@@ -145,6 +149,7 @@ final class V2Write {
 
     // MARK: Calls and responses
 
+    /// Calls the member with the client's credentials. On an error, retries or fails the write without calling `done`.
     private func callMember(
         _ method: Member.Method, _ message: some WireMessage, then done: @escaping (InternalReply) -> Void
     ) {
@@ -157,6 +162,7 @@ final class V2Write {
                 retry()
             case .failure(let status)
             where status.message == APIError.noSpace.rawValue && request.action.removes && !isFull:
+                // A full database rejects puts, so retry the deletion without the put that records its action.
                 isFull = true
                 lookUp(isLocal: true)
             case .failure(let status):

@@ -28,7 +28,7 @@ internal import V2API
 internal import WriteAheadLog
 
 extension Command {
-    /// `withV3` is the default of the flag with this name.
+    /// Defines the command. `withV3` is the default for `--with-v3`.
     package static func backup(withV3: Bool) -> Command {
         Command(
             "backup", "Copies the data directory of a member that is not running",
@@ -82,6 +82,7 @@ extension StoppedMember {
         withExtendedLifetime(database) {}
     }
 
+    /// Copies the WAL segments, then the snapshot files and the database, and fsyncs both new directories.
     fileprivate func copyFiles(to target: String, log: String, to targetLog: String) throws(CommandFailure) {
         let disk = FileSystem()
         try attempt {
@@ -116,7 +117,7 @@ extension StoppedMember {
             hint: "Stop the server first, or use `etcdctl snapshot save FILE`, which includes the v2 keys.")
     }
 
-    /// The first two pages, for pages of up to 64 KiB.
+    /// Reads the database's first 128 KiB, which include both meta pages for any page size up to 64 KiB.
     private func metaPages() throws(DiskError) -> ByteSlice {
         var bytes = ByteBuffer()
         _ = try FileSystem().open(databasePath, .reading).read(128 << 10, at: 0, into: &bytes)
@@ -125,15 +126,20 @@ extension StoppedMember {
 
     /// Appends committed entries to the copy's WAL that remove the other members and delete all keys outside /_v2/.
     private static func deleteOtherKeys(in directory: String, log: String) throws {
+        // Open the copy, reserving 1 GiB of address space to map its database.
         let dataFiles = DataDirectory(directory, logDirectory: log, on: FileSystem(), reserving: 1 << 30)
         let database = try dataFiles.openDatabase().get()
         var storage = try dataFiles.open(database, beginningWith: nil)
+
+        // Work out the entries that leave this member alone in its cluster.
         let forced = ForcedCluster(
             storage.persistentState,
             try Membership(of: storage.owner, storage.snapshot, orStoredIn: storage.database.backend()),
             peerURLs: ["http://localhost:2380"],
             database: try database.backend().applied)
         guard let forced else { throw CommandFailure("this member was removed from its cluster; copy another one") }
+
+        // Add the deletion after them and mark it committed, so the member applies it when it starts.
         var persistentState = forced.persistentState
         persistentState.hardState.commit = persistentState.hardState.commit.next
         let entry = Entry(
@@ -143,6 +149,7 @@ extension StoppedMember {
         _ = try storage.beginWriting()
     }
 
+    /// The Raft entry that deletes all keys before and after /_v2/. A zero byte leaves that end of a range open.
     private static var deletion: ByteSlice {
         let ranges = [
             DeleteRangeRequest(key: [0], rangeEnd: V2Keys.all.lowerBound),

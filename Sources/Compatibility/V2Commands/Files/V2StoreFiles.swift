@@ -61,6 +61,8 @@ extension Entry {
     /// The request to the v2 store, if this entry is one.
     fileprivate var v2Request: V2Request? {
         guard type == .normal else { return nil }
+
+        // etcd logs a v2 request either on its own or wrapped in an `InternalRaftRequest`.
         guard let command = try? InternalRaftRequest(decoding: data).command else {
             return data.isEmpty ? nil : try? V2Request(decoding: data)
         }

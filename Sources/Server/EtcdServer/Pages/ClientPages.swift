@@ -51,6 +51,8 @@ final class ClientPages: HTTPService {
     init(isForMonitoring: Bool = false) { self.isForMonitoring = isForMonitoring }
 
     func serve(_ exchange: HTTPExchange) {
+        // A metrics port only serves monitoring endpoints. On a client port, check the host name and answer CORS
+        // preflight requests before routing.
         if isForMonitoring {
             guard Page(exchange.path)?.isForMonitoring == true else { return respondNotFound(exchange) }
         } else if !exchange.connection.isTLS, let host = disallowedHost(of: exchange) {
@@ -106,6 +108,7 @@ final class ClientPages: HTTPService {
         }
     }
 
+    /// Upgrades a gateway request to a WebSocket. Browsers don't apply CORS to those, so we check the origin here.
     private func openSocket(_ exchange: HTTPExchange, for call: CallSchema) {
         if exchange.head["origin"] != nil, allowedOrigin(exchange) == nil {
             return reject(exchange, 403, "The flag --cors does not allow this origin.\n")
@@ -148,6 +151,7 @@ final class ClientPages: HTTPService {
         return hex.count == 1 ? "%0" + hex : "%" + hex
     }
 
+    /// Sends a permanent redirect that keeps the query. GET and HEAD requests also get an HTML link.
     private func redirect(_ exchange: HTTPExchange, to path: String) {
         let query = exchange.query.lossyText
         let url = query.isEmpty ? path : path + "?" + query
@@ -227,6 +231,7 @@ final class ClientPages: HTTPService {
 
     // MARK: /health
 
+    /// Checks for alarms, then for a leader, and finally performs a read. The first failure is the reason we report.
     private func serveHealth(_ exchange: HTTPExchange) {
         let parameters = exchange.query.lossyText.split(separator: "&")
         let isSerializable = parameters.contains("serializable=true")
@@ -260,6 +265,7 @@ final class ClientPages: HTTPService {
 
     // MARK: /livez and /readyz
 
+    /// Runs the checks that aren't excluded. Lists their results if any failed or the client asked for verbose output.
     private func serveProbe(_ probe: Page.Probe, _ exchange: HTTPExchange) {
         let parameters = exchange.query.lossyText.split(separator: "&")
         var excluded: [Substring] = []
@@ -350,6 +356,7 @@ private enum Page {
         }
     }
 
+    /// Parses `/livez` or `/readyz`, optionally followed by the name of a single check.
     private static func probe(_ path: String) -> Probe? {
         for (root, checks) in [("/livez", ServerCheck.live), ("/readyz", ServerCheck.ready)] {
             let type = String(root.dropFirst())

@@ -75,6 +75,7 @@ final class FaultPage: HTTPService {
         }
     }
 
+    /// Waits for the request body and injects the fault it describes, in place of fault number `old` if that's set.
     private func receiveFault(from exchange: HTTPExchange, replacing old: Int?) {
         exchange.receiver = BodyCollector(upTo: Self.maxBodyBytes) { [unowned self] body in
             do throws(InvalidFaultRequest) {
@@ -138,6 +139,7 @@ final class FaultPage: HTTPService {
         }
     }
 
+    /// Parses and validates the JSON description of a fault.
     private func parseFault(_ body: ByteSlice) throws(InvalidFaultRequest) -> Fault {
         guard let request = try? JSONValue(parsing: body.view), let members = request.members else {
             throw InvalidFaultRequest("the body is not a JSON object such as {\"fault\":\"cut\",\"peers\":[\"m2\"]}")
@@ -289,6 +291,8 @@ final class FaultPage: HTTPService {
     private func event(_ fault: Fault, hasBegun: Bool) -> FaultInjected {
         switch fault.kind {
         case .cut where fault.direction != .from:
+            // The trace lists the peers we can't send to. A cut of only incoming messages doesn't change that list, so
+            // it's reported by the next case.
             let unreachable = faults.unreachable
             return FaultInjected(unreachable.isEmpty ? .linksHealed : .linksCut, unreachable: unreachable)
         case .cut, .drop, .delay:

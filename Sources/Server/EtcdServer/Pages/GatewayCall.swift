@@ -239,6 +239,7 @@ final class GatewayCall: HTTPReceiver {
         output.send(bytes: bytes) { Self.line(of: Self.joined(parts), type) }
     }
 
+    /// Concatenates a large response's parts, consuming them. This can run on a background thread.
     private static func joined(_ parts: Handover<ReplyParts>) -> ByteSlice {
         guard let parts = parts.take() else { return ByteSlice() }
         var message = ByteBuffer(capacity: parts.byteCount)
@@ -246,6 +247,7 @@ final class GatewayCall: HTTPReceiver {
         return message.slice()
     }
 
+    /// Returns a closure that converts a stream's message to a line of JSON, on any thread.
     private func converting(_ message: ByteSlice) -> @Sendable () -> ByteSlice {
         let type = schema.response
         return { Self.line(of: message, type) }
@@ -274,6 +276,7 @@ final class GatewayCall: HTTPReceiver {
         output.finish { [exchange] in exchange.finish() }
     }
 
+    /// Sends a successful unary call's response as JSON.
     private func respond() {
         let shortReply = reply
         let parts = longReply?.parts
@@ -284,6 +287,7 @@ final class GatewayCall: HTTPReceiver {
         }
     }
 
+    /// Collects the JSON that `write` produces. Our own server encoded the message, so a decoding error is a bug.
     private static func json(_ write: (inout ByteBuffer) throws(WireError) -> Void) -> ByteSlice {
         var text = ByteBuffer()
         do throws(WireError) { try write(&text) } catch { preconditionFailure("the reply cannot be decoded: \(error)") }

@@ -64,11 +64,13 @@ final class PeerPages {
         callLease("LeaseKeepAlive", body, exchange) { message in
             response = (try? LeaseKeepAliveResponse(decoding: message)) ?? response
         } then: {
+            // The gRPC service reports an unknown lease with a TTL of 0, whereas peers expect a 404.
             response.header = nil
             return response.ttl > 0 ? response.encoded() : nil
         }
     }
 
+    /// Handles a follower's query for a lease's remaining TTL.
     private func timeToLive(_ body: ByteSlice, _ exchange: HTTPExchange) {
         guard let request = try? LeaseInternalRequest(decoding: body).leaseTimeToLiveRequest else {
             return respond(exchange, 400, Self.plainText, "error unmarshalling request\n", includesClusterID: false)

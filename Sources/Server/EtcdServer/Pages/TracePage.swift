@@ -32,6 +32,7 @@ final class TracePage: HTTPService {
     private static let maxBufferedBytes = 4 << 20
 
     private let origin: TraceOrigin
+    /// Converts binary trace records to lines of JSON.
     private var lines: LineTranscoder
     private var readers: [Reader] = []
 

@@ -102,6 +102,7 @@ private struct RequestText {
         }
     }
 
+    /// Reads one field and appends its name and content. For a key's value, it only appends the size.
     private mutating func append(_ field: FieldSchema, _ wireField: WireField, from reader: inout WireReader)
         throws(WireError)
     {

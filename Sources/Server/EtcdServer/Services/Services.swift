@@ -129,6 +129,7 @@ struct Services {
 private final class ObservedService: GRPCCallHandler {
     private let service: UnaryService
     private let succeeded: (UInt64) -> Void
+    /// When each call in progress received its request, in monotonic nanoseconds.
     private var startTimes: [ObjectIdentifier: UInt64] = [:]
 
     init(_ service: UnaryService, _ succeeded: @escaping (UInt64) -> Void) {

@@ -67,6 +67,7 @@ final class SnapshotCall: GRPCCallHandler {
 
     private unowned let server: EtcdServer
     private var call: GRPCServerCall?
+    /// The database version we're sending, for as long as it's pinned.
     private var version: FrozenVersion?
     private var copy: DatabaseCopy?
     private var checksum: RunningDigestBox? = RunningDigestBox()
@@ -76,6 +77,7 @@ final class SnapshotCall: GRPCCallHandler {
     private var storageVersion = ""
     /// Whether a chunk is being read, or is on its way back from the pool thread.
     private var isLoading = false
+    /// When streaming started, in monotonic nanoseconds.
     private var startedAt: UInt64 = 0
     /// Fails the call if the client stops reading. It's armed while we wait for a chunk to drain.
     private let stallTimeout = Deadline()
@@ -139,6 +141,7 @@ final class SnapshotCall: GRPCCallHandler {
         }
     }
 
+    /// Sends a chunk as a series of messages. After the last chunk, sends the hash and ends the call.
     private func send(_ bytes: ByteSlice) {
         // The client may have disconnected in the meantime.
         guard let call, !call.isEnded else { return unpinVersion() }
