@@ -26,6 +26,7 @@ from harness.prerequisites import UNSHARE, require_marks  # noqa: E402
 
 
 def pytest_configure():
+    """Sets up the environment that every process started by a test inherits."""
     if servers.CHECKS_TIMING and (problem := servers.unoptimized_build_error()):
         raise pytest.UsageError(problem)
     os.environ.update(
@@ -53,6 +54,7 @@ def pytest_terminal_summary(terminalreporter):
 
 
 def pytest_collection_modifyitems(items):
+    """Moves files with slow tests to the front, and redirects the tests marked `own_network`."""
     slow = {item.path for item in items if item.get_closest_marker("slow")}
     items.sort(key=lambda item: item.path not in slow)
     for item in items:
@@ -72,12 +74,14 @@ def version_for(test_or_file):
 
 @pytest.fixture(autouse=True)
 def scope_of_test(request):
+    """Gives each test its own scope, and stores it on the test so that a failure report can find its servers."""
     with servers.scope(version_for(request.node)) as request.node.scope_of_servers:
         yield
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item):
+    """Adds the last log lines of the five most recent servers to a failure report."""
     report = yield
     if report.failed and hasattr(item, "scope_of_servers"):
         report.sections += [
@@ -90,28 +94,29 @@ def pytest_runtest_makereport(item):
 
 @pytest.fixture(autouse=True, scope="module")
 def scope_of_file(request):
+    """Provides the scope for module fixtures, and fails if the file's tests leak a process."""
     with servers.scope(version_for(request.node)):
         yield
     # A process that has just received a signal may need a moment.
     deadline = time.monotonic() + 5
-    while (left := leftovers()) and time.monotonic() < deadline:
+    while (leaked := leftovers()) and time.monotonic() < deadline:
         time.sleep(0.05)
     while survivors := leftovers():
-        for number in survivors:
+        for pid in survivors:
             with contextlib.suppress(ProcessLookupError):
-                os.kill(number, signal.SIGKILL)
-    assert not left, "these processes were still running, and have been killed"
+                os.kill(pid, signal.SIGKILL)
+    assert not leaked, "these processes were still running, and have been killed"
 
 
 def leftovers():
     """Maps the PID of each running process that the tests started to its command line."""
-    found = {}
+    commands = {}
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             command, environment = command_and_environment(process)
             if f"STARTED_BY_PYTEST={os.getpid()}".encode() in environment.split(b"\0"):
-                found[int(process.name)] = command.replace(b"\0", b" ").decode(errors="replace")
-    return found
+                commands[int(process.name)] = command.replace(b"\0", b" ").decode(errors="replace")
+    return commands
 
 
 def command_and_environment(process):
@@ -130,6 +135,7 @@ def command_and_environment(process):
 
 
 def move_to_own_network(item):
+    """Replaces a test's body with a second pytest that runs it in new network and mount namespaces."""
     name = f"{item.path}::{item.nodeid.partition('::')[2]}"
     own_network = [*UNSHARE, "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
     command = [*own_network, sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", name]

@@ -1,22 +1,22 @@
 // apiservers.go: what the API servers of a Kubernetes cluster with N nodes ask of etcd. It is a load of loadgen.go.
 //
-//	objects          size      on an ordinary day, per second
+//	objects          size      in steady state, per second
 //	N leases         0.5 KB    N/10 updates
 //	N nodes          10 KB     N/300 updates
 //	30 N pods        6 KB      N/100 new pods, each written five times and deleted; N/50 gets
 //	events           0.7 KB    five for each new pod. Those of one minute share a lease of an hour
 //
-// Sizes vary by a quarter, so that no server is lucky with its pages. There is one client for each member, and it watches
+// Sizes vary by a quarter, so they can't happen to suit one page layout. There is one client for each member, and it watches
 // 63 prefixes. The program reads one phase from each line of its input, and answers with a line of JSON:
 //
 //	create                          creates all objects, as fast as possible
-//	day SECONDS
-//	list SECONDS                    a day on which one client lists all pods once, in pages of 10,000
-//	compaction SECONDS REVISION     a day that begins with a compaction
-//	leases COUNT, pods COUNT        floods: updates of random objects, as fast as possible
+//	day SECONDS                     steady-state load
+//	list SECONDS                    the same, while one client lists all pods once, in pages of 10,000
+//	compaction SECONDS REVISION     the same, starting with a compaction
+//	leases COUNT, pods COUNT        bursts: updates of random objects, as fast as possible
 //
-// On a day, no request waits for another one, and its time counts from the moment when it was due. A slow server therefore gets
-// the same load as a fast one. With a SPEED of 60, a minute of that day passes in a second.
+// The steady-state load is open loop: no request waits for another, and latency counts from when it was due. A slow
+// server therefore gets the same load as a fast one. With a SPEED of 60, a minute of load takes a second.
 package main
 
 import (
@@ -39,11 +39,12 @@ import (
 
 const leaseBytes, nodeBytes, podBytes, eventBytes = 500, 10_000, 6_000, 700
 
+// object is a Kubernetes object, with its average size and the revision of its last write.
 type object struct {
 	sync.Mutex
-	key              []byte
-	size, writes     int
-	revision, leased int64
+	key               []byte
+	size, writes      int
+	revision, leaseID int64
 }
 
 func objects(format string, first, count, size int) (all []*object) {
@@ -57,7 +58,7 @@ type controlPlane struct {
 	clients              []*etcd.Client
 	stores               []pb.KVClient
 	speed                float64
-	noise                []byte
+	randomBytes          []byte
 	leases, nodes, pods  []*object
 	newPods              []*object
 	podSteps, eventCount int
@@ -67,8 +68,8 @@ type controlPlane struct {
 	running sync.WaitGroup
 	// What the current phase has done. The lock protects `times`, which are those of the writes.
 	sync.Mutex
-	times                                         []time.Duration
-	payload, gets, listed, retries, sent, watched atomic.Int64
+	times                                                   []time.Duration
+	payload, gets, listed, retries, expectedEvents, watched atomic.Int64
 }
 
 func (plane *controlPlane) watch(client *etcd.Client, resource string) {
@@ -92,33 +93,36 @@ func (plane *controlPlane) watch(client *etcd.Client, resource string) {
 func (plane *controlPlane) write(it *object, isDelete bool, due time.Time) {
 	operation := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: it.key}}}
 	if !isDelete {
-		value := plane.noise[rand.Intn(nodeBytes):][:it.size*3/4+rand.Intn(it.size/2)]
-		operation.Request = &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: it.key, Value: value, Lease: it.leased}}
+		// Take 75% to 125% of the average size, from a random offset.
+		value := plane.randomBytes[rand.Intn(nodeBytes):][:it.size*3/4+rand.Intn(it.size/2)]
+		operation.Request = &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: it.key, Value: value, Lease: it.leaseID}}
 		plane.payload.Add(int64(len(it.key) + len(value)))
 	}
 	request := &pb.TxnRequest{
 		Compare: []*pb.Compare{{Key: it.key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: it.revision}}},
 		Success: []*pb.RequestOp{operation},
 		Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: it.key}}}}}
-	response, wasRepeated := patiently(plane, func(store pb.KVClient) (*pb.TxnResponse, error) { return store.Txn(forever, request) })
+	response, wasRepeated := withRetries(plane, func(store pb.KVClient) (*pb.TxnResponse, error) { return store.Txn(forever, request) })
 	if response.Succeeded {
 		it.revision = response.Header.Revision
 	} else if !wasRepeated {
 		log.Fatalf("%s no longer has the revision %d", it.key, it.revision)
 	} else if !isDelete {
+		// An earlier attempt succeeded but its reply was lost, so read the revision from the else branch.
 		it.revision = response.Responses[0].GetResponseRange().Kvs[0].ModRevision
 	}
 	it.writes++
-	if it.leased == 0 {
-		plane.sent.Add(int64(len(plane.clients)))
+	// Every client watches every object except Kubernetes events, which are the only ones with a lease.
+	if it.leaseID == 0 {
+		plane.expectedEvents.Add(int64(len(plane.clients)))
 	}
 	plane.Lock()
 	plane.times = append(plane.times, time.Since(due))
 	plane.Unlock()
 }
 
-// patiently calls any member, and repeats the call if an overloaded server lets it fail.
-func patiently[T any](plane *controlPlane, call func(pb.KVClient) (T, error)) (result T, wasRepeated bool) {
+// withRetries calls any member, and repeats the call if an overloaded server lets it fail.
+func withRetries[T any](plane *controlPlane, call func(pb.KVClient) (T, error)) (result T, wasRepeated bool) {
 	for attempt := 0; ; attempt++ {
 		result, err := call(plane.stores[rand.Intn(len(plane.stores))])
 		if err == nil || attempt == 100 {
@@ -143,7 +147,8 @@ func (plane *controlPlane) start(work func()) {
 	}()
 }
 
-func (plane *controlPlane) flood(count int, choose func(int) *object) {
+// burst makes `count` updates as fast as 96 concurrent writers can.
+func (plane *controlPlane) burst(count int, choose func(int) *object) {
 	var next atomic.Int64
 	for writer := 0; writer < 96; writer++ {
 		plane.start(func() {
@@ -154,9 +159,9 @@ func (plane *controlPlane) flood(count int, choose func(int) *object) {
 	}
 }
 
-// regularly starts `count` requests within some seconds, each at a random moment of its own interval. `next` is never called by two
+// schedule starts `count` requests within some seconds, each at a random moment of its own interval. `next` is never called by two
 // goroutines at once, and returns the request.
-func (plane *controlPlane) regularly(count, seconds int, next func(number int, due time.Time) func()) {
+func (plane *controlPlane) schedule(count, seconds int, next func(number int, due time.Time) func()) {
 	since := time.Now()
 	plane.start(func() {
 		for number := 0; number < count; number++ {
@@ -173,11 +178,12 @@ func (plane *controlPlane) duration(seconds float64) time.Duration {
 
 // podStep advances the life of one new pod. The pods of one second take turns.
 func (plane *controlPlane) podStep(_ int, due time.Time) func() {
-	together := max(1, len(plane.nodes)/100)
-	if plane.podSteps%(6*together) == 0 {
-		plane.newPods = objects("pods/jobs/job-%08d", plane.podSteps/6, together, podBytes)
+	batchSize := max(1, len(plane.nodes)/100)
+	// A pod lives for six steps: five puts and a delete. Start a new batch when the last one is gone.
+	if plane.podSteps%(6*batchSize) == 0 {
+		plane.newPods = objects("pods/jobs/job-%08d", plane.podSteps/6, batchSize, podBytes)
 	}
-	pod := plane.newPods[plane.podSteps%together]
+	pod := plane.newPods[plane.podSteps%batchSize]
 	plane.podSteps++
 	return func() {
 		pod.Lock()
@@ -186,13 +192,14 @@ func (plane *controlPlane) podStep(_ int, due time.Time) func() {
 	}
 }
 
+// event creates a Kubernetes event. A lease is reused for 60 s, so it lasts for an hour plus those 60 s.
 func (plane *controlPlane) event(_ int, due time.Time) func() {
 	if due.After(plane.eventLeaseEnd) {
 		plane.eventLease = int64(must(plane.clients[0].Grant(forever, int64(plane.duration(3660).Seconds()))).ID)
 		plane.eventLeaseEnd = due.Add(plane.duration(60))
 	}
 	event := objects("events/jobs/job.%016x", plane.eventCount, 1, eventBytes)[0]
-	event.leased = plane.eventLease
+	event.leaseID = plane.eventLease
 	plane.eventCount++
 	return func() { plane.update(event, due) }
 }
@@ -200,11 +207,12 @@ func (plane *controlPlane) event(_ int, due time.Time) func() {
 func (plane *controlPlane) get(int, time.Time) func() {
 	request := &pb.RangeRequest{Key: plane.pods[rand.Intn(len(plane.pods))].key}
 	return func() {
-		response, _ := patiently(plane, func(store pb.KVClient) (*pb.RangeResponse, error) { return store.Range(forever, request) })
+		response, _ := withRetries(plane, func(store pb.KVClient) (*pb.RangeResponse, error) { return store.Range(forever, request) })
 		plane.gets.Add(int64(len(response.Kvs)))
 	}
 }
 
+// day starts the steady-state load, at the rates in the table at the top of this file.
 func (plane *controlPlane) day(seconds int) {
 	inTurn := func(all []*object) func(int, time.Time) func() {
 		first := rand.Intn(len(all))
@@ -213,11 +221,11 @@ func (plane *controlPlane) day(seconds int) {
 		}
 	}
 	nodeSeconds := len(plane.nodes) * seconds
-	plane.regularly(nodeSeconds/10, seconds, inTurn(plane.leases))
-	plane.regularly(nodeSeconds/300, seconds, inTurn(plane.nodes))
-	plane.regularly(nodeSeconds*6/100, seconds, plane.podStep)
-	plane.regularly(nodeSeconds*5/100, seconds, plane.event)
-	plane.regularly(nodeSeconds/50, seconds, plane.get)
+	plane.schedule(nodeSeconds/10, seconds, inTurn(plane.leases))
+	plane.schedule(nodeSeconds/300, seconds, inTurn(plane.nodes))
+	plane.schedule(nodeSeconds*6/100, seconds, plane.podStep)
+	plane.schedule(nodeSeconds*5/100, seconds, plane.event)
+	plane.schedule(nodeSeconds/50, seconds, plane.get)
 }
 
 func (plane *controlPlane) list() {
@@ -234,7 +242,7 @@ func (plane *controlPlane) list() {
 }
 
 func (plane *controlPlane) compact(revision int64) {
-	patiently(plane, func(store pb.KVClient) (*pb.CompactionResponse, error) {
+	withRetries(plane, func(store pb.KVClient) (*pb.CompactionResponse, error) {
 		response, err := store.Compact(forever, &pb.CompactionRequest{Revision: revision, Physical: true})
 		if err != nil && strings.Contains(err.Error(), "compacted") {
 			// An attempt that timed out has succeeded.
@@ -248,10 +256,10 @@ func (plane *controlPlane) begin(phase string, amount int, revision int64) {
 	switch phase {
 	case "create":
 		all := slices.Concat(plane.nodes, plane.leases, plane.pods)
-		plane.flood(len(all), func(number int) *object { return all[number] })
+		plane.burst(len(all), func(number int) *object { return all[number] })
 	case "leases", "pods":
 		all := map[string][]*object{"leases": plane.leases, "pods": plane.pods}[phase]
-		plane.flood(amount, func(int) *object { return all[rand.Intn(len(all))] })
+		plane.burst(amount, func(int) *object { return all[rand.Intn(len(all))] })
 	case "day":
 		plane.day(amount)
 	case "list":
@@ -268,10 +276,10 @@ func (plane *controlPlane) begin(phase string, amount int, revision int64) {
 // finish waits for all responses and events of a phase, and returns its figures.
 func (plane *controlPlane) finish() map[string]any {
 	plane.running.Wait()
-	for hasTime := lasting(300_000); plane.watched.Load() < plane.sent.Load() && hasTime(); {
+	for hasTime := timeLimit(300_000); plane.watched.Load() < plane.expectedEvents.Load() && hasTime(); {
 		time.Sleep(10 * time.Millisecond)
 	}
-	expect(int(plane.watched.Load()), int(plane.sent.Swap(0)), "watch events")
+	expect(int(plane.watched.Load()), int(plane.expectedEvents.Swap(0)), "watch events")
 	times := plane.times
 	plane.times = nil
 	slices.Sort(times)
@@ -280,11 +288,11 @@ func (plane *controlPlane) finish() map[string]any {
 }
 
 func apiServers(nodes, speed int) {
-	// The clients share the processors with the servers, and nearly all their work is garbage.
+	// The clients share the processors with the servers, and mostly allocate short-lived data, so collect less often.
 	debug.SetGCPercent(400)
-	plane := &controlPlane{speed: float64(speed), noise: make([]byte, 3*nodeBytes), nodes: objects("minions/node-%05d", 0, nodes, nodeBytes),
+	plane := &controlPlane{speed: float64(speed), randomBytes: make([]byte, 3*nodeBytes), nodes: objects("minions/node-%05d", 0, nodes, nodeBytes),
 		leases: objects("leases/kube-node-lease/node-%05d", 0, nodes, leaseBytes), pods: objects("pods/default/web-%08d", 0, 30*nodes, podBytes)}
-	rand.Read(plane.noise)
+	rand.Read(plane.randomBytes)
 	resources := []string{"leases", "minions", "pods"}
 	for len(resources) < 63 {
 		resources = append(resources, fmt.Sprint("quiet-", len(resources)))

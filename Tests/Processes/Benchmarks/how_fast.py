@@ -42,18 +42,21 @@ from harness.workloads.bench import Side
 
 KINDS = {THEIRS: "newest", OURS: "ours"}
 FLAGS = ["--quota-backend-bytes=8000000000"]
+# The x-axis values of the plots (nodes, clients and keys), each load's duration, and the network scenario.
 Sizes = collections.namedtuple("Sizes", "nodes clients keys milliseconds network", defaults=[Scenario()])
+#: The sizes for the published page.
 PAGE = Sizes(
     nodes=(200, 1_000, 5_000),
     clients=(1, 10, 100, 1_000),
     keys=(10_000, 100_000, 1_000_000, 5_000_000),
     milliseconds=2_000,
 )
+VALUE_BYTES = 100
 RECORD = Path(__file__).with_suffix(".json")
 
 
 def nodes(kind, sizes):
-    """Like every section, yields a plot's name and the x and y coordinates of a point."""
+    """Measures the Kubernetes load at each cluster size. Like every section, yields (plot name, x, y)."""
     for count in sizes.nodes:
         with scope():
             for phase, figures in phases(kind, count):
@@ -61,7 +64,8 @@ def nodes(kind, sizes):
 
 
 def client_scaling(side, sizes):
-    side.loadgen("fill", 0, sizes.keys[0], 100)
+    """Measures CPU time (µs), p99 latency (ms) and memory as the number of clients grows."""
+    side.loadgen("fill", 0, sizes.keys[0], VALUE_BYTES)
     for clients in sizes.clients:
         costs = {load: side.loadgen(load, clients, sizes.milliseconds, sizes.keys[0]) for load in ("puts", "gets")}
         for load, cost in costs.items():
@@ -71,18 +75,21 @@ def client_scaling(side, sizes):
 
 
 def one(kind, sizes):
+    """The section for a single member."""
     return client_scaling(Side(kind, flags=FLAGS).start(), sizes)
 
 
 def three(kind, sizes):
+    """The section for three members with TLS."""
     # On a busy machine, an election would make requests fail.
     return client_scaling(Side(kind, members=3, flags=[*FLAGS, "--election-timeout=3000"], tls=True).start(), sizes)
 
 
 def store(kind, sizes):
+    """Grows one member's store step by step, and measures a restart, gets and a list at each size."""
     side = Side(kind, flags=FLAGS).start()
     for before, keys in zip((0, *sizes.keys), sizes.keys):
-        yield "fill-cpu", keys, 1e6 * side.loadgen("fill", before, keys, 100).cpu / (keys - before)
+        yield "fill-cpu", keys, 1e6 * side.loadgen("fill", before, keys, VALUE_BYTES).cpu / (keys - before)
         side.server.kill()
         yield "start", keys, side.timed_start()
         gets = side.loadgen("gets", 16, sizes.milliseconds, keys)
@@ -92,12 +99,14 @@ def store(kind, sizes):
 
 
 def network(kind, sizes):
+    """Measures a new three-member cluster at each round-trip time."""
     for round_trip in sizes.network.round_trips:
         with scope():
             for name, figure in measure_cluster(kind, round_trip, sizes.network, sizes.milliseconds):
                 yield name, round_trip, figure
 
 
+#: Each part's sections. Except for `nodes`, a function's name is the prefix of its plots in how_fast.json.
 PARTS = {"kubernetes": [nodes], "small": [one, three, store], "networks": [network]}
 
 
@@ -112,28 +121,31 @@ def background_cpu_seconds():
 def measure(part, sizes):
     """Returns the conditions, and the result for each plot, server, and number of nodes, clients or keys."""
     points = collections.defaultdict(lambda: collections.defaultdict(dict))
-    busiest = 0
+    peak_share = 0
     began = time.monotonic()
     for section in PARTS[part]:
         for name, kind in KINDS.items():
-            since = time.monotonic()
-            foreign = background_cpu_seconds()
+            section_began = time.monotonic()
+            background_before = background_cpu_seconds()
             with scope():
                 for plot, x, y in section(kind, sizes):
                     points[plot if section is nodes else f"{section.__name__}-{plot}"][name][x] = float(f"{y:.4g}")
-            seconds = time.monotonic() - since
-            busy = (background_cpu_seconds() - foreign) / seconds / os.cpu_count()
-            busiest = max(busiest, busy)
+            seconds = time.monotonic() - section_began
+            background_share = (background_cpu_seconds() - background_before) / seconds / os.cpu_count()
+            peak_share = max(peak_share, background_share)
             print(
-                f"{section.__name__}, {name}: {seconds:.0f} s, while others used {busy:.0%} of the machine", flush=True
+                f"{section.__name__}, {name}: {seconds:.0f} s, while others used {background_share:.0%} of the machine",
+                flush=True,
             )
+
+    # Record the conditions for the page. The `|$` lets the search succeed when there's no model name.
     processor = re.search(r"model name\s*: (.*)|$", Path("/proc/cpuinfo").read_text())[1] or "unknown processor"
     conditions = {
         "date": str(datetime.date.today()),
         "minutes": round((time.monotonic() - began) / 60),
         "cores": os.cpu_count(),
         "processor": processor,
-        "busy": round(busiest, 2),
+        "busy": round(peak_share, 2),
         "seconds": sizes.milliseconds / 1000,
         "version": subprocess.check_output([PROGRAMS["newest"], "--version"], text=True).split()[2],
     }
@@ -143,6 +155,7 @@ def measure(part, sizes):
 
 
 def recorded():
+    """Loads how_fast.json, turning the x values back into integers, since JSON keys are always strings."""
     return json.loads(
         RECORD.read_text(),
         object_hook=lambda fields: {int(name) if name.isdigit() else name: fields[name] for name in fields},
@@ -150,6 +163,7 @@ def recorded():
 
 
 def publish(checkout, results):
+    """Rewrites the page, its plots and the README's table."""
     write_page(Path(checkout, "Tutorials/reference"), results)
     readme = Path(checkout, "README.md")
     readme.write_text(with_table(readme.read_text("utf-8"), results), "utf-8")

@@ -17,14 +17,21 @@ LABELS = {OURS: "This server", THEIRS: "Go etcd"}
 COLORS = {OURS: "#d9480f", THEIRS: "#1c63b7"}
 #: Results that differ by less than this factor count as equal.
 NOISE = 1.2
-#: The share of the machine that other programs and the kernel may use.
+#: Timings are only trusted if other processes and the kernel used at most this share of the machine's CPU time.
 QUIET = 0.15
 #: One Kubernetes node's load per second: its small requests, and its large ones expressed as pod updates.
 SMALL_REQUESTS_PER_NODE = 0.17
 POD_UPDATES_PER_NODE = 0.065
 #: The quota that the benchmarks run with.
 QUOTA_MEGABYTES = 8000
+#: The plot area within the 560 × 260 image, in pixels. The margins hold the labels.
+PLOT_LEFT = 80
+PLOT_WIDTH = 380
+PLOT_BOTTOM = 210
+PLOT_HEIGHT = 170
+LABEL_HEIGHT = 14
 
+# Explanations that several plots share.
 GOROUTINES = (
     "Go etcd hands each request between several goroutines and pays for garbage collection later. This server handles "
     "a request on one thread from start to finish, and batches the system calls for requests that arrive together."
@@ -192,6 +199,7 @@ GOALS = [
     ("compaction-latency", "p99 write latency during compaction", "ms", 1 / 10, WAITING),
 ]
 README_ROWS = ["day-cpu", "pods-cpu", "day-memory", "compaction-database", "day-disk"]
+#: Row titles for the breakdown of the database file (see `space_usage` in boltfile.py).
 FILE_PARTS = {
     "pairs": "Keys and values",
     "tree": "Headers and branches",
@@ -259,21 +267,24 @@ BUSY = (
 )
 
 
-def short(number):
+def format_number(number):
+    """Two significant digits below 10, and a whole number from there on."""
     return f"{number:.2g}" if number < 10 else f"{number:,.0f}"
 
 
 def svg(title, unit, counted, series):
+    """Draws a log-log line plot. `series` maps each server to {x: y}, and `counted` labels the x axis."""
     xs = sorted(series[OURS])
     ys = [y for line in series.values() for y in line.values()]
+    # The y axis spans whole powers of ten.
     low = math.floor(math.log10(min(ys)))
     high = math.floor(math.log10(max(ys))) + 1
 
-    def across(x):
-        return 80 + 380 * math.log(x / xs[0]) / math.log(xs[-1] / xs[0])
+    def pixel_x(x):
+        return PLOT_LEFT + PLOT_WIDTH * math.log(x / xs[0]) / math.log(xs[-1] / xs[0])
 
-    def up(y):
-        return 210 - 170 * (math.log10(y) - low) / (high - low)
+    def pixel_y(y):
+        return PLOT_BOTTOM - PLOT_HEIGHT * (math.log10(y) - low) / (high - low)
 
     def text(x, y, words, anchor="middle", color="#333"):
         return f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}" fill="{color}">{words}</text>'
@@ -285,33 +296,37 @@ def svg(title, unit, counted, series):
         text(10, 20, f"{title} ({unit})", "start"),
         text(270, 250, counted.capitalize()),
     ]
+
+    # Draw a grid line at each power of ten, and label both axes.
     for power in range(low, high + 1):
-        y = up(10**power)
+        y = pixel_y(10**power)
         parts += [f'<path d="M70 {y:.0f}H470" stroke="#ddd"/>', text(64, y + 4, f"{10**power:,g}", "end")]
-    parts += [text(across(x), 230, f"{x:,}") for x in xs]
+    parts += [text(pixel_x(x), 230, f"{x:,}") for x in xs]
     # Each label goes at the end of its line. Move them apart if they would overlap.
-    ends = sorted((up(line[xs[-1]]), name) for name, line in series.items())
-    apart = max(0, 14 - (ends[1][0] - ends[0][0])) / 2
+    ends = sorted((pixel_y(line[xs[-1]]), name) for name, line in series.items())
+    apart = max(0, LABEL_HEIGHT - (ends[1][0] - ends[0][0])) / 2
     for (end, name), shift in zip(ends, (-apart, apart)):
-        places = [(across(x), up(series[name][x])) for x in xs]
+        points = [(pixel_x(x), pixel_y(series[name][x])) for x in xs]
         parts.append(
-            f'<polyline points="{" ".join(f"{x:.0f},{y:.0f}" for x, y in places)}" fill="none" stroke="{COLORS[name]}" '
+            f'<polyline points="{" ".join(f"{x:.0f},{y:.0f}" for x, y in points)}" fill="none" stroke="{COLORS[name]}" '
             'stroke-width="2"/>'
         )
-        parts += [f'<circle cx="{x:.0f}" cy="{y:.0f}" r="3.5" fill="{COLORS[name]}"/>' for x, y in places]
+        parts += [f'<circle cx="{x:.0f}" cy="{y:.0f}" r="3.5" fill="{COLORS[name]}"/>' for x, y in points]
         parts.append(text(474, end + shift + 4, LABELS[name], "start", COLORS[name]))
     return "\n".join(parts + ["</svg>\n"])
 
 
-def filled(sentence):
+def wrap(sentence):
     return textwrap.fill(sentence, 130, break_long_words=False, break_on_hyphens=False)
 
 
-def listed(items):
+def join_with_and(items):
+    """Joins items as in "a, b and c"."""
     return " and ".join(filter(None, [", ".join(items[:-1]), items[-1]]))
 
 
 def table(head, rows):
+    """A Markdown table with every column but the first aligned right."""
     return "\n".join(f"| {' | '.join(row)} |" for row in [head, ["---", *["---:"] * (len(head) - 1)], *rows])
 
 
@@ -324,32 +339,34 @@ def verdicts(counted, series, why_ours, why_theirs):
             where = (
                 "across the board"
                 if won == xs
-                else f"with {listed([f'{x:,}' for x in won])} {counted if won != [1] else 'client'}"
+                else f"with {join_with_and([f'{x:,}' for x in won])} {counted if won != [1] else 'client'}"
             )
             sentences.append(f"**{LABELS[winner]} does better {where}.** {why or UNEXPLAINED}")
-    return map(filled, sentences or ["There's no clear difference between the two servers."])
+    return map(wrap, sentences or ["There's no clear difference between the two servers."])
 
 
 def is_shown(name, conditions):
+    """Whether to publish a result. Wall-clock times are omitted if the machine was busy."""
     return conditions["busy"] <= QUIET or not name.endswith(("-latency", "-start"))
 
 
-def plots(folder, results, part, counted, rows):
+def plots(directory, results, part, counted, rows):
     """Draws the plots, and yields their paragraphs."""
     for name, title, unit, why_ours, why_theirs in rows:
         if is_shown(name, results[part]):
             series = results[name]
             xs = sorted(results[name][OURS])
-            Path(folder, name + ".svg").write_text(svg(title, unit, counted, series), "utf-8")
+            Path(directory, name + ".svg").write_text(svg(title, unit, counted, series), "utf-8")
             yield f"![{title}](how-fast/{name}.svg)"
             yield table(
                 [counted.capitalize(), *(f"{x:,}" for x in xs)],
-                [[f"{LABELS[who]} ({unit})", *(short(series[who][x]) for x in xs)] for who in (OURS, THEIRS)],
+                [[f"{LABELS[who]} ({unit})", *(format_number(series[who][x]) for x in xs)] for who in (OURS, THEIRS)],
             )
             yield from verdicts(counted, series, why_ours, why_theirs)
 
 
 def headline_node_count(results):
+    """The measured cluster size closest to 1,000 nodes, for which the targets are set."""
     return min(results["day-cpu"][OURS], key=lambda nodes: abs(nodes - 1000))
 
 
@@ -358,23 +375,23 @@ def goals(results):
     nodes = headline_node_count(results)
     rows = {}
     misses = []
-    for name, words, unit, share, limit in GOALS:
+    for name, title, unit, target_ratio, bottleneck in GOALS:
         if name in results and is_shown(name, results["kubernetes"]):
             theirs, ours = (results[name][who][nodes] for who in (THEIRS, OURS))
             rows[name] = [
-                words,
-                f"{short(theirs)} {unit}",
-                f"{short(ours)} {unit}",
+                title,
+                f"{format_number(theirs)} {unit}",
+                f"{format_number(ours)} {unit}",
                 f"{ours / theirs:.0%}",
-                f"{share:.1%}".replace(".0", ""),
+                f"{target_ratio:.1%}".replace(".0", ""),
             ]
-            if ours > share * theirs:
-                misses.append(f"**Missed target: {words}.** {limit or UNEXPLAINED}")
+            if ours > target_ratio * theirs:
+                misses.append(f"**Missed target: {title}.** {bottleneck or UNEXPLAINED}")
     if is_shown("day-latency", results["kubernetes"]):
         nodes, latency = max(results["day-latency"][OURS].items())
         misses.append(
             f"We also aim to keep p99 write latency within 50 ms under steady-state load at {nodes:,} nodes. "
-            f"In this run, it was {short(latency)} ms. " + (WAITING if latency > 50 else "")
+            f"In this run, it was {format_number(latency)} ms. " + (WAITING if latency > 50 else "")
         )
     return rows, misses
 
@@ -389,8 +406,9 @@ def figures_of_kubernetes(results):
         return results[name][who][nodes]
 
     def written(phase, name, who=OURS):
-        return short(figure(f"{phase}-{name}", who)) if f"{phase}-{name}" in results else "?"
+        return format_number(figure(f"{phase}-{name}", who)) if f"{phase}-{name}" in results else "?"
 
+    # The event loop's CPU seconds per write during each burst, and its utilization in steady state.
     lease, pod = (
         figure(f"{burst}-loop", nodes=largest) / figure(f"{burst}-writes", nodes=largest)
         for burst in ("leases", "pods")
@@ -403,13 +421,15 @@ def figures_of_kubernetes(results):
         "share": share,
         "lease": 1e6 * lease,
         "pod": 1e6 * pod,
+        # Extrapolate how many nodes would saturate the event loop, first from its steady-state utilization and then
+        # from the cost per write in bursts. "quota" is how many would fill the database.
         "at_least": float(f"{largest / share:.2g}"),
         "at_most": float(f"{1 / (SMALL_REQUESTS_PER_NODE * lease + POD_UPDATES_PER_NODE * pod):.2g}"),
         "quota": float(f"{QUOTA_MEGABYTES * largest / figure('create-database', nodes=largest):.2g}"),
         "goals": "\n\n".join(
             [
                 table(["Measurement", LABELS[THEIRS], LABELS[OURS], "Ratio", "Target"], rows.values()),
-                *map(filled, misses),
+                *map(wrap, misses),
             ]
         ),
         "file": table(
@@ -433,7 +453,7 @@ def figures_of_kubernetes(results):
             [
                 [
                     words,
-                    short(3 * figure(f"{phase}-payload")),
+                    format_number(3 * figure(f"{phase}-payload")),
                     written(phase, "log"),
                     written(phase, "pages"),
                     *(written(phase, name, who) for name in ("disk", "charged") for who in (OURS, THEIRS)),
@@ -448,6 +468,7 @@ def network_limit(name, milliseconds, scenario):
     """The best possible figure for a row whose round trips take this long."""
     if name == "throughput":
         return 1000 * scenario["clients"] / milliseconds
+    # Catching up adds the transfer time: 8 bits per byte, times 1,000 ms per second.
     return milliseconds + (8000 * scenario["megabytes"] / scenario["megabits"] if name == "catch-up" else 0)
 
 
@@ -465,42 +486,44 @@ def real_networks(results):
                 [
                     "" if index else title,
                     f"{rtt} ms",
-                    *map(short, (theirs, ours, network_limit(name, round_trips * rtt, scenario))),
+                    *map(format_number, (theirs, ours, network_limit(name, round_trips * rtt, scenario))),
                 ]
             )
             if (theirs / ours if name == "throughput" else ours / theirs) > NOISE:
                 lost.append(str(rtt))
         if lost:
             losses.append(
-                f"**{title.partition(' (')[0]}: Go etcd does better at {listed(lost)} ms.** {why_theirs or UNEXPLAINED}"
+                f"**{title.partition(' (')[0]}: Go etcd does better at {join_with_and(lost)} ms.** "
+                f"{why_theirs or UNEXPLAINED}"
             )
     yield "## Real networks"
     yield NETWORKS.format(**scenario)
-    yield filled(
+    yield wrap(
         CONDITIONS.format(**scenario)
         + (". **That makes these timings unreliable.**" if scenario["busy"] > QUIET else NOT_BUSY)
     )
     yield table(["Measurement", "RTT", LABELS[THEIRS], LABELS[OURS], "Theoretical limit"], rows)
-    yield from map(filled, losses)
+    yield from map(wrap, losses)
 
 
-def write_page(folder, results):
-    pictures = Path(folder, "how-fast")
-    shutil.rmtree(pictures, ignore_errors=True)
-    pictures.mkdir(parents=True)
+def write_page(directory, results):
+    """Writes how-fast.md and its plots to this directory, by filling in the template how_fast_page.txt."""
+    plot_directory = Path(directory, "how-fast")
+    shutil.rmtree(plot_directory, ignore_errors=True)
+    plot_directory.mkdir(parents=True)
     fields = {
-        part: filled(CONDITIONS.format(**results[part]) + (BUSY if results[part]["busy"] > QUIET else NOT_BUSY))
+        part: wrap(CONDITIONS.format(**results[part]) + (BUSY if results[part]["busy"] > QUIET else NOT_BUSY))
         for part in ("kubernetes", "small")
     }
-    fields["kubernetes_plots"] = "\n\n".join(plots(pictures, results, "kubernetes", "nodes", KUBERNETES))
+    fields["kubernetes_plots"] = "\n\n".join(plots(plot_directory, results, "kubernetes", "nodes", KUBERNETES))
     fields["small_plots"] = "\n\n".join(
         block
         for heading, counted, rows in SECTIONS
-        for block in (f"### {heading}", *plots(pictures, results, "small", counted, rows))
+        for block in (f"### {heading}", *plots(plot_directory, results, "small", counted, rows))
     )
     fields["networks"] = "".join(f"\n\n{block}" for block in real_networks(results))
     prose = Path(__file__).with_suffix(".txt").read_text("utf-8")
-    Path(folder, "how-fast.md").write_text(
+    Path(directory, "how-fast.md").write_text(
         prose.format(seconds=results["small"]["seconds"], **fields, **figures_of_kubernetes(results)), "utf-8"
     )
 
@@ -513,6 +536,7 @@ def with_table(readme, results):
         LABELS[OURS],
     ]
     rows = [row[:3] for name, row in goals(results)[0].items() if name in README_ROWS]
+    # Find the table by its header row, and replace it along with all the rows that follow.
     text, count = re.subn(r"(?mi)^\|.* etcd \S+ \| this server \|\n(\|.*\n)+", table(head, rows) + "\n", readme)
     assert count == 1, "the README has no table of figures"
     return text

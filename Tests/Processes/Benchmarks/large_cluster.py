@@ -37,10 +37,13 @@ FLAGS = ["--snapshot-count=10000", "--quota-backend-bytes=8000000000", *STEADY]
 
 
 def io_counter(task, name):
+    """Reads one I/O counter, given a process's or thread's directory in /proc."""
     return int(re.search(rf"(?m)^{name}: (\d+)", Path(task, "io").read_text())[1])
 
 
 class LargeCluster:
+    """Three members with TLS, and the simulated API servers that load them. `speed` accelerates the load's clock."""
+
     def __init__(self, kind, nodes, speed=1):
         self.side = Side(kind, members=3, flags=FLAGS, tls=True).start()
         self.clients = subprocess.Popen(
@@ -56,16 +59,20 @@ class LargeCluster:
         """The cumulative bytes written, by counter name."""
         processes = [Path(f"/proc/{member.pid}") for member in self.side.members]
         counters = {"charged": sum(io_counter(process, "write_bytes") for process in processes)}
+
+        # Our server writes the WAL and the database on separate threads, so per-thread counters tell them apart.
         threads = [
             thread
             for member in self.side.members
             if member.kind == "ours"
             for thread in Path(f"/proc/{member.pid}/task").iterdir()
         ]
-        for name, title in ("log", "etcd-wal\n"), ("pages", "etcd-pages\n"):
+        for name, thread_name in ("log", "etcd-wal\n"), ("pages", "etcd-pages\n"):
             counters[name] = sum(
-                io_counter(thread, "wchar") for thread in threads if (thread / "comm").read_text() == title
+                io_counter(thread, "wchar") for thread in threads if (thread / "comm").read_text() == thread_name
             )
+
+        # The seventh field of a block device's statistics counts the 512-byte sectors written.
         device = os.stat(self.side.server.directory).st_dev
         if (statistics := Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")).exists():
             sectors_written = int(statistics.read_text().split()[6])
@@ -73,22 +80,26 @@ class LargeCluster:
         return counters
 
     def run(self, *phase):
-        """Returns the figures of one phase."""
-        before = self.written()
-        loops = list(map(main_thread_seconds, self.side.members))
+        """Sends a phase's name and arguments to apiservers.go, waits for it to finish and returns the measurements."""
+        written_before = self.written()
+        loop_cpu_before = list(map(main_thread_seconds, self.side.members))
         with self.side.measuring() as cost:
             print(*phase, file=self.clients.stdin, flush=True)
             line = self.clients.stdout.readline()
         assert line, "the clients have failed"
-        loop = max(main_thread_seconds(member) - earlier for member, earlier in zip(self.side.members, loops))
-        # The last batch of pages belongs to this phase.
+        busiest_loop_cpu = max(
+            main_thread_seconds(member) - earlier for member, earlier in zip(self.side.members, loop_cpu_before)
+        )
+        # Give the members time to commit their last batch of pages, so that it counts toward this phase.
         time.sleep(0.3)
-        figures = json.loads(line) | {name: (count - before[name]) / 1e6 for name, count in self.written().items()}
+        figures = json.loads(line) | {
+            name: (count - written_before[name]) / 1e6 for name, count in self.written().items()
+        }
         database = max(member.ask("Status", timeout=60).dbSize for member in self.side.members)
         return figures | {
             "seconds": cost.seconds,
             "cpu": cost.cpu,
-            "loop": loop,
+            "loop": busiest_loop_cpu,
             "memory": cost.megabytes * 2**20 / 1e6,
             "database": database / 1e6,
         }
@@ -96,6 +107,7 @@ class LargeCluster:
     def space_usage(self):
         """Breaks down the space in a follower's database file, in MB."""
         member = self.side.cluster.followers()[0]
+        # Suspend the member so that the file doesn't change while we read it.
         member.pause()
         with (
             open(Path(member.directory, "member/snap/db"), "rb") as file,
@@ -109,6 +121,7 @@ class LargeCluster:
 def phases(kind, nodes, seconds=20, speed=1):
     """Yields each phase's name and measurements. The first and last include a breakdown of the database file."""
     cluster = LargeCluster(kind, nodes, speed)
+    # The number of updates in the lease and pod bursts. "day" is apiservers.go's name for steady-state load.
     burst = min(20 * nodes, 20_000)
     yield "create", cluster.run("create") | cluster.space_usage()
     yield "day", cluster.run("day", seconds)

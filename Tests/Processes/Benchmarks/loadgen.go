@@ -2,10 +2,10 @@
 //
 //	loadgen ADDRESSES puts|gets CLIENTS MILLISECONDS KEYS    each client has one request at a time, for a random key
 //	loadgen ADDRESSES fill FIRST END BYTES                   puts these keys, 100 in each transaction
-//	loadgen ADDRESSES pages MILLISECONDS KEYS                lists all keys in pages of 500, until the end or the time is over
+//	loadgen ADDRESSES pages MILLISECONDS KEYS                lists all keys in pages of 500, or until time runs out
 //	loadgen ADDRESSES kubernetes NODES SPEED                 see apiservers.go
 //	loadgen ADDRESSES own-puts|own-gets|own-events CLIENTS CONNECTIONS REQUESTS
-//	                                                       each client has a key of 700 bytes, which it puts, gets, or puts and watches
+//	                                                         each client puts, gets or watches its own 700-byte value
 //	loadgen ADDRESSES grants LEASES                          grants the leases 1 to LEASES for an hour
 //	loadgen ADDRESSES renewals REQUESTS LEASES               renews random ones of them, on 256 streams
 //
@@ -45,13 +45,14 @@ func must[T any](result T, err error) T {
 	return result
 }
 
-func number(place int) int { return must(strconv.Atoi(os.Args[place])) }
+// number parses the command-line argument at this index.
+func number(index int) int { return must(strconv.Atoi(os.Args[index])) }
 
 func key(number int) string { return fmt.Sprintf("key-%012d", number) }
 
-func expect(found, wanted int, what string) {
-	if found != wanted {
-		log.Fatalf("%s: %d instead of %d", what, found, wanted)
+func expect(found, expected int, what string) {
+	if found != expected {
+		log.Fatalf("%s: %d instead of %d", what, found, expected)
 	}
 }
 
@@ -66,11 +67,12 @@ func connect(addresses string) *etcd.Client {
 	return client
 }
 
-// prepared gives each client the function that `prepare` returns, and calls it until it returns false without having made a request.
-func prepared(clients, connectionCount int, prepare func(*etcd.Client, int) func() bool) []time.Duration {
+// runClients runs concurrent clients and returns the latency of every request. `prepare` builds a client's request
+// function, which either makes one request or returns false to stop.
+func runClients(clients, connectionCount int, prepare func(*etcd.Client, int) func() bool) []time.Duration {
 	connections := make([]*etcd.Client, connectionCount)
-	for place := range connections {
-		connections[place] = connect(os.Args[1])
+	for index := range connections {
+		connections[index] = connect(os.Args[1])
 	}
 	times := make([][]time.Duration, clients)
 	var running sync.WaitGroup
@@ -90,22 +92,22 @@ func prepared(clients, connectionCount int, prepare func(*etcd.Client, int) func
 
 // run lets equal clients share up to 50 connections.
 func run(clients int, request func(*etcd.Client) bool) []time.Duration {
-	return prepared(clients, min(clients, 50), func(client *etcd.Client, _ int) func() bool {
+	return runClients(clients, min(clients, 50), func(client *etcd.Client, _ int) func() bool {
 		return func() bool { return request(client) }
 	})
 }
 
-// lasting returns a function that is true for some milliseconds from its first call.
-func lasting(milliseconds int) func() bool {
+// timeLimit returns a function that is true for some milliseconds from its first call.
+func timeLimit(milliseconds int) func() bool {
 	start := sync.OnceValue(time.Now)
 	return func() bool { return time.Since(start()).Milliseconds() < int64(milliseconds) }
 }
 
-// counted makes the requests 0, 1, ... count-1.
-func counted(clients, connections, count int, prepare func(*etcd.Client, int) func(int)) []time.Duration {
+// runCount makes the requests 0, 1, ... count-1.
+func runCount(clients, connections, count int, prepare func(*etcd.Client, int) func(int)) []time.Duration {
 	var next atomic.Int64
-	return prepared(clients, connections, func(client *etcd.Client, place int) func() bool {
-		request := prepare(client, place)
+	return runClients(clients, connections, func(client *etcd.Client, index int) func() bool {
+		request := prepare(client, index)
 		return func() bool {
 			number := int(next.Add(1)) - 1
 			if number < count {
@@ -116,8 +118,9 @@ func counted(clients, connections, count int, prepare func(*etcd.Client, int) fu
 	})
 }
 
-func ownKey(client *etcd.Client, place int) func(int) {
-	key, value := fmt.Sprint("own/", place), strings.Repeat("v", 700)
+// ownKey builds the request function for the own-puts, own-gets and own-events loads.
+func ownKey(client *etcd.Client, index int) func(int) {
+	key, value := fmt.Sprint("own/", index), strings.Repeat("v", 700)
 	put := func() int { return int(must(client.Put(forever, key, value)).Header.Revision) }
 	switch os.Args[2] {
 	case "own-gets":
@@ -155,8 +158,9 @@ func renewals(client *etcd.Client, _ int) func(int) {
 	}
 }
 
-func single(isPut bool, clients, milliseconds, keys int) []time.Duration {
-	hasTime, value := lasting(milliseconds), strings.Repeat("v", 100)
+// randomKeys puts or gets one random key at a time, until the time is up.
+func randomKeys(isPut bool, clients, milliseconds, keys int) []time.Duration {
+	hasTime, value := timeLimit(milliseconds), strings.Repeat("v", 100)
 	return run(clients, func(client *etcd.Client) bool {
 		if !hasTime() {
 			return false
@@ -170,8 +174,9 @@ func single(isPut bool, clients, milliseconds, keys int) []time.Duration {
 	})
 }
 
+// fill puts the keys from first to end-1, using 16 clients and 100 keys per transaction.
 func fill(first, end int, value string) []time.Duration {
-	return counted(16, 16, (end-first+99)/100, func(client *etcd.Client, _ int) func(int) {
+	return runCount(16, 16, (end-first+99)/100, func(client *etcd.Client, _ int) func(int) {
 		return func(batch int) {
 			var puts []etcd.Op
 			for number := first + 100*batch; number < min(end, first+100*batch+100); number++ {
@@ -184,7 +189,7 @@ func fill(first, end int, value string) []time.Duration {
 
 // pages lists at the revision of the first page.
 func pages(milliseconds, keys int) []time.Duration {
-	hasTime, next, revision := lasting(milliseconds), "key-", int64(0)
+	hasTime, next, revision := timeLimit(milliseconds), "key-", int64(0)
 	return run(1, func(client *etcd.Client) bool {
 		if keys == 0 || !hasTime() {
 			return false
@@ -204,7 +209,7 @@ func main() {
 	var times []time.Duration
 	switch load := os.Args[2]; load {
 	case "puts", "gets":
-		times = single(load == "puts", number(3), number(4), number(5))
+		times = randomKeys(load == "puts", number(3), number(4), number(5))
 	case "fill":
 		times = fill(number(3), number(4), strings.Repeat("v", number(5)))
 	case "pages":
@@ -212,11 +217,11 @@ func main() {
 	case "kubernetes":
 		apiServers(number(3), number(4))
 	case "own-puts", "own-gets", "own-events":
-		times = counted(number(3), number(4), number(5), ownKey)
+		times = runCount(number(3), number(4), number(5), ownKey)
 	case "grants":
-		times = counted(256, 16, number(3), grants)
+		times = runCount(256, 16, number(3), grants)
 	case "renewals":
-		times = counted(256, 16, number(3), renewals)
+		times = runCount(256, 16, number(3), renewals)
 	default:
 		log.Fatalf("there is no load %s", load)
 	}

@@ -52,7 +52,9 @@ def measure_cluster(kind, round_trip, scenario, milliseconds):
 
 
 def restore_links(cluster, round_trip):
+    """Ends all faults, leaving only the latency for a round trip of this many milliseconds."""
     cluster.network.heal()
+    # Each direction gets half the round trip, converted to seconds.
     cluster.network.delay(round_trip / 2000, cluster.members, cluster.members)
 
 
@@ -60,19 +62,25 @@ def failover(cluster, round_trip, is_silent):
     """The seconds from the leader's death until a follower acknowledges a write that was sent after it."""
     leader = cluster.leader()
     followers = cluster.followers()
+    # Send 100 puts per second, so that one of them notices the recovery within about 10 ms.
     with open_loop(followers[0], "Put", put(0), 100) as puts:
-        wait_for(lambda: sum(bool(one.end) for one in puts) >= 30, "steady load")
+        wait_for(lambda: sum(bool(call.end) for call in puts) >= 30, "steady load")
         if is_silent:
+            # Cut the links first, so the followers don't see the leader's connections close.
             cluster.network.isolate(leader, followers)
         leader.process.kill()
-        death = time.monotonic()
-        recovery = min(
-            wait_for(lambda: [one.end for one in puts if one.begin > death and one.end], "a write after the failover")
+        killed_at = time.monotonic()
+        recovered_at = min(
+            wait_for(
+                lambda: [call.end for call in puts if call.begin > killed_at and call.end], "a write after the failover"
+            )
         )
+
+    # Bring the old leader back for the next measurement.
     leader.kill()
     restore_links(cluster, round_trip)
     leader.spawn().wait_until_ready(PATIENCE)
-    return recovery - death
+    return recovered_at - killed_at
 
 
 def catch_up(cluster, scenario):
@@ -80,9 +88,13 @@ def catch_up(cluster, scenario):
     network = cluster.network
     leader = cluster.leader()
     follower, other = cluster.followers()
+
+    # Build up the backlog while the follower is cut off: 100 values of 10 KB per megabyte.
     network.close_links([follower], [leader, other])
     put_all(leader, lambda number: (key(number), bytes(10_000)), 100 * scenario.megabytes, batch=10)
     target = leader.ask("Status").header.revision
+
+    # Reconnect it over a link with limited bandwidth.
     network.limit(scenario.megabits * MBIT, [leader, other], [follower])
     network.open_links([follower], [leader, other])
     since = time.monotonic()

@@ -30,9 +30,9 @@ pytestmark = [pytest.mark.prerelease, *MARKS, pytest.mark.etcd, pytest.mark.prog
 
 KINDS = "real", KIND
 KEYS = full_or_smoke(100_000, 1_600)
-MANY = full_or_smoke(1_000_000, 10_000)
+LARGE_STORE_KEYS = full_or_smoke(1_000_000, 10_000)
 #: Seconds without requests before memory is measured.
-QUIET = full_or_smoke(10, 0.1)
+IDLE_SECONDS = full_or_smoke(10, 0.1)
 
 
 @pytest.fixture
@@ -52,6 +52,7 @@ def compare(what, figures, **limits):
 
 
 def show(what, figures):
+    """Prints etcd's result and ours, without checking a limit."""
     print(f"{what}: etcd {figures[0]:,.2f}, this server {figures[1]:,.2f}")
 
 
@@ -93,6 +94,7 @@ def test_the_slowest_puts_of_100_clients_take_half_the_time(sides):
 
 
 def sync_seconds(side):
+    """The total time that the server has spent in WAL fsyncs, according to its metrics."""
     with urllib.request.urlopen(f"http://{side.server.address}/metrics", timeout=PATIENCE) as page:
         return float(re.search(r"(?m)^etcd_disk_wal_fsync_duration_seconds_sum (\S+)", page.read().decode())[1])
 
@@ -111,6 +113,7 @@ def test_a_go_client_that_waits_for_each_response_costs_little_cpu_time(sides):
         def measure(side):
             synced = sync_seconds(side)
             cost = side.loadgen(load, clients, connections, full_or_smoke(8_000, 60) * (5 if clients > 1 else 1))
+            # The third metric is the mean latency in µs, minus the time spent in fsync.
             return *cpu_and_rate(cost), 1e6 * (sum(cost.times) - (sync_seconds(side) - synced)) / cost.requests
 
         cpu, rate, beyond_sync = interleaved_medians(sides, measure)
@@ -131,11 +134,13 @@ def test_a_put_of_a_go_client_needs_two_writes():
         ["strace", "-f", "-c", "-U", "calls,name", "-o", report, "-p", str(side.server.pid)], stderr=subprocess.PIPE
     )
     at_end(tracer.kill)
+    # strace prints a line once it has attached.
     tracer.stderr.readline()
     side.loadgen("own-puts", 1, 1, 1_000)
     tracer.send_signal(signal.SIGINT)
     tracer.communicate()
     print(report.read_text())
+    # Two writes per put make about 2,000 calls, and three would make 3,000.
     assert 1_500 < int(re.search(r"(\d+) write\n", report.read_text())[1]) < 2_800
 
 
@@ -155,10 +160,12 @@ def test_three_members_need_a_fifth_of_the_cpu_time_and_serve_reads_as_fast_besi
     puts, reads, writers = full_or_smoke((60_000, 2_000, 1_000), (1_000, 100, 100))
 
     def measure(side):
+        # Measure puts on shared connections, then with a connection per client, then reads under write load.
         shared = side.h2load(put(1), puts)
         alone = side.h2load(put(1), puts, connections=100, streams=1)
         with side.background_load(put(1), writers, 1):
             # h2load needs some time to connect all clients.
+            # Wait for an average of five puts per writer.
             goal = side.revision() + 5 * writers
             wait_for(lambda: side.revision() > goal, "the first puts")
             before = side.revision()
@@ -180,7 +187,7 @@ def test_three_members_need_a_fifth_of_the_cpu_time_and_serve_reads_as_fast_besi
 
 
 def idle_megabytes(sides):
-    time.sleep(QUIET)
+    time.sleep(IDLE_SECONDS)
     return [side.megabytes() for side in sides]
 
 
@@ -204,7 +211,7 @@ def start_milliseconds(side):
 def test_a_million_keys_need_half_the_memory_and_half_the_time_to_start(sides):
     compare("MB without keys", idle_megabytes(sides), most=1 / 2)
     for side in sides:
-        side.fill(MANY, lambda number: b"%08d" % number, b"v" * 64)
+        side.fill(LARGE_STORE_KEYS, lambda number: b"%08d" % number, b"v" * 64)
     compare("MB after the puts", idle_megabytes(sides), most=1 / 2)
     for side in sides:
         side.server.stop()
@@ -261,6 +268,8 @@ def test_etcdctl_runs_in_a_third_of_the_time(sides, words):
 
 
 def test_a_compaction_of_a_million_revisions_costs_a_tenth_of_the_puts(sides):
+    """Compares put throughput during a compaction with the mean of the throughput before and after it."""
+
     def rate_during(side, work):
         before = side.revision()
         since = time.monotonic()
@@ -271,7 +280,8 @@ def test_a_compaction_of_a_million_revisions_costs_a_tenth_of_the_puts(sides):
         time.sleep(full_or_smoke(5, 0.1))
 
     def measure(side):
-        side.fill(MANY, lambda number: b"%08d" % (number % (MANY // 10)), b"v" * 64)
+        # Write each key ten times, so the compaction deletes nine tenths of the versions.
+        side.fill(LARGE_STORE_KEYS, lambda number: b"%08d" % (number % (LARGE_STORE_KEYS // 10)), b"v" * 64)
         filled = side.revision()
         with side.background_load(put(1)):
             wait_for(lambda: side.revision() > filled, "the first put")
@@ -289,9 +299,11 @@ def test_the_longest_request_during_a_defragmentation_takes_a_tenth_of_the_time(
 
     def measure(side):
         # Each key is written twice, and the compaction deletes the first version.
+        # We allow 2,750 bytes of file per key: two 1,000-byte values plus overhead.
         keys = full_or_smoke(1_000_000_000, 5_000_000) // 2750
         file = Path(side.server.directory, "member/snap/db")
         side.fill(2 * keys, lambda number: key(number % keys), b"v" * 1000).compact()
+        # Ten connections with one stream each, at 100 requests per second per connection.
         options = 10, 1, "--rps=100", "--log-file=log"
         with (
             side.background_load(put(1), *options) as puts,
@@ -308,6 +320,7 @@ def test_the_longest_request_during_a_defragmentation_takes_a_tenth_of_the_time(
             after = file.stat().st_size
             # The log contains only requests that have ended.
             time.sleep(full_or_smoke(1, 0.2))
+        # The latencies of the requests that overlapped the defragmentation.
         meanwhile = [
             took for start, took in puts.requests() + ranges.requests() if start < until and start + took > since
         ]
@@ -320,33 +333,35 @@ def test_the_longest_request_during_a_defragmentation_takes_a_tenth_of_the_time(
     compare("ms for the longest request", longest, most=1 / 10)
 
 
-def lateness(side, leases, seconds=4):
+def longest_expiry_delay(side, leases, seconds=4):
     """Lets new leases expire together under write load. Returns the longest delay in deleting a key, in seconds."""
-    ends = {}
+    expiry_times = {}
     with side.server.channel() as channel:
         grant, attach = (channel.unary_unary(METHODS[name].path).future for name in ("LeaseGrant", "Put"))
         grants = []
         for lease in leases:
-            # The client can rely on the lease from now on.
-            ends[b"leased/%d" % lease] = time.monotonic() + seconds
+            # The TTL can't start before we send the grant, so this is the earliest valid expiry.
+            expiry_times[b"leased/%d" % lease] = time.monotonic() + seconds
             grants.append(grant(pb.LeaseGrantRequest(ID=lease, TTL=seconds).SerializeToString()))
-        for running in grants:
-            running.result()
-        for running in [
+        for future in grants:
+            future.result()
+        for future in [
             attach(pb.PutRequest(key=b"leased/%d" % lease, lease=lease).SerializeToString()) for lease in leases
         ]:
-            running.result()
-    late = []
+            future.result()
+
+    # Poll the keys, and record how long after its expiry time each one disappears.
+    delays = []
     deadline = time.monotonic() + PATIENCE
     with side.background_load(put(1), *full_or_smoke((16, 16), (1, 1, "--rps=100"))):
-        while ends:
+        while expiry_times:
             reply = side.server.ask("Range", pb.RangeRequest(**everything(b"leased/", keys_only=True)), PATIENCE)
             now = time.monotonic()
-            late += [now - ends.pop(name) for name in ends.keys() - {pair.key for pair in reply.kvs}]
+            delays += [now - expiry_times.pop(name) for name in expiry_times.keys() - {pair.key for pair in reply.kvs}]
             assert now < deadline, "the leases do not expire"
             time.sleep(0.01)
-    assert min(late) >= 0, f"{side.server.label} has deleted a key too early"
-    return max(late)
+    assert min(delays) >= 0, f"{side.server.label} has deleted a key too early"
+    return max(delays)
 
 
 @pytest.mark.compilers
@@ -356,6 +371,6 @@ def test_among_100000_leases_a_renewal_needs_a_quarter_of_the_cpu_time_and_500_e
     show("MB", idle_megabytes(sides))
     cpu, _ = interleaved_medians(sides, lambda side: cpu_and_rate(side.loadgen("renewals", renewals, leases)))
     compare("µs of CPU time per renewal", cpu, most=1 / 4)
-    late = [lateness(side, range(leases + 1, leases + 1 + expiring)) for side in sides]
+    late = [longest_expiry_delay(side, range(leases + 1, leases + 1 + expiring)) for side in sides]
     show("seconds that the last key is late", late)
     check_limit("our seconds", late[1], most=1)

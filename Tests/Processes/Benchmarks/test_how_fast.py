@@ -16,15 +16,17 @@ pytestmark = MARKS
 
 
 def published(checkout):
+    """The contents of the README, the page and its plots, by file name."""
     page = Path(checkout, "Tutorials/reference/how-fast.md")
     files = [Path(checkout, "README.md"), page, *page.with_suffix("").iterdir()]
     return {file.name: file.read_text("utf-8") for file in files}
 
 
-def publish_copy(folder, results):
-    shutil.copy(Path(CHECKOUT, "README.md"), folder)
-    publish(folder, results)
-    return published(folder)
+def publish_copy(directory, results):
+    """Publishes the results to a scratch directory, and returns the files' contents."""
+    shutil.copy(Path(CHECKOUT, "README.md"), directory)
+    publish(directory, results)
+    return published(directory)
 
 
 @pytest.mark.generated
@@ -40,14 +42,17 @@ def test_the_page_its_plots_and_the_readme_show_the_recorded_results(tmp_path):
 @pytest.mark.prerelease
 def test_a_small_run_writes_the_page_with_all_its_plots(tmp_path):
     points = measure("small", Sizes(nodes=(), clients=(1, 10), keys=(1_000, 3_000), milliseconds=100))
+    # Pretend that the machine was quiet, so that no plot is omitted.
     conditions = points.pop("small") | {"busy": 0}
     files = publish_copy(tmp_path, recorded() | points | {"small": conditions})
     assert "| Keys | 1,000 | 3,000 |" in files["how-fast.md"]
     assert {f"{name}.svg" for name in points} < set(files)
+
+    # Every link must lead to a new plot or to a file in the checkout.
     links = re.findall(r"\]\(([^#)]+)", files["how-fast.md"])
     assert links
-    folders = [Path(top, "Tutorials/reference") for top in (tmp_path, CHECKOUT)]
-    assert not [link for link in links if not any((folder / link).exists() for folder in folders)]
+    directories = [Path(top, "Tutorials/reference") for top in (tmp_path, CHECKOUT)]
+    assert not [link for link in links if not any((directory / link).exists() for directory in directories)]
 
 
 @pytest.mark.releases
@@ -59,5 +64,6 @@ def test_a_small_run_writes_the_table_for_real_networks(tmp_path):
         PAGE._replace(milliseconds=300, network=Scenario(round_trips=(30,), clients=10, megabytes=1, failovers=1)),
     )
     page = publish_copy(tmp_path, recorded() | points)["how-fast.md"]
+    # A read at a follower takes two round trips, so 60 ms is the theoretical limit.
     assert re.search(r"\| Read latency at a follower \(ms\) \| 30 ms \| \S+ \| \S+ \| 60 \|", page)
     assert min(series[30] for series in points["network-read-follower"].values()) >= 60

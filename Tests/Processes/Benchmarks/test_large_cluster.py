@@ -11,6 +11,7 @@ pytestmark = [pytest.mark.prerelease, *MARKS, pytest.mark.compilers]
 def test_all_phases_make_their_requests_and_pods_leave_little_padding():
     """The clients also check that each of them gets every event, with the previous value."""
     results = dict(phases("ours", nodes=20, seconds=30, speed=30))
+    # Each of the three clients receives every watch event.
     counts = {
         phase: (figures["writes"], figures["watched"] // 3, figures["gets"], figures["listed"])
         for phase, figures in results.items()
@@ -18,6 +19,7 @@ def test_all_phases_make_their_requests_and_pods_leave_little_padding():
     # 30 s of steady-state load ("day") has 60 lease updates, 2 node updates, 36 pod writes and 30 events, which no
     # client watches. The list may also see new pods.
     assert counts["list"][3] >= 600
+    # 20 nodes have 20 leases and 600 pods. "list" and "compaction" run for 15 s, and a burst has 20 updates per node.
     assert counts == {
         "create": (640, 640, 0, 0),
         "day": (128, 98, 12, 0),
@@ -27,7 +29,7 @@ def test_all_phases_make_their_requests_and_pods_leave_little_padding():
         "compaction": (64, 49, 6, 0),
     }
     for figures in results["create"], results["compaction"]:
-        # If each pod had pages of its own, it would be a third.
+        # If each pod had pages of its own, padding would add a third to the data.
         assert 0 < figures["padding"] < figures["pairs"] / 5
 
 
@@ -44,6 +46,8 @@ def test_file_and_memory_are_steady_after_an_hour():
     while len(periods) < 26:
         revisions.append(cluster.side.revision())
         periods.append(cluster.run("compaction", 300, revisions[-2]))
+
+    # Skip the first 14 five-minute periods, and compare the peaks of the two half hours that remain.
     for name, tolerance in ("database", 1.05), ("memory", 1.15):
         print(name, [round(figures[name]) for figures in periods])
         earlier, later = (max(figures[name] for figures in half) for half in (periods[14:20], periods[20:]))

@@ -20,6 +20,9 @@ pytestmark = [pytest.mark.prerelease, *MARKS, pytest.mark.programs]
 
 VARIANTS = ["off", "on"] + (["without"] if os.environ.get("ETCD_UNTRACED") else [])
 PUTS = [put(number) for number in range(16)]
+#: Indexes into a variant's pair of costs.
+MAIN_THREAD = 0
+ALL_THREADS = 1
 
 
 def side_for(variant):
@@ -30,15 +33,15 @@ def side_for(variant):
 
 
 def check_overhead(rounds):
-    """Each round has two costs for each variant: that of the main thread, and that of all threads."""
+    """Checks the median overhead. Each round maps a variant to its cost on the main thread and on all threads."""
 
-    def percent_more(variant, than, place):
-        return statistics.median(100 * (costs[variant][place] / costs[than][place] - 1) for costs in rounds)
+    def percent_more(variant, baseline, threads):
+        return statistics.median(100 * (costs[variant][threads] / costs[baseline][threads] - 1) for costs in rounds)
 
-    check_limit("on compared with off, main thread, % more", percent_more("on", "off", 0), most=10)
-    check_limit("on compared with off, all threads, % more", percent_more("on", "off", 1), most=60)
+    check_limit("on compared with off, main thread, % more", percent_more("on", "off", MAIN_THREAD), most=10)
+    check_limit("on compared with off, all threads, % more", percent_more("on", "off", ALL_THREADS), most=60)
     if "without" in VARIANTS:
-        check_limit("off compared with no trace points, % more", percent_more("off", "without", 1), most=1)
+        check_limit("off compared with no trace points, % more", percent_more("off", "without", ALL_THREADS), most=1)
 
 
 def test_tracing_costs_the_main_thread_at_most_a_tenth_more_cpu_time():

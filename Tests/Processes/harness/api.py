@@ -15,20 +15,23 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 from harness.servers import CHECKOUT
 
-_folders = [os.path.join(CHECKOUT, "Sources/Wire", part, "Protos") for part in ("EtcdAPI", "RaftMessages", "Protobuf")]
-_files = sorted(name for folder in _folders[:2] for name in os.listdir(folder) if name.endswith(".proto"))
-_set = descriptor_pb2.FileDescriptorSet.FromString(
+# Compile the .proto files in the first two directories. The third is only searched for imports.
+_directories = [
+    os.path.join(CHECKOUT, "Sources/Wire", part, "Protos") for part in ("EtcdAPI", "RaftMessages", "Protobuf")
+]
+_files = sorted(name for directory in _directories[:2] for name in os.listdir(directory) if name.endswith(".proto"))
+_descriptors = descriptor_pb2.FileDescriptorSet.FromString(
     subprocess.run(
         ["protoc", "--include_imports", "--descriptor_set_out=/dev/stdout"]
-        + ["-I" + folder for folder in _folders]
+        + ["-I" + directory for directory in _directories]
         + _files,
-        cwd=_folders[0],
+        cwd=_directories[0],
         stdout=subprocess.PIPE,
         check=True,
     ).stdout
 )
 _pool = descriptor_pool.DescriptorPool()
-for _file in _set.file:
+for _file in _descriptors.file:
     _pool.Add(_file)
 
 
@@ -38,11 +41,12 @@ class Messages:
     def __getattr__(self, name):
         for package in ("etcdserverpb", "mvccpb", "authpb", "membershippb", "v3lockpb", "v3electionpb", "raftpb"):
             try:
-                found = message_factory.GetMessageClass(_pool.FindMessageTypeByName(f"{package}.{name}"))
+                message_class = message_factory.GetMessageClass(_pool.FindMessageTypeByName(f"{package}.{name}"))
             except KeyError:
                 continue
-            setattr(self, name, found)
-            return found
+            # Cache the class, so that later lookups bypass __getattr__.
+            setattr(self, name, message_class)
+            return message_class
         raise AttributeError(name)
 
 
@@ -60,6 +64,7 @@ class Method:
         self.streams = (descriptor.client_streaming, descriptor.server_streaming)
 
 
+#: Every RPC method by its short name, such as "Range".
 METHODS = {}
 for _name in (
     "etcdserverpb.KV",

@@ -20,6 +20,7 @@ def add_autograder(top):
         r"(?s)```bash\n(#!.*?)```", Path(CHECKOUT, "Tutorials/teaching/grading.md").read_text()
     )
     files = {
+        # Skip the package installation, since the container uses the host's system directories read-only.
         "source/setup.sh": re.sub(r"(?m)^apt-get .*", "", setup),
         "run_autograder": run_autograder,
         "results/stdout": "",

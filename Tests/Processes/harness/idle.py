@@ -12,6 +12,7 @@ import os
 import threading
 import time
 
+#: The polling interval, in seconds.
 STEP = 0.01
 #: A process that is never idle must not make its test hang.
 TIMEOUT_SECONDS = 60
@@ -22,6 +23,7 @@ def is_busy(pid):
     try:
         for thread in os.listdir(f"/proc/{pid}/task"):
             with open(f"/proc/{pid}/task/{thread}/stat", "rb") as file:
+                # The state follows the thread's name, which is in parentheses. R is runnable, and D is waiting for I/O.
                 if file.read().rpartition(b") ")[2][:1] in b"RD" and int(thread) != threading.get_native_id():
                     return True
     except OSError:

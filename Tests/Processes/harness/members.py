@@ -34,8 +34,8 @@ class Member(Server):
         #: The port that the other members use. It can belong to a proxy (see network.py).
         self.advertised_port = cluster.network.proxy(self) if cluster.network else self.peer_port
         self.peer_host = "127.0.0.1"
-        self.initial = []
-        #: The credentials of `ask`.
+        self.initial = []  # the --initial-cluster flags, which `Cluster.introduce` sets
+        #: The gRPC metadata that `ask` sends, such as an auth token.
         self.metadata = None
         self._channel = None
 
@@ -140,6 +140,7 @@ class Cluster:
         at_end(self.close)
 
     def create(self, kind):
+        """Makes a Member with a unique name, without adding it to the cluster or starting it."""
         self.created += 1
         return Member(kind, f"m{self.created}-{kind}", self)
 
@@ -176,18 +177,22 @@ class Cluster:
 
         def find():
             replies = {member: reply for member in among or self.running if (reply := member.status())}
+            # A deposed leader may still claim to lead, so a majority of voters must name it in the same term.
             for member, reply in replies.items():
-                own = reply.header.member_id
-                agree = [
-                    one for one, other in replies.items() if (other.leader, other.raftTerm) == (own, reply.raftTerm)
+                member_id = reply.header.member_id
+                supporters = [
+                    one
+                    for one, other in replies.items()
+                    if (other.leader, other.raftTerm) == (member_id, reply.raftTerm)
                 ]
-                if reply.leader == own and 2 * sum(not one.is_learner for one in agree) > len(self.voters):
+                if reply.leader == member_id and 2 * sum(not one.is_learner for one in supporters) > len(self.voters):
                     return member
             return None
 
         return wait_for(find, "a leader")
 
     def followers(self):
+        """Waits for a leader, and returns the other running voters."""
         leader = self.leader()
         return [member for member in self.running if member is not leader and not member.is_learner]
 

@@ -12,6 +12,7 @@ import pytest
 from harness.servers import CHECKOUT, ETCDCTL, PROGRAMS
 
 IS_CI = bool(os.environ.get("CI"))
+#: A command prefix that creates new network and mount namespaces.
 UNSHARE = ["unshare", "--net", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"])]
 
 
@@ -24,6 +25,7 @@ def require(condition, what):
 
 @functools.cache
 def succeeds(*command):
+    """Whether the command is installed and exits with status 0."""
     return (
         bool(shutil.which(command[0]))
         and subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True).returncode == 0

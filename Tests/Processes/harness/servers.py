@@ -92,11 +92,13 @@ def wanted_seeds(default, most):
     return min(int(os.environ.get("ETCD_TEST_SEEDS", default)), most), int(os.environ.get("ETCD_TEST_FIRST_SEED", "1"))
 
 
+#: No message size limits, a separate connection per channel, fast reconnects and no automatic retries.
 GRPC_OPTIONS = [
     ("grpc.max_receive_message_length", -1),
     ("grpc.max_send_message_length", -1),
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.initial_reconnect_backoff_ms", 20),
+    # Despite its name, gRPC uses this as the minimum timeout for a connection attempt.
     ("grpc.min_reconnect_backoff_ms", 5000),
     ("grpc.max_reconnect_backoff_ms", 50),
     ("grpc.enable_retries", 0),
@@ -142,6 +144,7 @@ _scopes = []
 
 @contextlib.contextmanager
 def scope(version=""):
+    """Opens a nested Scope, which is the current one until the block exits."""
     with Scope(version) as new:
         _scopes.append(new)
         new.callback(_scopes.pop)
@@ -173,16 +176,16 @@ def free_ports(count):
         if port in TUTORIAL_PORTS:
             continue
         holder = socket.socket()
-        mark = socket.socket(socket.AF_UNIX)
+        reservation = socket.socket(socket.AF_UNIX)
         try:
             # This abstract socket tells other tests that the port is taken, even while its server is stopped.
-            mark.bind(f"\0etcd-test-port-{port}")
+            reservation.bind(f"\0etcd-test-port-{port}")
             holder.bind(("127.0.0.1", port))
             holders.append(holder)
-            at_end(mark.close)
+            at_end(reservation.close)
         except OSError:
             holder.close()
-            mark.close()
+            reservation.close()
     ports = [holder.getsockname()[1] for holder in holders]
     for holder in holders:
         holder.close()
@@ -191,13 +194,13 @@ def free_ports(count):
 
 def certificates():
     """Runs certificates.sh and returns its directory. Adds list.crl, a revocation list for tests to change."""
-    folder = tempfile.mkdtemp(prefix="certificates-", dir=work_directory())
+    directory = tempfile.mkdtemp(prefix="certificates-", dir=work_directory())
     done = subprocess.run(
-        ["bash", CERTIFICATES_SCRIPT, folder], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        ["bash", CERTIFICATES_SCRIPT, directory], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
     )
     assert done.returncode == 0, f"openssl could not create the certificates:\n{done.stdout}"
-    shutil.copy(os.path.join(folder, "empty.der"), os.path.join(folder, "list.crl"))
-    return folder
+    shutil.copy(os.path.join(directory, "empty.der"), os.path.join(directory, "list.crl"))
+    return directory
 
 
 #: A prefix for commands that kills the server when this script ends for any reason. (Python's own way to do that needs
@@ -226,6 +229,7 @@ class Server:
         self.under = []
         #: The value of --cluster-version for our server. Empty or None to start it without one.
         self.version = current_scope().version
+        # The port that tests connect to. `start` changes it to the proxy's if there is one.
         self.port = self.client_port
         at_end(self.kill)
         current_scope().servers.append(self)
@@ -243,6 +247,7 @@ class Server:
 
     def spawn(self):
         """Starts the process without waiting for it."""
+        # The server would read the tests' ETCD variables as configuration.
         environment = {key: value for key, value in os.environ.items() if not key.startswith("ETCD")}
         if (
             self.kind == "ours"
@@ -273,6 +278,7 @@ class Server:
         return self
 
     def wait_until_ready(self, patience=120):
+        """Waits up to `patience` seconds for the server to answer a read. Fails early if the process exits."""
         deadline = time.monotonic() + patience
         while True:
             with self.direct_channel() as channel:
@@ -281,15 +287,16 @@ class Server:
                     channel.unary_unary(RANGE)(b"\x0a\x01\x00\x18\x01", timeout=5, wait_for_ready=True)
                     return
                 except grpc.RpcError as error:
-                    last = error
+                    last_error = error
                     if "user name is empty" in (error.details() or ""):
                         return  # the server works, but requires authentication
             if self.process.poll() is not None or time.monotonic() > deadline:
                 raise RuntimeError(
-                    f"{self.label} does not serve (status {self.process.poll()}, {last.code()}):\n" + self.tail()
+                    f"{self.label} does not serve (status {self.process.poll()}, {last_error.code()}):\n" + self.tail()
                 )
 
     def tail(self, count=15):
+        """The last lines of the server's log."""
         with open(self.log, errors="replace") as log:
             return "".join(log.readlines()[-count:])
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 from harness.servers import BUILT, CHECKOUT, program
 
-#: The folder of each test target.
+#: The directory of each test target.
 MODULES = {
-    name: Path(CHECKOUT, folder)
-    for name, folder in re.findall(
+    name: Path(CHECKOUT, directory)
+    for name, directory in re.findall(
         r'(?s)\.testTarget\(\s*name: "(\w+)".*?path: "(.*?)"', Path(CHECKOUT, "Package.swift").read_text()
     )
 }
@@ -36,6 +36,7 @@ def run_swift_tests(pattern, *options, **variables):
         text=True,
         errors="replace",
     )
+    # Leave out the progress lines, so that failures stand out.
     print(
         *(line for line in done.stdout.splitlines() if not re.search(r" (started|passed after \S+ seconds)\.$", line)),
         sep="\n",

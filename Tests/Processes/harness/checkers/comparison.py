@@ -32,6 +32,8 @@ from harness.workloads.workload import BARRIER, BARRIER_ID, Call, Check, Close, 
 PATIENCE = 60 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
 #: How often etcd serves watchers that are catching up on old revisions: 100 ms, plus a margin.
 CATCH_UP_INTERVAL = 0.13
+#: The size of the checksum at the end of a snapshot.
+SHA256_BYTES = 32
 
 
 class Difference(Exception):
@@ -42,19 +44,20 @@ class WatchCall:
     """A watch stream to one server, with all responses in order."""
 
     def __init__(self, channel, metadata=None):
-        self.outgoing = queue.SimpleQueue()
+        self.outgoing = queue.SimpleQueue()  # encoded requests; None closes the sending side
         self.condition = threading.Condition()
-        self.by_watcher = collections.defaultdict(list)
-        self.compared = collections.Counter()
-        self.replies = 0
-        self.total = 0
-        self.barrier = 0
-        self.changed = time.monotonic()
-        self.ended = None
+        self.by_watcher = collections.defaultdict(list)  # watch ID: its encoded responses
+        self.compared = collections.Counter()  # watch ID: how many of them have been compared
+        self.replies = 0  # responses without events
+        self.total = 0  # those responses, plus all events
+        self.barrier = 0  # the revision of the latest barrier event
+        self.changed = time.monotonic()  # when the latest response arrived
+        self.ended = None  # the stream's final status
         self.call = channel.stream_stream(METHODS["Watch"].path)(iter(self.outgoing.get, None), metadata=metadata)
         threading.Thread(target=self.read, daemon=True).start()
 
     def read(self):
+        """Collects responses on a background thread until the stream ends."""
         status = "ended normally"
         try:
             for raw in self.call:
@@ -117,6 +120,7 @@ class Side:
         return self.stubs[path]
 
     def begin(self, call):
+        """Starts a unary call, and returns a future for `finish`."""
         return self.stub(call.path).future(call.bytes, timeout=60, metadata=call.metadata or self.work.call_metadata)
 
     @staticmethod
@@ -237,9 +241,11 @@ class Coverage:
         self.compares = collections.Counter()
         self.errors = collections.Counter()
         self.events = collections.Counter()
+        # Byte-identical replies, and lists of watch responses that matched after regrouping or exactly.
         self.identical = self.regrouped = self.lists = 0
 
     def request(self, message):
+        """Counts the fields that are set in a request and its nested messages."""
         name = message.DESCRIPTOR.name
         for field, value in message.ListFields():
             self.options[f"{name}.{field.name}"] += 1
@@ -255,7 +261,7 @@ class Coverage:
                 self.options[f"WatchCreateRequest.filters={kind}"] += 1
 
     def response(self, response):
-        """A watch response."""
+        """Counts a watch response's events, cancellation or progress notification."""
         for event in response.events:
             self.events[("PUT", "DELETE")[event.type] + (" with prev_kv" if event.HasField("prev_kv") else "")] += 1
         if response.canceled:
@@ -268,19 +274,21 @@ class Coverage:
         """What a long run of `Workload` must cover, and these runs have not."""
         options = [f"{name}.{field.name}" for name in self.REQUESTS for field in getattr(pb, name).DESCRIPTOR.fields]
         options += ["WatchCreateRequest.filters=0", "WatchCreateRequest.filters=1"]
+        # The API has 3 sort orders, 5 sort targets, 5 compare targets and 4 compare operators.
         sorts = [(order, target) for order in range(3) for target in range(5) if order or target]
         compares = [(target, result) for target in range(5) for result in range(4)]
         events = ["PUT", "DELETE", "PUT with prev_kv", "DELETE with prev_kv", "progress"]
         missing = []
-        for what, wanted, met in (
+        for what, required, counts in (
             ("methods", self.CALLS, self.calls),
             ("options", options, self.options),
             ("sorts", sorts, self.sorts),
             ("compares", compares, self.compares),
             ("kinds of event", events, self.events),
         ):
-            missing += [f"{what}: {one}" for one in wanted if not met[one]]
+            missing += [f"{what}: {one}" for one in required if not counts[one]]
         missing += [f"errors: {text}" for text in self.ERRORS if not any(seen.startswith(text) for seen in self.errors)]
+        # Regrouping is only acceptable while it's rare. Three cases are allowed however short the run is.
         if self.regrouped > 3 + self.lists // differences.LISTS_PER_REGROUPING:
             missing.append(
                 f"watch responses: old events are grouped differently in {self.regrouped} lists, "
@@ -290,15 +298,18 @@ class Coverage:
 
 
 class Run:
-    """A run with one seed and two servers."""
+    """Runs one seeded workload against two servers.
+
+    It stops after `allowed` differences. `make` is the Workload class, and `compacts` says whether it may compact.
+    """
 
     def __init__(self, kinds, seed, coverage, flags=(), allowed=1, compacts=True, make=Workload):
         self.seed = seed
         self.coverage = coverage
         self.allowed = allowed
-        self.found = []
-        self.starts = {}
-        self.creations = collections.Counter()
+        self.found = []  # a report for each difference
+        self.starts = {}  # (stream, watch ID): the start revision of each watcher that has had this ID
+        self.creations = collections.Counter()  # (stream, watch ID): how many of those the workload knows about
         self.work = make(seed, compacts)
         # Disk syncs do not affect the replies, so etcd runs without them.
         self.servers = [
@@ -327,6 +338,7 @@ class Run:
         self.coverage.calls[call.name] += 1
         if call.request is not None:
             self.coverage.request(call.request)
+        # A successful reply is bytes, and an error is a string.
         a, b = self.replies(call)
         if isinstance(a, str):
             self.coverage.errors[a] += 1
@@ -368,6 +380,7 @@ class Run:
             time.sleep(0.01)
 
     def compare(self, call, a, b):
+        """Compares two replies whose bytes differ, after masking the accepted differences."""
         one, other = (call.method.response.FromString(raw) for raw in (a, b))
         for message in (one, other):
             differences.mask(message)
@@ -378,6 +391,8 @@ class Run:
             self.differ(call, a, b)
 
     def differ(self, call, a, b):
+        """Records that the servers gave these different replies to a call."""
+
         def text(reply):
             return reply if isinstance(reply, str) else show(call.method.response.FromString(reply))
 
@@ -385,6 +400,7 @@ class Run:
         self.record_difference(f"{call.name} {request}", text(a), text(b))
 
     def record_difference(self, what, a, b):
+        """Records a difference, and raises Difference once there are `allowed` of them."""
         report = (
             f"seed {self.seed}, step {self.step}: {what}\n    {self.servers[0].label:5} {a}\n"
             f"    {self.servers[1].label:5} {b}"
@@ -401,12 +417,13 @@ class Run:
             side.streams.append(WatchCall(side.channel, self.work.stream_metadata))
 
     def send(self, step):
+        """Sends a watch request to both servers, and waits for the responses that the step expects."""
         self.coverage.request(step.request)
         pair = [side.streams[step.stream] for side in self.sides]
-        wanted = [stream.replies + (step.waits != "nothing") for stream in pair]
+        expected_replies = [stream.replies + (step.waits != "nothing") for stream in pair]
         for stream in pair:
             stream.outgoing.put(step.request.SerializeToString())
-        for side, stream, count in zip(self.sides, pair, wanted):
+        for side, stream, count in zip(self.sides, pair, expected_replies):
             if not stream.wait(lambda: stream.replies >= count or stream.ended):
                 self.record_difference(
                     f"watch stream {step.stream}: {show(step.request)}",
@@ -419,13 +436,16 @@ class Run:
                     "",
                     f"{side.server.label} ended it: {stream.ended}",
                 )
+
+        # Nothing marks the end of historical events. Wait until both streams have received the same amount and have
+        # been silent for a catch-up interval.
         if step.waits == "past":
             deadline = time.monotonic() + PATIENCE
             while time.monotonic() < deadline:
-                still = min(time.monotonic() - stream.changed for stream in pair)
-                if still > CATCH_UP_INTERVAL and pair[0].total == pair[1].total:
+                silent_seconds = min(time.monotonic() - stream.changed for stream in pair)
+                if silent_seconds > CATCH_UP_INTERVAL and pair[0].total == pair[1].total:
                     break
-                time.sleep(max(0.005, CATCH_UP_INTERVAL - still))
+                time.sleep(max(0.005, CATCH_UP_INTERVAL - silent_seconds))
         if step.request.WhichOneof("request_union") != "create_request":
             return
         # The watcher got the ID for which there is now one more creation than we have recorded.
@@ -526,6 +546,7 @@ class Run:
         if not thorough:
             revisions = self.work.random.sample(revisions, min(3, len(revisions)))
         elif len(revisions) > 400:
+            # Bound the work: keep the first and last 100 revisions, and an evenly spaced sample of the rest.
             revisions = (
                 revisions[:100] + revisions[100 : -100 : max(1, (len(revisions) - 200) // 200)] + revisions[-100:]
             )
@@ -537,6 +558,7 @@ class Run:
                 self.both(Call("Range", pb.RangeRequest(revision=revision, keys_only=thorough, **everything)))
 
     def finish(self):
+        """Compares the whole store before and after a compaction, then fragmented events and the known differences."""
         self.settle()
         self.check(thorough=True)
         self.compare_files()
@@ -560,20 +582,20 @@ class Run:
             )
             parts = [pb.SnapshotResponse.FromString(part) for part in parts]
             data = b"".join(part.blob for part in parts)
-            if hashlib.sha256(data[:-32]).digest() != data[-32:] or parts[-1].remaining_bytes != 0:
+            if hashlib.sha256(data[:-SHA256_BYTES]).digest() != data[-SHA256_BYTES:] or parts[-1].remaining_bytes != 0:
                 self.record_difference(
                     "Snapshot", "a file and its SHA-256", f"{side.server.label} sends {len(data)} bytes that are not"
                 )
-            self.compare_remainders(side, parts, len(data) - 32)
-            files.append(boltfile.contents(data[:-32]))
+            self.compare_remainders(side, parts, len(data) - SHA256_BYTES)
+            files.append(boltfile.contents(data[:-SHA256_BYTES]))
             # The hashes of two servers may differ (see differences.py), but each must match the server's own file.
             self.coverage.calls["Hash"] += 1
             reply = side.ask("Hash", pb.HashRequest())
-            wanted = boltfile.hash_of_all(files[-1])
-            if isinstance(reply, str) or reply.hash != wanted:
+            expected_hash = boltfile.hash_of_all(files[-1])
+            if isinstance(reply, str) or reply.hash != expected_hash:
                 self.record_difference(
                     "Hash",
-                    f"{wanted}, which is the hash of the content of the snapshot",
+                    f"{expected_hash}, which is the hash of the content of the snapshot",
                     f"{side.server.label}: {reply}",
                 )
         if not self.differs_in_file:
@@ -601,9 +623,9 @@ class Run:
         """Checks known differences: each server must give exactly its own expected reply."""
         for case in differences.CASES:
             for side, server in zip(self.sides, self.servers):
-                right = case.ours if server.kind == "ours" else case.real
+                expected = case.ours if server.kind == "ours" else case.real
                 reply = case.ask(side)
-                if reply != right:
+                if reply != expected:
                     self.record_difference(
                         f"{case.name} ({case.why})", f"{case.real} or {case.ours}", f"{server.label}: {reply}"
                     )
@@ -613,6 +635,7 @@ class Run:
         wait_idle(0.3, *(server.pid for server in self.servers), os.getpid())
 
     def take(self, step):
+        """Executes one workload step on both servers."""
         {
             Call: self.both,
             Open: lambda _: self.open(),

@@ -18,21 +18,22 @@ def check_hashes(cluster, revision):
     """C1: compares the hashes of all members when they have reached this revision."""
 
     def hashes():
-        found = {}
+        """Each voter's (hash, compacted revision), or None if one of them can't answer yet."""
+        by_member = {}
         for member in cluster.voters:
             try:
                 reply = member.ask("HashKV", pb.HashKVRequest(revision=revision))
             except grpc.RpcError:
                 return None
-            found[member.name] = (reply.hash, reply.compact_revision)
-        return found
+            by_member[member.name] = (reply.hash, reply.compact_revision)
+        return by_member
 
-    found = wait_for(hashes, f"the hashes of all members at revision {revision}")
+    by_member = wait_for(hashes, f"the hashes of all members at revision {revision}")
     try:
         # A member can still be about to apply a compaction.
         wait_for(lambda: (now := hashes()) and len(set(now.values())) == 1, "equal hashes", patience=PATIENCE / 4)
     except AssertionError:
-        raise AssertionError(f"C1: the hashes and compacted revisions differ at revision {revision}: {found}")
+        raise AssertionError(f"C1: the hashes and compacted revisions differ at revision {revision}: {by_member}")
 
 
 def check_events(load, last):
@@ -52,6 +53,7 @@ def check_events(load, last):
         raise AssertionError(f"C2: {error}: {states}")
     for watcher in watchers.values():
         watcher.stop()
+    # Merge what the watchers saw into one history, and check each against it. An event's first field is its revision.
     expected = all_events(watchers.values(), last)
     for member, watcher in watchers.items():
         if watcher.error:
@@ -75,6 +77,7 @@ def all_events(watchers, last):
         own = {}
         for event in watcher.events:
             own.setdefault(event[0], []).append(event)
+        # The right operand wins, so earlier watchers take precedence.
         revisions = own | revisions
     return [event for revision in sorted(revisions) if revision <= last for event in revisions[revision]]
 
@@ -86,10 +89,11 @@ def check_histories(clients):
         for key, operation in client.history:
             histories.setdefault(key, []).append(operation)
     for key, history in histories.items():
-        if reply := contradiction(history):
-            near = [one for one in history if one.end > reply.begin - 0.5 and one.begin < reply.end]
-            lines = "".join(f"\n      {one}" for one in sorted(near, key=lambda one: one.begin)[-20:])
+        if unexplained := contradiction(history):
+            # For context, show up to 20 operations that overlap the failing one or the half second before it.
+            nearby = [one for one in history if one.end > unexplained.begin - 0.5 and one.begin < unexplained.end]
+            lines = "".join(f"\n      {one}" for one in sorted(nearby, key=lambda one: one.begin)[-20:])
             raise AssertionError(
-                f"C3: {key} is not linearizable: nothing explains the reply of {reply}\n"
+                f"C3: {key} is not linearizable: nothing explains the reply of {unexplained}\n"
                 f"   among these operations:{lines}"
             )

@@ -74,6 +74,7 @@ def mask_entry(path, value, differs, restarted=False):
 # the order of such keys depends on its library. We compare groups of equal keys as sets. If `limit` ends the list in
 # the middle of a group, we compare only the number of keys in it.
 
+#: The KeyValue field for each sort target. Target 0 sorts by key, which has no ties.
 SORT_FIELD = {1: "version", 2: "create_revision", 3: "mod_revision", 4: "value"}
 
 
@@ -87,15 +88,20 @@ def equal_except_for_ties(request, a, b):
     if field == "value" and request.keys_only:
         # The response does not contain the values that determined the order, so only the set of keys can be compared.
         return a.more or sorted(kv.key for kv in a.kvs) == sorted(kv.key for kv in b.kvs)
+    # The sort field must have the same sequence of values in both responses.
     values = [getattr(kv, field) for kv in a.kvs]
     if values != [getattr(kv, field) for kv in b.kvs]:
         return False
+
+    # Group the keys by that value. Each group must match, except for a last one that the limit may have truncated.
     groups = {}
     for side, reply in ((0, a), (1, b)):
         for kv in reply.kvs:
             groups.setdefault(getattr(kv, field), ([], []))[side].append(kv.SerializeToString())
-    cut = values[-1] if a.more else None
-    return all(sorted(one) == sorted(other) or (a.more and value == cut) for value, (one, other) in groups.items())
+    truncated_value = values[-1] if a.more else None
+    return all(
+        sorted(one) == sorted(other) or (a.more and value == truncated_value) for value, (one, other) in groups.items()
+    )
 
 
 def range_pairs(request, a, b):
@@ -127,12 +133,12 @@ def mask_ties(request, a, b):
         pairs = range_pairs(request, a, b) or []
     else:
         return 0
-    forgiven = 0
+    masked_count = 0
     for request_part, one, other in pairs:
         if one != other and equal_except_for_ties(request_part, one, other):
             del one.kvs[:], other.kvs[:]
-            forgiven += 1
-    return forgiven
+            masked_count += 1
+    return masked_count
 
 
 # ---- How old events are grouped into responses ----------------------------------------------------------
@@ -149,10 +155,10 @@ LISTS_PER_REGROUPING = 20
 
 def joined(raws):
     """Merges watch responses that were split between revisions, and clears the store's revision in their headers."""
-    whole = []
+    merged = []
     for raw in raws:
         response = pb.WatchResponse.FromString(raw)
-        last = whole[-1] if whole else None
+        last = merged[-1] if merged else None
         if response.events:
             response.header.revision = 0
         if (
@@ -164,8 +170,8 @@ def joined(raws):
             last.events.extend(response.events)
             last.fragment = response.fragment
         else:
-            whole.append(response)
-    return whole
+            merged.append(response)
+    return merged
 
 
 # ---- NOT TESTED -----------------------------------------------------------------------------------------
@@ -205,11 +211,13 @@ def responses(messages):
 
 
 def progress_and_future(side):
+    """Requests progress on a stream whose watcher starts at a revision far in the future."""
     create = pb.WatchCreateRequest(key=b"case", start_revision=1 << 60)
     return responses(side.watch({"create_request": create}, {"progress_request": pb.WatchProgressRequest()}))
 
 
 def progress_after_compaction(side):
+    """Requests progress on a stream with one live watcher and one that starts at a compacted revision."""
     for _ in range(2):
         revision = side.ask("Put", pb.PutRequest(key=b"other")).header.revision
     side.ask("Compact", pb.CompactionRequest(revision=revision))
@@ -440,4 +448,5 @@ def only_errors(text):
         text,
         flags=re.MULTILINE | re.DOTALL,
     )
+    # Keep each "Error:" line, and drop the advice that follows it.
     return re.sub(r"^(Error: .*\n)(?:(?!Error: ).*\n)*", r"\1", text, flags=re.MULTILINE)

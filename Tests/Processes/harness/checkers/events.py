@@ -34,8 +34,8 @@ class Watcher(threading.Thread):
         self.prev = prev
         self.slip = slip
         self.events = []  # (revision, key, value or None, previous value or None)
-        self.seen = 0
-        self.resumed = 0
+        self.seen = 0  # the revision of the latest event
+        self.resumed = 0  # the number of reconnections
         self.stopping = False
         self.error = self.call = None
 
@@ -54,12 +54,14 @@ class Watcher(threading.Thread):
             time.sleep(0.01)
 
     def requests(self, ended):
+        """Yields the request that resumes after the latest event, then keeps the stream open until `ended` is set."""
         start = max(1, self.seen + 1 + (self.slip if self.seen else 0))
         request = pb.WatchCreateRequest(key=self.key, range_end=self.end, prev_kv=self.prev, start_revision=start)
         yield pb.WatchRequest(create_request=request).SerializeToString()
         ended.wait()
 
     def receive(self):
+        """Records events until the stream fails or the server cancels the watcher."""
         for raw in self.call:
             response = pb.WatchResponse.FromString(raw)
             if response.canceled:
@@ -77,6 +79,7 @@ class Watcher(threading.Thread):
 
     def stop(self):
         self.stopping = True
+        # The thread may be just about to open another stream, so keep canceling until it exits.
         while self.is_alive():
             if self.call:
                 self.call.cancel()
@@ -121,17 +124,21 @@ def check_single_writes(at):
 
 
 def brief(changes):
+    """Truncates the values for an error message."""
     return changes and {key: value and value[:20] for key, value in changes.items()}
 
 
 def compare(who, expected, seen, previous=False):
     """K4: compares the expected events of a watcher with those it received."""
     for index in range(max(len(expected), len(seen))):
-        one, other = (part[index] if index < len(part) else None for part in (expected, seen))
-        if one is None or other is None or one[:3] != other[:3]:
-            raise AssertionError(f"K4: {who}: event {index} should be {str(one)[:100]}, but is {str(other)[:100]}")
-        if previous and other[3] is not None and one[3] != other[3]:
+        expected_event, actual = (part[index] if index < len(part) else None for part in (expected, seen))
+        # An event is (revision, key, value, previous value). The last is only compared on request, if it was sent.
+        if expected_event is None or actual is None or expected_event[:3] != actual[:3]:
             raise AssertionError(
-                f"K4: {who}: the value before {str(one)[:80]} was {str(one[3])[:40]}, "
-                f"but the event contains {str(other[3])[:40]}"
+                f"K4: {who}: event {index} should be {str(expected_event)[:100]}, but is {str(actual)[:100]}"
+            )
+        if previous and actual[3] is not None and expected_event[3] != actual[3]:
+            raise AssertionError(
+                f"K4: {who}: the value before {str(expected_event)[:80]} was {str(expected_event[3])[:40]}, "
+                f"but the event contains {str(actual[3])[:40]}"
             )

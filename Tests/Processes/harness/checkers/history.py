@@ -28,7 +28,7 @@ from typing import NamedTuple
 
 from harness.api import pb, show
 
-#: The filter that excludes the events of a type: NOPUT and PUT are both 0, NODELETE and DELETE are both 1.
+#: Event types. The watch filters that exclude them, NOPUT and NODELETE, have the same numbers.
 PUT = 0
 DELETE = 1
 
@@ -58,6 +58,7 @@ class History:
         self.last = last
         self.events = []
         self.changes = collections.defaultdict(list)  # key: its events
+        # Replay the changes to derive the full events that a correct server would send.
         for revision, key, value, _ in events:
             before = self.at(key, revision - 1)
             event = pb.Event(type=DELETE, kv=pb.KeyValue(key=key, mod_revision=revision), prev_kv=before)
@@ -107,10 +108,13 @@ class History:
             if contains(request, event.kv.key) and event.type not in request.filters
         )
         check_order(watch)
+
+        # `upcoming` is the next event that the watch must receive, and it's up to date through revision `reached`.
         upcoming = next(expected, None)
         reached = request.start_revision - 1
         for response, compacted in watch.responses:
             if response.canceled:
+                # A client must have requested this compaction, and it must have removed the next revision.
                 if not reached + 1 < response.compact_revision <= compacted:
                     raise AssertionError(
                         f"W8: {show(request)} has all events up to revision {reached}, and ends with {show(response)}"
@@ -126,6 +130,7 @@ class History:
                         f"W2: {show(request)} received a part of revision {reached}, without {show(upcoming)}"
                     )
             elif not response.created:
+                # A progress notification must neither go backward nor pass an event that's still undelivered.
                 skips_event = upcoming and upcoming.kv.mod_revision <= response.header.revision
                 if response.header.revision < reached or skips_event:
                     raise AssertionError(
@@ -147,28 +152,29 @@ def check_order(watch):
 def check_event(request, event, expected, compacted):
     """W3, W4, W6 and W7: a received event matches the next one in the history."""
 
-    def wrong(rule):
+    def violation(rule):
         return AssertionError(
             f"{rule}: {show(request)} received {show(event)} instead of {expected and show(expected)}"
         )
 
     if not contains(request, event.kv.key) or event.type in request.filters:
-        raise wrong("W3")
+        raise violation("W3")
     if not expected or identity(event) != identity(expected):
-        raise wrong("W4")
+        raise violation("W4")
     if event.type != expected.type or event.kv.value != expected.kv.value:
-        raise wrong("W4")
+        raise violation("W4")
     if event.kv != expected.kv:
-        raise wrong("W6")
+        raise violation("W6")
     if event.HasField("prev_kv"):
         if not request.prev_kv or event.prev_kv != expected.prev_kv:
-            raise wrong("W7")
+            raise violation("W7")
     elif request.prev_kv and expected.HasField("prev_kv") and event.kv.mod_revision > compacted:
-        raise wrong("W7")
+        raise violation("W7")
 
 
 def check_revisions(replies):
     """H2: revisions never go backward in real time. Each reply is (request time, reply time, revision)."""
+    # Visit the requests in the order they began, tracking the highest revision among those that had already ended.
     by_end = collections.deque(sorted(replies, key=lambda reply: reply[1]))
     highest = 0
     for begin, _, revision in sorted(replies):

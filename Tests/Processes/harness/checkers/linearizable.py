@@ -89,10 +89,14 @@ def contradiction(history):
     tried = {(0, None)}
     furthest = 0
     while states:
+        # Search depth first. We're done once every operation that got a reply has a position in the order.
         finished, value = states.pop()
         if finished & replied == replied:
             return None
         furthest = max(furthest, finished & replied, key=int.bit_count)
+
+        # Try each operation that could come next. Unanswered ones that differ only in their times (the first two
+        # fields) are interchangeable, so we only try the first.
         without_reply = set()
         for number in next_operations(operations, finished):
             operation = operations[number]
@@ -106,6 +110,8 @@ def contradiction(history):
                 if state not in tried and (operation.end < NEVER or after != value):
                     tried.add(state)
                     states.append(state)
+
+    # No order works. Take the attempt that explained the most replies, and blame the earliest reply that it left out.
     return min(
         (operations[number] for number in range(len(operations)) if replied & ~furthest & 1 << number),
         key=lambda one: one.end,

@@ -13,22 +13,24 @@ def request(port, path, body=None, context=None, **headers):
     """Returns the status, body and headers of an HTTP response. A `body` is posted as JSON."""
     data = None if body is None else json.dumps(body).encode()
     scheme = "https" if context else "http"
-    wanted = urllib.request.Request(
+    http_request = urllib.request.Request(
         f"{scheme}://127.0.0.1:{port}{path}", data, {key.replace("_", "-"): value for key, value in headers.items()}
     )
     try:
-        with urllib.request.urlopen(wanted, timeout=20, context=context) as reply:
+        with urllib.request.urlopen(http_request, timeout=20, context=context) as reply:
             return reply.status, reply.read().decode(), reply.headers
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode(), error.headers
 
 
 def put(server, value="v", key="k"):
-    words = {"key": base64.b64encode(key.encode()).decode(), "value": base64.b64encode(value.encode()).decode()}
-    return request(server.port, "/v3/kv/put", words)
+    """Puts a key through the JSON gateway."""
+    body = {"key": base64.b64encode(key.encode()).decode(), "value": base64.b64encode(value.encode()).decode()}
+    return request(server.port, "/v3/kv/put", body)
 
 
 def metric(server, name):
+    """A Prometheus metric's value, summed over all its labels."""
     return sum(
         float(value) for value in re.findall(rf"^{name}(?:{{.*}})? (\S+)$", request(server.port, "/metrics")[1], re.M)
     )
@@ -52,20 +54,21 @@ def read_frames(connection, patience):
 
     The list ends with None if the server closes the connection.
     """
-    found = []
-    rest = b""
-    end = time.monotonic() + patience
-    while (left := end - time.monotonic()) > 0:
+    frames = []
+    buffer = b""
+    deadline = time.monotonic() + patience
+    while (left := deadline - time.monotonic()) > 0:
         connection.settimeout(left)
         try:
-            rest += (part := connection.recv(65536))
+            buffer += (chunk := connection.recv(65536))
         except TimeoutError:
             break
         except OSError:
-            part = b""
-        if not part:
-            return found + [None]
-        while len(rest) >= 9 and len(rest) >= 9 + (length := int.from_bytes(rest[:3], "big")):
-            found.append((rest[3], rest[4], rest[9 : 9 + length]))
-            rest = rest[9 + length :]
-    return found
+            chunk = b""
+        if not chunk:
+            return frames + [None]
+        # Consume the complete frames. The 9-byte header holds the length (3 bytes), type, flags and stream ID (4).
+        while len(buffer) >= 9 and len(buffer) >= 9 + (length := int.from_bytes(buffer[:3], "big")):
+            frames.append((buffer[3], buffer[4], buffer[9 : 9 + length]))
+            buffer = buffer[9 + length :]
+    return frames

@@ -26,4 +26,6 @@ START = PREFACE + SETTINGS
 
 def get(stream, path, flags=END_HEADERS | END_STREAM):
     """The HEADERS frame of a GET request. Without END_STREAM, the request stays open."""
+    # In HPACK, 0x82 is `:method: GET` and 0x86 is `:scheme: http`. 0x04 (`:path`) and 0x01 (`:authority`) are each
+    # followed by a length and a literal value.
     return frame(HEADERS, flags, stream, b"\x82\x86\x04" + bytes([len(path)]) + path + b"\x01\x01x")

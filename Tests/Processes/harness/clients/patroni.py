@@ -27,57 +27,58 @@ bootstrap:
 postgresql:
   listen: "127.0.0.1:{port}"
   connect_address: "127.0.0.1:{port}"
-  data_dir: {folder}/data
+  data_dir: {directory}/data
   bin_dir: {programs}
   pg_hba: [host all all 127.0.0.1/32 trust, host replication all 127.0.0.1/32 trust]
   authentication: {{superuser: {{username: postgres, password: p}}, replication: {{username: copier, password: p}}}}
-  parameters: {{unix_socket_directories: {folder}, shared_buffers: 16MB, fsync: "off"}}
+  parameters: {{unix_socket_directories: {directory}, shared_buffers: 16MB, fsync: "off"}}
 """
 
 
 class Database:
     """One PostgreSQL server, which Patroni starts and configures."""
 
-    def __init__(self, name, folder, cluster, api_name):
+    def __init__(self, name, directory, cluster, api_name):
         self.port, self.api = free_ports(2)
-        self.folder = os.path.join(folder, name)
-        os.mkdir(self.folder)
+        self.directory = os.path.join(directory, name)
+        os.mkdir(self.directory)
         self.programs = (
             subprocess.run(["pg_config", "--bindir"], capture_output=True, text=True).stdout.strip()
             if shutil.which("pg_config")
             else max(entry.path for entry in os.scandir("/usr/lib/postgresql")) + "/bin"
         )
-        settings = os.path.join(self.folder, "patroni.yml")
-        with open(settings, "w") as file:
+        config_path = os.path.join(self.directory, "patroni.yml")
+        with open(config_path, "w") as file:
             file.write(
                 SETTINGS.format(
                     name=name,
                     api=self.api,
                     port=self.port,
-                    folder=self.folder,
+                    directory=self.directory,
                     programs=self.programs,
                     api_name=api_name,
                     hosts=[member.address for member in cluster.members],
                 )
             )
-        shutil.chown(self.folder, ACCOUNT, ACCOUNT)
-        log = Path(self.folder, "log")
+        shutil.chown(self.directory, ACCOUNT, ACCOUNT)
+        log = Path(self.directory, "log")
         with open(log, "w") as file:
             self.process = subprocess.Popen(
                 ["setpriv", f"--reuid={ACCOUNT}", f"--regid={ACCOUNT}", "--clear-groups"]
                 + KILLED_WITH_SCRIPT
-                + ["/usr/bin/python3", "-m", "patroni", settings],
+                + ["/usr/bin/python3", "-m", "patroni", config_path],
                 stdout=file,
                 stderr=file,
-                cwd=self.folder,
+                cwd=self.directory,
                 start_new_session=True,
-                env={"PATH": os.environ["PATH"], "PYTHONPATH": f"{folder}/packages", "LC_ALL": "C.UTF-8"},
+                env={"PATH": os.environ["PATH"], "PYTHONPATH": f"{directory}/packages", "LC_ALL": "C.UTF-8"},
             )
         # pytest shows this only after a failure.
         at_end(lambda: print(f"---- {name}\n{log.read_text()[-3000:]}"))
         at_end(self.kill)
 
     def is_in_role(self, role):
+        """Asks Patroni's health check whether this server is the "primary" or a "replica"."""
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{self.api}/{role}", timeout=5):
                 return True
@@ -96,7 +97,7 @@ class Database:
             self.process.kill()
             self.process.wait()
         try:
-            with open(f"{self.folder}/data/postmaster.pid") as file:
+            with open(f"{self.directory}/data/postmaster.pid") as file:
                 os.kill(int(file.readline()), signal.SIGQUIT)
         except (OSError, ValueError):
             pass
@@ -108,21 +109,25 @@ def fail_over(cluster, api_name, check_primary=lambda name: None):
     `api_name` is Patroni's name for the API. It calls the v2 API `etcd`.
     """
     # The account may not be allowed to read the checkout or the work directory.
-    folder = tempfile.mkdtemp(prefix="patroni-")
-    at_end(shutil.rmtree, folder, ignore_errors=True)
-    os.chmod(folder, 0o755)
+    directory = tempfile.mkdtemp(prefix="patroni-")
+    at_end(shutil.rmtree, directory, ignore_errors=True)
+    os.chmod(directory, 0o755)
     shutil.copytree(
         sysconfig.get_path("purelib"),
-        f"{folder}/packages",
+        f"{directory}/packages",
         ignore=shutil.ignore_patterns("grpc*", "pip", "*pytest", "pygments"),
     )
-    first = Database("first", folder, cluster, api_name)
+
+    # Start a primary and a replica, and check that a row replicates.
+    first = Database("first", directory, cluster, api_name)
     wait_for(lambda: first.is_in_role("primary"), "the first server", patience=180)
-    second = Database("second", folder, cluster, api_name)
+    second = Database("second", directory, cluster, api_name)
     wait_for(lambda: second.is_in_role("replica"), "a copy of the first server", patience=180)
     first.run("CREATE TABLE colors (name text); INSERT INTO colors VALUES ('blue')")
     wait_for(lambda: second.run("SELECT name FROM colors") == "blue", "the row in the copy")
     check_primary("first")
+
+    # Patroni now has to fail over while etcd is electing a leader of its own.
     cluster.leader().kill()
     first.kill()
     wait_for(lambda: second.is_in_role("primary"), "the second server to take over", patience=120)

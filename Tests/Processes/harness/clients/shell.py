@@ -42,6 +42,8 @@ has_expired() { etcdctl lease timetolive "$1" | grep -q 'already expired'; }
 
 
 class Line(NamedTuple):
+    """A script's command, with its line number and the name of the `###` part that it's in."""
+
     number: int
     part: str
     text: str
@@ -105,17 +107,18 @@ class Shell:
     """Runs commands in an empty directory, with these programs first on PATH and these variables set."""
 
     def __init__(self, programs=(ETCDCTL, ETCDUTL), functions="", **variables):
-        place = Path(tempfile.mkdtemp(dir=work_directory()))
-        self.directory = place / "here"
+        root = Path(tempfile.mkdtemp(dir=work_directory()))
+        self.directory = root / "here"
         self.functions = FUNCTIONS + functions
         self.directory.mkdir()
-        (place / "bin").mkdir()
+        (root / "bin").mkdir()
         for path in map(Path, programs):
             assert os.access(path, os.X_OK), f"There is no {path}. `bash Tests/run.sh all` builds or fetches it."
-            (place / "bin" / path.name).symlink_to(path)
-        self.environment = clean_environment() | {"PATH": f"{place}/bin:{os.environ['PATH']}"} | variables
+            (root / "bin" / path.name).symlink_to(path)
+        self.environment = clean_environment() | {"PATH": f"{root}/bin:{os.environ['PATH']}"} | variables
 
     def run(self, text):
+        """Runs a command line and returns its Result. On a timeout, kills its whole process group."""
         with subprocess.Popen(
             ["bash", "-c", self.functions + text],
             cwd=self.directory,

@@ -16,14 +16,14 @@ OLD_ETCDCTL = os.path.join(os.path.dirname(PROGRAMS["old"]), "etcdctl")
 def send(server, method, path, body=None, user=None, fields=None):
     """Returns the response as soon as its headers arrive. A relative path starts at /v2/keys."""
     connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=PATIENCE)
-    head = {
+    headers = {
         "Connection": "close",
         "Content-Type": "application/json" if str(body).startswith("{") else FORM,
         **(fields or {}),
     }
     if user:
-        head["Authorization"] = "Basic " + base64.b64encode(user.encode()).decode()
-    connection.request(method, path if path.startswith("/") else "/v2/keys/" + path, body, head)
+        headers["Authorization"] = "Basic " + base64.b64encode(user.encode()).decode()
+    connection.request(method, path if path.startswith("/") else "/v2/keys/" + path, body, headers)
     return connection.getresponse()
 
 
@@ -41,6 +41,7 @@ def v3(server, call, fields=None, **request):
 
 
 def ours(*flags):
+    """Starts our server with the v2 API enabled and the cheapest password hashing."""
     return Server("ours", flags=["--enable-v2", "--bcrypt-cost=4", *flags]).start()
 
 
@@ -55,9 +56,10 @@ def pair():
 
 
 def comparable(response):
+    """The status, headers, index and body of a response, normalized so that both servers' must be equal."""
     # Go escapes the character that replaces invalid UTF-8, which means the same in JSON.
     text = response.read().decode().replace("\\ufffd", "\ufffd")
-    # Both depend on the clock. The TTLs here are multiples of 1000 seconds.
+    # The expiration and remaining TTL depend on the clock. Tests use multiples of 1,000 seconds, so round to that.
     text = re.sub(
         r'"expiration":"[-0-9]{10}T[:.0-9]+Z","ttl":(\d+)', lambda found: f"TTL {round(int(found[1]), -3)}", text
     )
@@ -83,8 +85,11 @@ def compare(servers, line):
 
 
 def random_request(chance, index):
+    """A random line for `compare`. `chance` is a random.Random, and `index` is the store's current index."""
+    # Use few names, so that requests collide. A leading underscore makes a v2 key hidden.
     path = "/".join(chance.choices(["a", "b", "a-b", "_h"], [4, 3, 1, 1], k=chance.choice([1, 1, 2, 2, 3, 4])))
     method = chance.choices(["PUT", "DELETE", "POST", "GET"], [10, 4, 1, 3])[0]
+    # Each query parameter, with the probability of including it.
     options = {
         "dir=true": 0.25,
         "recursive=true": 0.4,
@@ -97,4 +102,6 @@ def random_request(chance, index):
         "refresh=true": 0.08,
         "sorted=true": 1,
     }
-    return f"{method} {path}?" + "&".join(option for option, share in options.items() if chance.random() < share)
+    return f"{method} {path}?" + "&".join(
+        option for option, probability in options.items() if chance.random() < probability
+    )

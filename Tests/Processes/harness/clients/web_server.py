@@ -15,11 +15,12 @@ class QuietFiles(http.server.SimpleHTTPRequestHandler):
 def serve(handler):
     """Starts a server and returns its URL, without a trailing slash."""
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)
+    # The argument is how often the server checks for a shutdown, in seconds.
     threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
     at_end(server.server_close)
     at_end(server.shutdown)
     return f"http://127.0.0.1:{server.server_port}"
 
 
-def serve_directory(folder):
-    return serve(functools.partial(QuietFiles, directory=folder))
+def serve_directory(directory):
+    return serve(functools.partial(QuietFiles, directory=directory))

@@ -17,9 +17,11 @@ def request(member, method, path="", body=None):
 
 
 def begin(member, fault, **fields):
+    """Starts a fault and returns its ID."""
     (started,) = request(member, "POST", body={"fault": fault, **fields})
     return started["id"]
 
 
 def heal(member):
+    """Ends all of the member's faults."""
     request(member, "DELETE")

@@ -106,6 +106,7 @@ class Proxy(grpc.GenericRpcHandler):
         self.mutate = MISTAKES[mistake]
 
     def service(self, details):
+        """Called by gRPC to get the handler for each incoming call."""
         method = BY_PATH.get(details.method)
         if method and any(method.streams):
             return grpc.stream_stream_rpc_method_handler(
@@ -123,9 +124,11 @@ class Proxy(grpc.GenericRpcHandler):
         return reply.SerializeToString()
 
     def unary(self, path, method, raw, context):
+        """Forwards a unary call, letting the mistake alter both the request and the reply."""
         request = None
         if method:
             try:
+                # Keep a second copy, so that an unaltered request can be forwarded with its original bytes.
                 request, before = (method.request.FromString(raw) for _ in range(2))
             except DecodeError:
                 method = None  # Malformed: let the server report it.
@@ -141,6 +144,7 @@ class Proxy(grpc.GenericRpcHandler):
         return self.mutated_reply(method, request, reply)
 
     def stream(self, method, requests, context):
+        """Forwards a streaming call. The mistake only sees the replies."""
         # A separate thread forwards the requests, so that neither direction waits for the other.
         outgoing = queue.SimpleQueue()
         call = self.channel.stream_stream(method.path)(iter(outgoing.get, None))

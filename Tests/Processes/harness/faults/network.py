@@ -43,16 +43,18 @@ MBIT = 125_000
 CHUNK = 1 << 16
 #: Like TCP's window, this bounds the bytes in flight on a connection with latency.
 WINDOW = 4 << 20
+#: select(2) only accepts file descriptors below this.
+FD_SETSIZE = 1024
 
 
 @dataclasses.dataclass
 class Link:
     """One direction between two members, shared by all their connections."""
 
-    delay: float = 0
-    bandwidth: float = math.inf
+    delay: float = 0  # one-way latency, in seconds
+    bandwidth: float = math.inf  # bytes per second
     is_closed: bool = False
-    busy_until: float = 0
+    busy_until: float = 0  # when the chunks queued so far will have been transmitted
     #: The bytes that the sender has transmitted, and the connections that it has opened.
     bytes: int = 0
     connections: int = 0
@@ -94,6 +96,7 @@ class Connection:
         self.request = b""
 
     async def run(self, client):
+        """Connects to the target, and relays data in both directions until either end closes."""
         self.links[True].connections += 1
         if self.links[True].is_closed:
             return
@@ -121,6 +124,7 @@ class Connection:
         await line.put(b"", math.inf)
 
     async def deliver(self, line, sink, is_request):
+        """Forwards each chunk once its latency has elapsed, and ends the connection at an empty one."""
         while True:
             departure, data = await line.get()
             await self.links[is_request].propagate(departure)
@@ -143,6 +147,7 @@ class DelayLine:
         self.has_shrunk = asyncio.Event()
 
     async def put(self, data, capacity):
+        """Queues a chunk, then waits until fewer than `capacity` bytes are in flight."""
         self.chunks.put_nowait((time.monotonic(), data))
         self.size += len(data)
         while self.size >= capacity:
@@ -171,6 +176,7 @@ class Network:
         self.thread.start()
 
     def run(self, work):
+        """Runs a coroutine on the proxy thread, and waits for its result."""
         return asyncio.run_coroutine_threadsafe(work, self.loop).result(PATIENCE)
 
     def link(self, sender, receiver):
@@ -203,7 +209,7 @@ class Network:
     def find_dialer(self, client):
         """The member whose process holds the other end of an accepted connection, or None."""
         addresses = client.getpeername(), client.getsockname()
-        wanted = f"socket:[{socket_inode(*addresses)}]"
+        socket_link = f"socket:[{socket_inode(*addresses)}]"
         # Connections come in bursts, so we start next to the previous one.
         last_member, last_descriptor = self.last_dial
         for member in sorted(self.listeners, key=lambda one: one is not last_member):
@@ -212,7 +218,7 @@ class Network:
             with contextlib.suppress(OSError):
                 for descriptor in descriptors(process, near=last_descriptor):
                     with contextlib.suppress(OSError):
-                        if os.readlink(f"/proc/{process.pid}/fd/{descriptor}") == wanted:
+                        if os.readlink(f"/proc/{process.pid}/fd/{descriptor}") == socket_link:
                             self.last_dial = member, descriptor
                             return member
         if not socket_inode(*addresses):
@@ -221,6 +227,8 @@ class Network:
         return None
 
     def for_connections(self, members, others, action):
+        """Calls `action` on the proxy thread for each connection between the two groups, whichever side dialed."""
+
         async def visit():
             for one in self.connections:
                 if one.dialer in members and one.target in others or one.dialer in others and one.target in members:
@@ -275,6 +283,7 @@ class Network:
             self.link(one, other).is_closed = self.link(other, one).is_closed = False
 
     def heal(self):
+        """Reopens every link, and removes its latency and bandwidth limit."""
         for link in list(self.links.values()):
             link.delay = 0
             link.bandwidth = math.inf
@@ -304,7 +313,7 @@ class PreciseSelector(selectors.EpollSelector):
     """
 
     def select(self, timeout=None):
-        if timeout and self.fileno() < 1024:
+        if timeout and self.fileno() < FD_SETSIZE:
             select.select([self], [], [], timeout)
             timeout = 0
         return super().select(timeout)
@@ -340,23 +349,30 @@ def socket_inode(local, remote):
     We try sock_diag(7) first, because /proc/net/tcp takes milliseconds.
     """
     netlink_sock_diag = 4
-    by_family = 20
-    is_request = 1
-    anything = 0xFFFF_FFFF
-    query = struct.pack("=BBxxI", socket.AF_INET, socket.IPPROTO_TCP, anything) + struct.pack(
+    sock_diag_by_family = 20
+    nlm_f_request = 1
+    all_ones = 0xFFFF_FFFF
+
+    # struct inet_diag_req_v2: the family, protocol and a mask of TCP states, then both ports, both addresses, the
+    # interface and a cookie. All ones means any state, and no cookie.
+    query = struct.pack("=BBxxI", socket.AF_INET, socket.IPPROTO_TCP, all_ones) + struct.pack(
         "!HH16s16s4xII",
         local[1],
         remote[1],
         socket.inet_aton(local[0]),
         socket.inet_aton(remote[0]),
-        anything,
-        anything,
+        all_ones,
+        all_ones,
     )
     with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, netlink_sock_diag) as kernel:
-        kernel.send(struct.pack("=IHH8x", 16 + len(query), by_family, is_request) + query)
+        # The 16-byte netlink header starts with the total length, the message type and the flags.
+        kernel.send(struct.pack("=IHH8x", 16 + len(query), sock_diag_by_family, nlm_f_request) + query)
+        # The reply has its type at offset 4 and the inode at offset 84. An error has another type and may be shorter.
         kind, inode = struct.unpack_from("=4xH78xI", kernel.recv(4096).ljust(88))
-        if kind == by_family:
+        if kind == sock_diag_by_family:
             return inode
+
+    # Columns 1 and 2 are the local and remote addresses in hex, and column 9 is the inode.
     with open("/proc/net/tcp") as table:
         for row in map(str.split, table):
             if row[1].endswith(f":{local[1]:04X}") and row[2].endswith(f":{remote[1]:04X}"):

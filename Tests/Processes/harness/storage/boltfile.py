@@ -19,6 +19,16 @@ BRANCH_PAGE_FLAG = 1
 BUCKET_ELEMENT_FLAG = 1
 CRC32C_POLYNOMIAL = 0x82F63B78
 
+#: Page number, flags, element count, and the number of overflow pages that follow.
+PAGE_HEADER_LAYOUT = "<QHHI"
+#: Key offset, key size, and the child's page number.
+BRANCH_ELEMENT_LAYOUT = "<IIQ"
+#: Flags, key offset from this element, key size and value size. The value follows the key.
+LEAF_ELEMENT_LAYOUT = "<IIII"
+#: Magic, version, page size, flags, root page, root sequence, freelist page, page count, transaction ID and checksum.
+META_LAYOUT = "<IIIIQQQQQQ"
+
+# The lookup table for computing the CRC a byte at a time.
 _remainders = []
 for _byte in range(256):
     for _ in range(8):
@@ -45,14 +55,14 @@ def hash_of_all(entries):
 
 def newest_meta(data):
     """Returns the page size, the root's page number and the page count from the newer meta page."""
-    _magic, _version, size = struct.unpack_from("<III", data, PAGE_HEADER)
+    _magic, _version, page_size = struct.unpack_from("<III", data, PAGE_HEADER)
     metas = []
     for page in (0, 1):
-        start = page * size + PAGE_HEADER
-        magic, _, _, _, root, _, _, pages, transaction, _ = struct.unpack_from("<IIIIQQQQQQ", data, start)
+        start = page * page_size + PAGE_HEADER
+        magic, _, _, _, root, _, _, pages, transaction, _ = struct.unpack_from(META_LAYOUT, data, start)
         if magic == MAGIC:
             metas.append((transaction, root, pages))
-    return size, *max(metas)[1:]
+    return page_size, *max(metas)[1:]
 
 
 def space_usage(data):
@@ -60,54 +70,64 @@ def space_usage(data):
 
     Unused space counts as `padding` in a multi-page leaf, and as `gaps` in a single-page leaf.
     """
-    size, root, pages = newest_meta(data)
-    parts = {"pairs": 0, "tree": 2 * size, "padding": 0, "gaps": 0}
-    waiting = [root]
-    while waiting:
-        start = waiting.pop() * size
-        _, flags, count, overflow = struct.unpack_from("<QHHI", data, start)
+    page_size, root, page_count = newest_meta(data)
+    parts = {"pairs": 0, "tree": 2 * page_size, "padding": 0, "gaps": 0}
+
+    # Walk every reachable page. The meta pages, branch pages and leaf headers all count as `tree`.
+    unvisited = [root]
+    while unvisited:
+        start = unvisited.pop() * page_size
+        _, flags, count, overflow = struct.unpack_from(PAGE_HEADER_LAYOUT, data, start)
         headers = PAGE_HEADER + ELEMENT * count
         elements = range(start + PAGE_HEADER, start + headers, ELEMENT)
-        unused = (overflow + 1) * size
+        unused = (overflow + 1) * page_size
         if flags & BRANCH_PAGE_FLAG:
-            waiting += [struct.unpack_from("<IIQ", data, element)[2] for element in elements]
+            unvisited += [struct.unpack_from(BRANCH_ELEMENT_LAYOUT, data, element)[2] for element in elements]
             parts["tree"] += unused
             continue
         for element in elements:
-            kind, position, key_size, value_size = struct.unpack_from("<IIII", data, element)
+            element_flags, key_offset, key_size, value_size = struct.unpack_from(LEAF_ELEMENT_LAYOUT, data, element)
             parts["pairs"] += key_size + value_size
             unused -= key_size + value_size
-            value_start = element + position + key_size
-            if kind & BUCKET_ELEMENT_FLAG and (bucket := struct.unpack_from("<Q", data, value_start)[0]):
-                waiting.append(bucket)
+            value_start = element + key_offset + key_size
+            # A bucket's value starts with its root page, or 0 if it's inline and so already counted.
+            if element_flags & BUCKET_ELEMENT_FLAG and (bucket := struct.unpack_from("<Q", data, value_start)[0]):
+                unvisited.append(bucket)
         parts["tree"] += headers
         parts["padding" if overflow else "gaps"] += unused - headers
-    return parts | {"free": pages * size - sum(parts.values()), "reserved": len(data) - pages * size}
+
+    # Allocated pages that we didn't reach count as `free`, and the rest of the file as `reserved`.
+    return parts | {
+        "free": page_count * page_size - sum(parts.values()),
+        "reserved": len(data) - page_count * page_size,
+    }
 
 
 def contents(data):
     """All keys and values of a file, by (bucket, key)."""
-    size, root, _ = newest_meta(data)
-    found = {}
+    page_size, root, _ = newest_meta(data)
+    entries = {}
 
     def walk(page, path):
-        _, flags, count, _ = struct.unpack_from("<QHHI", page, 0)
+        """Collects the entries under the page at the start of `page`. `path` names the enclosing buckets."""
+        _, flags, count, _ = struct.unpack_from(PAGE_HEADER_LAYOUT, page, 0)
         for index in range(count):
             element = PAGE_HEADER + ELEMENT * index
             if flags & BRANCH_PAGE_FLAG:
-                walk(data[struct.unpack_from("<IIQ", page, element)[2] * size :], path)
+                walk(data[struct.unpack_from(BRANCH_ELEMENT_LAYOUT, page, element)[2] * page_size :], path)
                 continue
-            kind, position, key_size, value_size = struct.unpack_from("<IIII", page, element)
-            start = element + position
+            element_flags, key_offset, key_size, value_size = struct.unpack_from(LEAF_ELEMENT_LAYOUT, page, element)
+            start = element + key_offset
             key = bytes(page[start : start + key_size])
             value = bytes(page[start + key_size : start + key_size + value_size])
-            if not kind & BUCKET_ELEMENT_FLAG:
-                found[path + (key,)] = value
+            if not element_flags & BUCKET_ELEMENT_FLAG:
+                entries[path + (key,)] = value
                 continue
-            found[path + (key,)] = b"(a bucket)"
+            # Descend into the bucket. An inline bucket's only leaf follows its header, inside the value.
+            entries[path + (key,)] = b"(a bucket)"
             root = struct.unpack_from("<Q", value, 0)[0]
-            walk(memoryview(value)[BUCKET_HEADER:] if root == 0 else data[root * size :], path + (key,))
+            walk(memoryview(value)[BUCKET_HEADER:] if root == 0 else data[root * page_size :], path + (key,))
 
     data = memoryview(data)
-    walk(data[root * size :], ())
-    return found
+    walk(data[root * page_size :], ())
+    return entries

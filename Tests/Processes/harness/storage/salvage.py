@@ -21,6 +21,7 @@ WRITERS = ["real", pytest.param("old", marks=pytest.mark.releases), *(["3.6", "3
 
 
 def ask(server, name, token=None, /, **fields):
+    """Calls the named RPC with these request fields, and returns the decoded reply."""
     method = METHODS[name]
     with server.direct_channel() as channel:
         reply = channel.unary_unary(method.path)(
@@ -36,6 +37,7 @@ def keys_of(server, token=None):
 
 
 def backup(server, name="backup.db", token=None):
+    """Saves the server's snapshot in the work directory, and returns its path."""
     path = Path(work_directory(), name)
     with server.direct_channel() as channel:
         parts = channel.unary_stream(METHODS["Snapshot"].path)(b"", metadata=[("token", token)] if token else None)
@@ -69,6 +71,7 @@ def copy_of(directory):
 
 
 def fingerprints(*paths):
+    """The modification time, size and hash of each file under these paths. WAL segments aren't hashed."""
     files = [file for path in map(Path, paths) for file in [path, *path.rglob("*")] if file.is_file()]
     return {
         file: (
@@ -101,6 +104,7 @@ class Salvaged:
 
     @property
     def revision(self):
+        """The revision that the report says was recovered."""
         return int(re.search(r"evision (\d+) is back", self.report)[1])
 
     def listed(self, *titles):
@@ -119,6 +123,7 @@ class Salvaged:
 
     @property
     def suspect_keys(self):
+        """The keys that the report lists as wrong or possibly wrong."""
         return self.listed(
             "proven wrong", "lost a change", "probably corrupt", "outdated", "another effect", "committed", "free pages"
         )
@@ -131,9 +136,11 @@ class Salvaged:
             for path, value in sorted(content.items())
             if len(path) == 2 and path[0] == b"key"
         ]
+        # The bucket is sorted by revision, so each key's latest version wins.
         return {pair.key: pair for pair in pairs if pair.key}
 
     def accounts(self):
+        """The new database's raw auth and lease entries."""
         content = boltfile.contents(database_of(self.directory).read_bytes())
         return {
             path: value for path, value in content.items() if path[0] in (b"auth", b"authUsers", b"authRoles", b"lease")
@@ -145,21 +152,23 @@ def database_of(directory):
 
 
 def logs_of(directory):
+    """A data directory's WAL segments, oldest first."""
     return sorted(Path(directory).glob("member/wal/*.wal"))
 
 
-def overwrite(path, place, data):
+def overwrite(path, offset, data):
     with open(path, "r+b") as file:
-        file.seek(place)
+        file.seek(offset)
         file.write(data)
 
 
-def flip(path, place, bit=0):
+def flip(path, offset, bit=0):
+    """Flips one bit in a file. Does nothing if the offset is past its end."""
     with open(path, "rb") as file:
-        file.seek(place)
+        file.seek(offset)
         old = file.read(1)
     if old:
-        overwrite(path, place, bytes([old[0] ^ 1 << bit]))
+        overwrite(path, offset, bytes([old[0] ^ 1 << bit]))
 
 
 def pages_with(path, text):

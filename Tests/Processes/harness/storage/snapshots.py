@@ -15,6 +15,7 @@ from harness.members import PATIENCE
 from harness.servers import ETCDCTL, ETCDUTL, Server, program, work_directory
 
 TOOLS = {"ours": program("etcdutl"), "real": ETCDUTL}
+LEASE_ID = 77
 
 
 def run(tool, *words):
@@ -43,6 +44,7 @@ def folder():
 
 
 def ask(server, call, /, token=None, **fields):
+    """Calls the named RPC with these request fields, and returns the decoded reply."""
     method = METHODS[call]
     with server.channel() as channel:
         request = method.request(**fields).SerializeToString()
@@ -52,6 +54,8 @@ def ask(server, call, /, token=None, **fields):
 
 
 class State(NamedTuple):
+    """What a restore must preserve: the key-value hash, the compacted revision and the current revision."""
+
     hash: int
     compacted: int
     revision: int
@@ -65,9 +69,10 @@ def state_of(server, token=None):
 def filled(kind):
     """A running server with some history: deleted and compacted keys, and a lease."""
     server = Server(kind).start()
-    ask(server, "LeaseGrant", TTL=1000, ID=77)
+    ask(server, "LeaseGrant", TTL=1000, ID=LEASE_ID)
+    # Give 25 keys two or three versions each. Put 50 is the last one to key0, so that key keeps the lease.
     for number in range(60):
-        ask(server, "Put", key=b"key%d" % (number % 25), value=b"x" * number, lease=77 if number == 50 else 0)
+        ask(server, "Put", key=b"key%d" % (number % 25), value=b"x" * number, lease=LEASE_ID if number == 50 else 0)
     ask(server, "DeleteRange", key=b"key1", range_end=b"key12")
     ask(server, "Compact", revision=40, physical=True)
     ask(server, "Put", key=b"last")

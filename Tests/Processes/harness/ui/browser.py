@@ -20,7 +20,10 @@ import subprocess
 import tempfile
 import time
 
+#: How long to wait for a reply or a condition, in seconds.
 PATIENCE = 120
+#: The Shift key's bit in the modifiers of a DevTools input event.
+SHIFT_MODIFIER = 8
 #: The key codes that the browser needs for the default action of a key.
 KEY_CODES = {
     "Enter": 13,
@@ -72,7 +75,7 @@ class Browser:
         )
         os.close(commands)
         os.close(replies)
-        self.number = 0
+        self.number = 0  # the ID of the latest command
         self.unread = b""
         self.session = None
         self.errors = []
@@ -97,6 +100,10 @@ class Browser:
         shutil.rmtree(self.profile, ignore_errors=True)
 
     def call(self, method, **parameters):
+        """Sends a DevTools command and returns its result.
+
+        Events that arrive first are recorded: the page's exceptions in `errors`, and the URLs it fetches in `requests`.
+        """
         self.number += 1
         message = {
             "id": self.number,
@@ -118,6 +125,7 @@ class Browser:
         return reply["result"]
 
     def receive(self):
+        """Reads the next DevTools message, which is either a reply or an event."""
         while b"\0" not in self.unread:
             readable, _, _ = select.select([self.from_browser], [], [], PATIENCE)
             more = os.read(self.from_browser, 1 << 20) if readable else b""
@@ -162,20 +170,28 @@ class Browser:
 
     def click(self, selector, shift=False):
         """Clicks with the mouse, so an element that is hidden or covered is an error."""
-        place = self.evaluate(f"""(() => {{
+        center = self.evaluate(f"""(() => {{
             const node = document.querySelector({json.dumps(selector)});
             node.scrollIntoView({{ block: "nearest" }});
             const box = node.getBoundingClientRect(), x = box.x + box.width / 2, y = box.y + box.height / 2;
             return node.contains(document.elementFromPoint(x, y)) && {{ x, y }};
         }})()""")
-        if not place:
+        if not center:
             raise PageError(f"{selector} is not visible")
         for kind in ("mousePressed", "mouseReleased"):
-            self.call("Input.dispatchMouseEvent", type=kind, button="left", clickCount=1, modifiers=8 * shift, **place)
+            self.call(
+                "Input.dispatchMouseEvent",
+                type=kind,
+                button="left",
+                clickCount=1,
+                modifiers=SHIFT_MODIFIER * shift,
+                **center,
+            )
 
     def press(self, key, shift=False):
+        """Presses and releases a key, given as a character or a name from KEY_CODES."""
         text = {"text": "\r" if key == "Enter" else key} if len(key) == 1 or key == "Enter" else {}
-        common = {"key": key, "modifiers": 8 * shift, "windowsVirtualKeyCode": KEY_CODES.get(key, 0)}
+        common = {"key": key, "modifiers": SHIFT_MODIFIER * shift, "windowsVirtualKeyCode": KEY_CODES.get(key, 0)}
         self.call("Input.dispatchKeyEvent", type="keyDown", **common, **text)
         self.call("Input.dispatchKeyEvent", type="keyUp", **common)
 
@@ -196,8 +212,8 @@ class Browser:
 
     def keep_screenshot(self, name):
         """Saves a screenshot if ETCD_PICTURES names a directory."""
-        if folder := os.environ.get("ETCD_PICTURES"):
-            self.screenshot(os.path.join(folder, f"{name}.png"))
+        if directory := os.environ.get("ETCD_PICTURES"):
+            self.screenshot(os.path.join(directory, f"{name}.png"))
 
     def reset(self):
         """Leaves the page, and forgets its errors and requests, so that the next test can use the same browser."""

@@ -16,11 +16,17 @@ from harness.servers import CHECKOUT, work_directory
 from harness.ui.browser import Browser
 
 SIZES = {"phone": (390, 760), "laptop": (1440, 820), "projector": (1280, 720)}
+#: When `run` enters its first line, which leaves time for n1's election.
+FIRST_COMMAND_MS = 700
+#: A JavaScript condition that holds once the page has finished its work.
 SETTLED = "['ready', 'failed'].includes(document.body?.dataset.state)"
 
 
 def built_page():
-    """The first call after a change compiles for minutes. A call in another process waits for it."""
+    """Builds the page and returns its path.
+
+    The first call after a change compiles for minutes, and calls in other processes wait for it.
+    """
     if page := os.environ.get("ETCD_PAGE"):
         return os.path.abspath(page)
     script = f"{CHECKOUT}/Visualizer/Page/Browser/build"
@@ -56,10 +62,12 @@ class ClusterPage(Browser):
         self.wait_for(SETTLED)
 
     def use_size(self, size):
+        """Resizes the window to one of SIZES, and waits two frames for the page to redraw."""
         self.resize(*SIZES[size])
         self.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
 
     def settle(self):
+        """Waits for the page to finish its work, and checks that it shows no error."""
         self.wait_for(SETTLED)
         assert self.text("#problem:not([hidden])") == ""
 
@@ -71,18 +79,20 @@ class ClusterPage(Browser):
 
         Returns what Animation.swift reports, without the replay.
         """
-        actions = [[0, "timeout n1"]] + [[700 + gap * number, line] for number, line in enumerate(lines)]
-        wanted = {"setup": {"members": 3, "seed": 1, "style": "etcd", **setup}, "actions": actions}
-        return self.evaluate(f"""site.player.simulator.animation({json.dumps(wanted)}, {actions[-1][0]}, {rest})
+        actions = [[0, "timeout n1"]] + [[FIRST_COMMAND_MS + gap * number, line] for number, line in enumerate(lines)]
+        scenario = {"setup": {"members": 3, "seed": 1, "style": "etcd", **setup}, "actions": actions}
+        return self.evaluate(f"""site.player.simulator.animation({json.dumps(scenario)}, {actions[-1][0]}, {rest})
             .then((animation) => ({{
             ...animation.sandbox, replay: null,
             isPrinted: !JSON.stringify(animation.sandbox).includes("cannot print") }}))""")
 
     def tell(self, name, count):
+        """Clicks through the first `count` steps of a story, checking each one's text and highlights."""
         self.visit(f"story={name}")
         for step in range(1, count + 1):
             self.wait_for(f"document.body.dataset.step === '{step}' || document.body.dataset.state === 'failed'")
             self.settle()
+            # Look for missing values, unfilled placeholders and unrendered markup.
             assert not re.search(r"undefined|[{}`*|]|cannot print", self.text("main > :not([hidden])")), (
                 f"{name} {step}: {self.text('#caption')}"
             )
@@ -95,6 +105,7 @@ class ClusterPage(Browser):
                 self.keep_screenshot(f"{size}-{name}-{step:02}")
             if step < count:
                 self.click("#next")
+                # A step that asks the reader a question takes a second click.
                 if self.evaluate("document.body.matches('.is-asking')"):
                     self.settle()
                     self.click("#next")
@@ -111,6 +122,7 @@ class ClusterPage(Browser):
         return self.text(f'.member[data-name="{name}"] .part')
 
     def use_menu(self, name, command, then=10):
+        """Picks a command from a member's menu, and advances the simulation by `then` milliseconds."""
         self.click(f'.member[data-name="{name}"] .body')
         self.click(f'#menu [data-command="{command}"]')
         self.settle()

@@ -17,12 +17,13 @@ def time_of(diagram, caption):
     steps = re.findall(r"(?m)^(\d+)( .*(?:\n   .*)*)", diagram.partition("\n\n")[2])
     matches = [number for number, text in steps if re.search(caption, " ".join(text.split()))]
     assert matches, f"no step matches `{caption}`:\n{diagram}"
+    # The first block with that number is the one in the figure, whose rows start with a time.
     rows = next(text for number, text in steps if number == matches[-1])
     return seconds(re.search(rf"(?m)^ +({DURATION})  ", rows)[1])
 
 
 def longest_wait(diagram):
     """The seconds that a request's longest wait took, and what it was for."""
-    found = re.search(rf"Longest wait: (?:a total of )?({DURATION}) ([^.]*)", " ".join(diagram.split()))
-    assert found, f"the longest wait is missing:\n{diagram}"
-    return seconds(found[1]), found[2]
+    match = re.search(rf"Longest wait: (?:a total of )?({DURATION}) ([^.]*)", " ".join(diagram.split()))
+    assert match, f"the longest wait is missing:\n{diagram}"
+    return seconds(match[1]), match[2]

@@ -44,9 +44,11 @@ class LiveCluster:
             return response.status, response.read().decode()
 
     def attempt(self, line):
+        """Submits a prompt command, and returns the HTTP status and text."""
         return self.request("/command?token=TOKEN", line)
 
     def run(self, line):
+        """Submits a prompt command that must succeed, and returns its output."""
         status, text = self.attempt(line)
         assert status == 200, f"`{line}` failed with {status}: {text}"
         return text
@@ -69,9 +71,11 @@ class LiveCluster:
         return wait_for(find, "a leader with two followers")
 
     def faults(self):
+        """The lines of `status` that describe active faults."""
         return re.findall(r"(?m)^n\d: .*", self.run("status"))
 
     def trace_bytes(self):
+        """The total size of the cluster's trace files."""
         traces = next(os.path.join(path, "trace") for path, names, _ in os.walk(self.cli.directory) if "trace" in names)
         return sum(entry.stat().st_size for entry in os.scandir(traces))
 
@@ -99,10 +103,10 @@ class LivePage(Browser):
         """A menu's items depend on what the stage showed when it opened, so we reopen it until it has the command."""
         item = f'#menu:popover-open [data-command="{command}"]'
 
-        def offers():
+        def menu_has_command():
             self.press("Escape")
             self.click(f'.member[data-name="{name}"] .body')
             return self.texts(item)
 
-        wait_for(offers, f"`{command}` in {name}'s menu")
+        wait_for(menu_has_command, f"`{command}` in {name}'s menu")
         self.click(item)

@@ -30,9 +30,9 @@ class PlaygroundCLI:
         at_end(self.kill_members)
 
     def kill_members(self):
-        for number in self.processes():
+        for pid in self.processes():
             with contextlib.suppress(ProcessLookupError):
-                os.kill(number, signal.SIGKILL)
+                os.kill(pid, signal.SIGKILL)
 
     def spawn(self, command, **options):
         """Starts any program in the background, with the playground's environment."""
@@ -56,8 +56,9 @@ class PlaygroundCLI:
         assert status in (None, result.returncode), f"`playground {command}` ended with {result.returncode}:\n{output}"
         return output
 
-    def svg(self, picture):
-        self.run(f"draw {picture} {self.directory}.svg")
+    def svg(self, diagram):
+        """Runs `draw` with these arguments, and returns the SVG."""
+        self.run(f"draw {diagram} {self.directory}.svg")
         with open(self.directory + ".svg", encoding="utf-8") as file:
             return file.read()
 
@@ -75,7 +76,7 @@ class PlaygroundCLI:
 
     def processes(self, member=""):
         """The process IDs of the members."""
-        found = []
+        pids = []
         for name in os.listdir("/proc"):
             try:
                 with open(f"/proc/{name}/cmdline", encoding="utf-8") as file:
@@ -84,10 +85,11 @@ class PlaygroundCLI:
                 continue
             if "--data-dir" in command and command[command.index("--data-dir") + 1].startswith(self.directory):
                 if member in ("", command[command.index("--name") + 1]):
-                    found.append(int(name))
-        return found
+                    pids.append(int(name))
+        return pids
 
     def is_clean(self):
+        """Whether the playground has left no members running and no files behind, apart from hidden ones."""
         return not self.processes() and not [name for name in os.listdir(self.directory) if not name.startswith(".")]
 
 
@@ -96,16 +98,18 @@ class Terminal:
 
     def __init__(self, cli, arguments=""):
         self.output = ""
-        self.descriptor, other = pty.openpty()
-        fcntl.ioctl(other, termios.TIOCSWINSZ, struct.pack("4H", 40, 80, 0, 0))
+        self.descriptor, child_end = pty.openpty()
+        # struct winsize: rows, columns and two unused pixel sizes.
+        fcntl.ioctl(child_end, termios.TIOCSWINSZ, struct.pack("4H", 40, 80, 0, 0))
         # `setsid -c` connects the program with the terminal, so that Ctrl-C reaches it.
         self.process = cli.spawn(
-            ["setsid", "-c", PLAYGROUND, *arguments.split()], stdin=other, stdout=other, stderr=other
+            ["setsid", "-c", PLAYGROUND, *arguments.split()], stdin=child_end, stdout=child_end, stderr=child_end
         )
         at_end(os.close, self.descriptor)
-        os.close(other)
+        os.close(child_end)
 
     def read(self, seconds=0.05):
+        """Appends to `output` until the terminal closes or has been silent for this long."""
         while select.select([self.descriptor], [], [], seconds)[0]:
             try:
                 self.output += os.read(self.descriptor, 65536).decode("utf-8", "replace")
@@ -129,6 +133,7 @@ class Terminal:
             self.output = wait_for(find, " and ".join(f"`{text}`" for text in texts))
         except AssertionError as error:
             raise AssertionError(f"{error}; the last output is {without_table()[-600:]!r}") from error
+        # Consume the output through the last match, so the next call can't match it again.
         self.output = self.output[max(self.output.index(text) + len(text) for text in texts) :]
 
     def type(self, text):

@@ -35,6 +35,7 @@ def grant(name, role):
 
 
 def permit(kind, key, end=b""):
+    """A call that grants the role "web" a permission on a key or range."""
     return Call(
         "RoleGrantPermission",
         pb.AuthRoleGrantPermissionRequest(name="web", perm=pb.Permission(permType=kind, key=key, range_end=end)),
@@ -42,6 +43,8 @@ def permit(kind, key, end=b""):
 
 
 class AuthWorkload(Workload):
+    """Enables auth, then sends calls as root, alice (who has the role "web"), bob (no role) and invalid users."""
+
     #: Unlike etcd, our server also checks a transaction's permissions before proposing it.
     logs_differ = True
 
@@ -72,7 +75,8 @@ class AuthWorkload(Workload):
     def authorize(self, revision):
         """Creates new tokens after a change of users or roles."""
         self.call_metadata = token("root", revision)
-        #: The metadata of single calls. The list without a token is not empty, because an empty one would be replaced.
+        # Unary calls pick their metadata from this list, so repeats act as weights. The last three are an unknown
+        # user, a stale token and no token. That one has a dummy field, since empty metadata defaults to root's.
         self.callers = (
             [self.call_metadata] * 4
             + [token("alice", revision)] * 6
@@ -80,6 +84,7 @@ class AuthWorkload(Workload):
         )
 
     def ask_revision(self):
+        """A call that fetches the auth revision, from which `learn` makes fresh tokens."""
         return Call("AuthStatus", pb.AuthStatusRequest(), self.stream_metadata)
 
     def learn(self, call, reply):
@@ -91,12 +96,15 @@ class AuthWorkload(Workload):
         return self.pick(*self.callers)
 
     def end(self, key):
-        """If a range ends before its key, etcd's decision about permissions depends on the shape of a search tree."""
+        """Avoids ranges that end before their key, where etcd's permission check depends on a search tree's shape."""
         end = super().end(key)
         return end if end in (b"", b"\0") or end > key else prefix_end(key[:1])
 
     def alarm(self):
-        """While an alarm is active, etcd 3.5 does not check the permissions for writes (etcd's pull request 22386)."""
+        """Sends a put instead.
+
+        While an alarm is active, etcd 3.5 doesn't check write permissions (etcd's pull request 22386).
+        """
         return self.put()
 
     def txn(self):
@@ -108,6 +116,7 @@ class AuthWorkload(Workload):
         return call
 
     def users(self):
+        """A random auth call that leaves root alone, followed by the calls that keep auth on and the tokens fresh."""
         while True:
             call = super().users()
             # Without the user root and its role, auth could not be enabled again.

@@ -15,6 +15,7 @@ from harness.api import METHODS, pb, prefix_end
 FULL_SIZE = bool(os.environ.get("ETCD_TEST_FULL_SIZE"))
 #: The server that the benchmarks and some of these tests measure. With `real`, they show what etcd does.
 KIND = os.environ.get("ETCD_TEST_KIND", "ours")
+BYSTANDER_LEASE = 999
 
 
 def call(member, name, request=None, timeout=300, token=None):
@@ -42,6 +43,7 @@ def encoded(text):
 
 
 def everything(prefix, **fields):
+    """The request fields that select all keys with this prefix, plus any others given."""
     return dict(key=prefix, range_end=prefix_end(prefix), **fields)
 
 
@@ -49,7 +51,7 @@ def put_all(member, pairs, count, batch=100, lease=0, at_once=32):
     """Puts `pairs(0)` to `pairs(count - 1)`, with `batch` per transaction and `at_once` transactions in flight."""
     with member.direct_channel() as channel:
         send = channel.unary_unary(METHODS["Txn"].path)
-        running = []
+        in_flight = []
         for start in range(0, count, batch):
             request = pb.TxnRequest()
             for key, value in map(pairs, range(start, min(start + batch, count))):
@@ -57,14 +59,15 @@ def put_all(member, pairs, count, batch=100, lease=0, at_once=32):
                 put.key = key
                 put.value = value
                 put.lease = lease
-            running.append(send.future(request.SerializeToString(), timeout=120))
-            if len(running) == at_once:
-                running.pop(0).result()
-        for one in running:
-            one.result()
+            in_flight.append(send.future(request.SerializeToString(), timeout=120))
+            if len(in_flight) == at_once:
+                in_flight.pop(0).result()
+        for future in in_flight:
+            future.result()
 
 
 def value_of(number):
+    """A 16-byte value for a numbered key. Multiplying modulo a prime scrambles the order reproducibly."""
     return b"%016d" % (number * 7919 % 1_000_003)
 
 
@@ -85,13 +88,13 @@ def check_keys(member, prefix, count, lease=0):
 
 
 def add_bystanders(member):
-    """Keys with a lease of their own, which no request may touch."""
-    call(member, "LeaseGrant", pb.LeaseGrantRequest(ID=999, TTL=100_000))
-    fill(member, b"bystander/", 100, lease=999)
+    """Adds unrelated keys with their own lease, so `check_bystanders` can show that a request left them alone."""
+    call(member, "LeaseGrant", pb.LeaseGrantRequest(ID=BYSTANDER_LEASE, TTL=100_000))
+    fill(member, b"bystander/", 100, lease=BYSTANDER_LEASE)
 
 
 def check_bystanders(member):
-    check_keys(member, b"bystander/", 100, lease=999)
+    check_keys(member, b"bystander/", 100, lease=BYSTANDER_LEASE)
 
 
 def nested(size, depth=140):
@@ -106,21 +109,21 @@ def nested(size, depth=140):
 def repeating(function, pause=0):
     """Calls a function again and again in another thread, at least once. Yields the growing list of its results.
     If the function raises an exception, the end of the block raises it, too."""
-    found = []
-    over = threading.Event()
+    results = []
+    stop = threading.Event()
 
     def repeat():
-        found.append(function())
-        while not over.wait(pause):
-            found.append(function())
+        results.append(function())
+        while not stop.wait(pause):
+            results.append(function())
 
     with ThreadPoolExecutor(1) as pool:
-        running = pool.submit(repeat)
+        future = pool.submit(repeat)
         try:
-            yield found
+            yield results
         finally:
-            over.set()
-        running.result()
+            stop.set()
+        future.result()
 
 
 def milliseconds(duration):
@@ -134,9 +137,11 @@ def milliseconds(duration):
 
 def anonymous_memory(server):
     """The server's resident memory that isn't backed by a file, in bytes."""
+    # Linux reports it in KiB.
     return int(Path(f"/proc/{server.pid}/status").read_text().partition("RssAnon:")[2].split()[0]) << 10
 
 
 def main_thread_seconds(server):
     """The CPU time of the thread that runs the member, so far."""
+    # The main thread's ID is the PID, and the first field is its CPU time in nanoseconds.
     return int(Path(f"/proc/{server.pid}/task/{server.pid}/schedstat").read_text().split()[0]) / 1e9

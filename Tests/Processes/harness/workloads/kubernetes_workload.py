@@ -21,6 +21,7 @@ This is based on public information about the storage layer of Kubernetes. Each 
 from harness.api import pb
 from harness.workloads.workload import Call, Send, Settle, Workload
 
+#: Each resource kind, with the upper bound on its objects' random payload in bytes.
 KINDS = {b"pods": 700, b"configmaps": 300, b"events": 200, b"leases": 60, b"nodes": 1200}
 NAMESPACES = [b"default", b"kube-system", b"team-a", b"team-a1"]
 COMPACT_KEY = b"compact_rev_key"
@@ -32,9 +33,10 @@ class Kubernetes(Workload):
     def __init__(self, seed, compacts=True):
         super().__init__(seed, compacts)
         self.mod_revisions = {}  # key: the last mod_revision that a client knows, which may be old
-        self.compact_version = 0
-        self.recorded_revision = 0
-        self.continued = []
+        self.compact_version = 0  # the last known version of COMPACT_KEY
+        self.recorded_revision = 0  # the revision at the previous compaction attempt
+        self.continued = []  # the next-page requests of unfinished lists
+        # Each step generator, with its relative weight.
         self.kinds = [
             (14, self.create),
             (30, self.update),
@@ -54,10 +56,12 @@ class Kubernetes(Workload):
         ]
 
     def learn(self, call, reply):
+        """Updates what the API servers know from a reply, and queues any compaction or next page that follows."""
         super().learn(call, reply)
         if call.name == "Txn" and not call.request.compare:
             return
         if call.name == "Txn" and call.request.compare[0].key != COMPACT_KEY:
+            # A write to an object. After a conflict, the else branch tells us its current revision.
             key = call.request.compare[0].key
             if reply.succeeded:
                 removed = call.request.success[0].HasField("request_delete_range")
@@ -69,6 +73,7 @@ class Kubernetes(Workload):
                 kvs = reply.responses[0].response_range.kvs
                 self.mod_revisions[key] = kvs[0].mod_revision if kvs else 0
         elif call.name == "Txn":
+            # An attempt to claim the next compaction.
             kvs = reply.responses[0].response_range.kvs if not reply.succeeded else []
             self.compact_version = kvs[0].version if kvs else self.compact_version + 1
             if reply.succeeded and self.compacts:
@@ -91,6 +96,7 @@ class Kubernetes(Workload):
     # ---- Steps
 
     def name(self):
+        """A random object's key. Nodes have no namespace."""
         kind = self.random.choice(sorted(KINDS))
         number = self.random.randrange(25)
         if kind == b"nodes":
@@ -104,6 +110,7 @@ class Kubernetes(Workload):
         return b"k8s\0" + self.random.randbytes(self.random.randrange(20, KINDS[kind]))
 
     def guarded(self, key, revision, operation, otherwise=True):
+        """A txn that runs the operation if the key has this mod_revision. If not, `otherwise` makes it read the key."""
         get = [pb.RequestOp(request_range=pb.RangeRequest(key=key))] if otherwise else []
         return Call(
             "Txn",
@@ -121,6 +128,7 @@ class Kubernetes(Workload):
         )
 
     def known(self):
+        """The key of an object that we've seen, if there is one."""
         return self.random.choice(sorted(self.mod_revisions)) if self.mod_revisions else self.name()
 
     def remembered(self, key):
@@ -144,6 +152,7 @@ class Kubernetes(Workload):
         return Call("Range", pb.RangeRequest(key=self.known(), serializable=self.chance(30)))
 
     def prefix(self):
+        """The key range of a random kind, sometimes within one namespace. "0" is the byte after "/"."""
         kind = self.random.choice(sorted(KINDS))
         prefix = b"/registry/%s/" % kind
         if kind != b"nodes" and self.chance(40):
@@ -158,6 +167,7 @@ class Kubernetes(Workload):
         return Call("Range", request)
 
     def next_page(self):
+        """Continues the latest list, or sometimes an older one, whose revision may have been compacted."""
         if not self.continued:
             return self.list()
         index = self.random.randrange(len(self.continued)) if self.chance(20) else len(self.continued) - 1
@@ -179,6 +189,7 @@ class Kubernetes(Workload):
 
     def compact(self):
         """One attempt of an API server. If it fails, the server learns the current version of the key."""
+        # 15% of attempts use a stale version, as if another API server had got there first.
         version = max(0, self.compact_version - self.chance(15))
         return Call(
             "Txn",

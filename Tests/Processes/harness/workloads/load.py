@@ -78,19 +78,21 @@ class Client(threading.Thread):
         self.error = None
 
     def run(self):
+        # Only client 0 compacts.
         weights = self.weights() | {self.compact: 0 if self.number else 5}
         while not self.load.stopping and not self.error:
             (create,) = random.choices(list(weights), weights.values())
             self.send_until_it_succeeds(create, self.key())
 
     def weights(self):
-        """How often it makes each request."""
+        """Each request builder, with its relative weight."""
         return {self.get: 35, self.put: 35, self.replace: 10, self.put_two: 12, self.delete: 8}
 
     def send_until_it_succeeds(self, create, key):
         """Each attempt writes a new value, since an earlier one may have been applied even without a reply."""
         deadline = time.monotonic() + TIME_LIMIT
         while not self.error and not self.load.is_abandoned:
+            # Switch members now and then, even without an error.
             if not self.member or random.random() < 0.02:
                 self.change_member()
             has_succeeded = self.send(*create(key))
@@ -118,6 +120,9 @@ class Client(threading.Thread):
                 return True
             self.record_error(error, begin, operations)
             return False
+
+        # Record the reply: its term for the report, its result for the linearizability check, and its changes for
+        # comparison with the watch events.
         end = time.monotonic()
         self.replies += 1
         first, _ = self.terms.get(reply.header.raft_term, (end, end))
@@ -146,19 +151,22 @@ class Client(threading.Thread):
         """A hook for the clients in traffic.py, which record more."""
 
     def record_error(self, error, begin, operations):
+        """Fails the client on an unexpected error. After an ambiguous one, records the writes as unanswered."""
         if error.code() not in AMBIGUOUS:
             self.error = f"a client received {error.code().name}: {error.details()}"
         elif "failed to connect to all addresses" not in (error.details() or ""):
             # The request may have been executed.
             self.history += [(key, one._replace(begin=begin)) for key, one in operations.items() if one.kind != "get"]
 
-    # ---- The requests
+    # ---- Request builders, which return the arguments for `send`
 
     def key(self):
+        """A random key from the group that all clients are currently using."""
         group = next(self.load.requests) // (KEYS * REQUESTS_PER_KEY)
         return b"k/%d/%d/%d" % (self.load.before, group, random.randrange(KEYS))
 
     def value(self):
+        """A value that no other write uses, so the checkers can tell which write a read saw."""
         return b"%d.%d" % (self.number, next(self.sequence))
 
     def get(self, key):
@@ -172,6 +180,7 @@ class Client(threading.Thread):
         return "DeleteRange", pb.DeleteRangeRequest(key=key), {key: operation("delete")}
 
     def put_two(self, key):
+        """Writes one value to two random keys in a transaction. The keys may coincide."""
         keys = {key, self.key()}
         value = self.value()
         request = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=key, value=value)) for key in keys])
@@ -268,8 +277,8 @@ class Load:
 
     def wait_for_replies(self, count):
         """Waits until the clients have received this many more replies."""
-        wanted = self.replies + count
-        wait_for(lambda: self.replies >= wanted or any(client.error for client in self.clients), f"{count} replies")
+        target = self.replies + count
+        wait_for(lambda: self.replies >= target or any(client.error for client in self.clients), f"{count} replies")
 
     @property
     def replies(self):
@@ -280,7 +289,7 @@ class Load:
         return sum(client.failures for client in self.clients)
 
     def run_until_checked(self):
-        """Runs for a moment without failures."""
+        """Lets the clients get 100 more replies, then stops them and runs the checks."""
         self.wait_for_replies(100)
         self.finish()
 
@@ -301,6 +310,7 @@ class Load:
         print(self.report())
 
     def check(self, last):
+        """Checks rules C1 to C3 of consistency.py, up to the revision `last`."""
         check_hashes(self.cluster, last)
         check_events(self, last)
         check_histories(self.clients)

@@ -60,9 +60,9 @@ class TrafficClient(Client):
     def __init__(self, number, load):
         super().__init__(number, load)
         self.pause = load.mix.pause
-        self.revisions = []
-        self.ranges = []
-        self.revocations = []
+        self.revisions = []  # (request time, reply time, revision)
+        self.ranges = []  # (request, reply, revision)
+        self.revocations = []  # (lease ID, revision)
         self.newest = 0  # the highest revision in a reply
         self.known = {}  # key: the KeyValue that this client has seen last
         self.rest = None  # the request for the next page of a list
@@ -90,6 +90,7 @@ class TrafficClient(Client):
             self.revocations.append((request.ID, revision))
 
     def record_range(self, request, reply, revision):
+        """Keeps a range for checking, remembers its keys, and prepares the request for its next page."""
         self.ranges.append((request, reply, revision))
         self.known |= {pair.key: pair for pair in reply.kvs}
         if reply.more:
@@ -101,6 +102,7 @@ class TrafficClient(Client):
             )
 
     def record_guarded(self, request, reply, revision):
+        """Updates what this client knows about a key from the outcome of a `guarded` transaction."""
         key = request.compare[0].key
         self.known.pop(key, None)
         if not reply.succeeded:
@@ -111,6 +113,7 @@ class TrafficClient(Client):
     # ---- Lists
 
     def list_keys(self, key, revision=0):
+        """Lists the key's group, either all at once or in pages of one or two keys."""
         prefix = key[: key.rindex(b"/") + 1]
         request = pb.RangeRequest(
             key=prefix, range_end=prefix_end(prefix), limit=random.randrange(3), revision=revision
@@ -123,12 +126,13 @@ class TrafficClient(Client):
         return ("Range", request, {}) if request else self.list_keys(key)
 
     def old_list(self, key):
-        """Some of these revisions are compacted."""
+        """Lists at one of the last 40 revisions, which may have been compacted."""
         return self.list_keys(key, max(self.load.before, self.newest - random.randrange(40)))
 
     # ---- Leases
 
     def put_with_lease(self, key):
+        """Puts a key with this client's lease. If it has none, grants one that will outlast the test instead."""
         if not self.lease:
             return "LeaseGrant", pb.LeaseGrantRequest(TTL=7200), {}
         name, request, operations = self.put(key)
@@ -183,7 +187,7 @@ class ResumingWatcher(threading.Thread):
         super().__init__(daemon=True)
         self.load = load
         self.watches = []
-        self.reached = load.before
+        self.reached = load.before  # the highest revision in an event or progress notification
         self.call = None
         self.stopping = False
 
@@ -202,6 +206,7 @@ class ResumingWatcher(threading.Thread):
                 self.watches[-1],
                 random.choice([member for member in self.load.cluster.voters if member.kind == "ours"]),
             )
+            # Sometimes rewind, but never to before the load began.
             if random.random() < 0.3:
                 start = max(self.load.before + 1, start - random.randrange(100))
             time.sleep(0.02)
@@ -227,6 +232,7 @@ class ResumingWatcher(threading.Thread):
         with member.channel() as channel:
             self.call = channel.stream_stream(METHODS["Watch"].path)(requests())
             try:
+                # Abandon the stream after a random number of responses.
                 for _, raw in zip(range(random.randrange(2, 60)), self.call):
                     response = pb.WatchResponse.FromString(raw)
                     watch.responses.append((response, self.load.compacted))
@@ -249,7 +255,7 @@ class Traffic(Load):
 
     def __init__(self, cluster, mix):
         self.mix = mix
-        self.leases = {}
+        self.leases = {}  # value: the lease that it was put with
         self.resuming = []
         super().__init__(cluster, client=TrafficClient)
 
@@ -266,6 +272,7 @@ class Traffic(Load):
         super().close()
 
     def check(self, last):
+        """Waits for the watchers to reach the revision `last`, then checks every recorded reply against the history."""
         wait_for(lambda: all(watcher.reached >= last for watcher in self.resuming), f"bookmarks at revision {last}")
         for watcher in self.resuming:
             watcher.stop()

@@ -24,6 +24,7 @@ def choose(member, program):
 
 @contextlib.contextmanager
 def set_up(programs, flags=(), starts=True):
+    """Yields a cluster with one member for each program, already running unless `starts` is false."""
     with contextlib.closing(Cluster([program.partition("@")[0] for program in programs], flags)) as cluster:
         for member, program in zip(cluster.members, programs):
             choose(member, program)
@@ -48,8 +49,8 @@ def versions(member):
 
 def has_version(member, version):
     """Whether the cluster has this version, and the storage, too, if the member reports that."""
-    found = versions(member)
-    return found["etcdcluster"] == found.get("storage", found["etcdcluster"]) == f"{version}.0"
+    reported = versions(member)
+    return reported["etcdcluster"] == reported.get("storage", reported["etcdcluster"]) == f"{version}.0"
 
 
 def is_downgrading(member):
@@ -60,6 +61,8 @@ def is_downgrading(member):
 
 
 def wait_for_version(cluster, version, downgrading=False):
+    """Waits until every running member reports this cluster version and downgrade state."""
+
     def is_reached():
         with contextlib.suppress(OSError):
             return all(
@@ -70,7 +73,7 @@ def wait_for_version(cluster, version, downgrading=False):
 
 
 def downgrade(cluster, target):
-    """Returns when all members are ready to be replaced."""
+    """Validates and enables a downgrade, and waits until all members are ready to be replaced."""
     cluster.ask("Downgrade", pb.DowngradeRequest(action=pb.DowngradeRequest.VALIDATE, version=target))
     cluster.ask(
         "Downgrade",

@@ -9,6 +9,7 @@ import random
 
 from harness.api import METHODS, pb, prefix_end
 
+#: Keys that are prefixes of each other, sit at range boundaries, or contain unusual bytes.
 KEYS = [
     b"a",
     b"a\0",
@@ -38,7 +39,19 @@ BARRIER_ID = 1 << 40
 UNKNOWN_LEASE = 0x1234
 #: The IDs with which leases are granted. They live so long that none expires during a run.
 LEASES = (1, 2, 3, 1 << 40)
+#: The default size limits of etcd (1.5 MiB) and its gRPC layer (2 MiB). A put with a value this large exceeds them.
 MAX_REQUEST = 1_572_864
+MAX_GRPC_MESSAGE = 2_097_152
+UNKNOWN_WATCH_ID = 987_654
+#: Alarm actions and types, as the API numbers them.
+GET = 0
+ACTIVATE = 1
+DEACTIVATE = 2
+NOSPACE = 1
+CORRUPT = 2
+#: A Compare operator and a Compare target.
+NOT_EQUAL = 3
+TARGET_VALUE = 3
 
 
 class Call:
@@ -91,8 +104,10 @@ class Check:
 
 
 class Stream:
+    """What the workload knows about an open watch stream."""
+
     def __init__(self):
-        self.watchers = {}
+        self.watchers = {}  # watch ID: start revision
         #: Whether the server has cancelled a watcher because of a compaction.
         self.lost_watcher = False
 
@@ -116,6 +131,12 @@ def deletes(txn):
 
 
 class Workload:
+    """Generates steps with `next`, and is told about their replies through `learn`.
+
+    The probabilities only shape the mix of requests. `Coverage` in comparison.py checks that a long run reaches every
+    option and error. A builder's `errors` parameter allows it to make deliberately invalid requests.
+    """
+
     #: Additional flags of both servers.
     flags = []
     #: The metadata of streams, and of unary calls that have none of their own.
@@ -127,12 +148,13 @@ class Workload:
         self.random = random.Random(seed)
         self.revision = 1
         self.compacted = -1
-        self.leaders = {}
+        self.leaders = {}  # lease ID: the leader key from its last campaign
         self.streams = {}
-        self.opened = 0
+        self.opened = 0  # how many streams have been opened, and so the next one's number
         self.compacts = compacts
-        self.largest = largest
-        self.plan = []
+        self.largest = largest  # the bound on a random value's size, in bytes
+        self.plan = []  # queued steps, or functions that build a step when its turn comes
+        # Each step generator, with its relative weight.
         self.kinds = [
             (28, self.put),
             (9, self.delete),
@@ -166,6 +188,7 @@ class Workload:
             self.leaders[call.request.lease] = reply.leader
 
     def created(self, stream, watch_id, start):
+        """Records a new watcher, unless it's the barrier's or was rejected (ID -1)."""
         if stream in self.streams and watch_id not in (-1, BARRIER_ID):
             self.streams[stream].watchers[watch_id] = start
 
@@ -187,41 +210,43 @@ class Workload:
 
     def end(self, key):
         """A range end: none, a prefix, open, or another key, which may make the range empty."""
-        kind = self.random.random()
-        if kind < 0.35:
+        roll = self.random.random()
+        if roll < 0.35:
             return b""
-        if kind < 0.55:
+        if roll < 0.55:
             return prefix_end(key[:1])
-        if kind < 0.70:
+        if roll < 0.70:
             return b"\0"
         return self.key()
 
     def value(self):
-        kind = self.random.random()
-        if kind < 0.05:
+        """A random value: empty, one of four common ones that cause ties, short random bytes, or rarely a large one."""
+        roll = self.random.random()
+        if roll < 0.05:
             return b""
-        if kind < 0.60:
+        if roll < 0.60:
             return self.pick(b"1", b"2", b"3", b"10")
-        if kind < 0.992:
+        if roll < 0.992:
             return self.random.randbytes(self.random.randrange(1, 200))
         return bytes([self.random.randrange(256)]) * self.random.randrange(1000, self.largest)
 
     def past(self):
-        """A revision to read, usually one that exists."""
-        kind = self.random.random()
-        if kind < 0.70:
+        """A revision to read: usually an existing one, but also future, nearly or just compacted, and absurd ones."""
+        roll = self.random.random()
+        if roll < 0.70:
             return self.random.randint(max(1, self.compacted), self.revision)
-        if kind < 0.80:
+        if roll < 0.80:
             return self.revision
-        if kind < 0.87:
+        if roll < 0.87:
             return self.revision + self.pick(1, 2, 1000)
-        if kind < 0.95:
+        if roll < 0.95:
             return max(1, self.compacted + self.pick(-5, -1, 0, 1))
         return self.pick(-1, -7, 1 << 62)
 
     # ---- Steps
 
     def next(self):
+        """Returns the next queued step, or generates one. If a generator returns several, the rest are queued."""
         if self.plan:
             step = self.plan.pop(0)
             return step() if callable(step) else step
@@ -246,6 +271,8 @@ class Workload:
         elif self.chance(20):
             request.lease = self.random.choice(LEASES)
         if errors and self.chance(6):
+            # Provoke an error: no key, an unknown lease, a value or a lease that's both given and ignored, or keeping
+            # the value or lease of a key that doesn't exist.
             kind = self.random.randrange(5)
             if kind == 0:
                 request.key = b""
@@ -269,7 +296,7 @@ class Workload:
         if self.chance(0.25):
             return Call("Put", pb.PutRequest(key=b"large", value=bytes(MAX_REQUEST)), self.metadata())
         if self.chance(0.5):
-            return Call("Put", pb.PutRequest(key=b"larger", value=bytes(2_097_152)), self.metadata())
+            return Call("Put", pb.PutRequest(key=b"larger", value=bytes(MAX_GRPC_MESSAGE)), self.metadata())
         return Call("Put", self.put_request(), self.metadata())
 
     def range_request(self, errors=True):
@@ -310,6 +337,7 @@ class Workload:
         return Call("DeleteRange", self.delete_request(), self.metadata())
 
     def compare(self, errors):
+        """A txn condition with any of the 5 targets and 4 operators. Occasionally its operand is left unset."""
         target = self.random.randrange(5)
         compare = pb.Compare(result=self.random.randrange(4), target=target, key=self.key())
         near = self.random.randint(max(0, self.revision - 40), self.revision)
@@ -331,15 +359,16 @@ class Workload:
         return compare
 
     def operations(self, depth, errors):
+        """One branch of a transaction, nested up to three deep. With `errors`, an operation may be left empty."""
         branch = []
         for _ in range(self.random.choice((0, 1, 1, 2, 2, 3, 4, 6))):
             operation = pb.RequestOp()
-            kind = self.random.random()
-            if kind < 0.35:
+            roll = self.random.random()
+            if roll < 0.35:
                 operation.request_range.CopyFrom(self.range_request(errors))
-            elif kind < 0.68:
+            elif roll < 0.68:
                 operation.request_put.CopyFrom(self.put_request(errors))
-            elif kind < 0.85:
+            elif roll < 0.85:
                 operation.request_delete_range.CopyFrom(self.delete_request(errors))
             elif depth < 3:
                 operation.request_txn.CopyFrom(self.txn_request(depth + 1, errors))
@@ -363,6 +392,8 @@ class Workload:
             for number in range(count)
         ]
         if self.chance(40):
+            # A nested txn gets what its parent leaves of the limit of 128. The parent has 41 operations, so 87 just
+            # fit.
             inner = pb.TxnRequest(success=puts[: self.pick(87, 88)])
             return pb.TxnRequest(
                 success=[pb.RequestOp(request_txn=inner)]
@@ -370,31 +401,31 @@ class Workload:
                 + [pb.RequestOp(request_put=pb.PutRequest(key=b"w/last", value=b"1"))]
             )
         if self.chance(30):
-            return pb.TxnRequest(compare=[pb.Compare(key=b"a", version=0, result=3)] * count, failure=puts[:3])
+            return pb.TxnRequest(compare=[pb.Compare(key=b"a", version=0, result=NOT_EQUAL)] * count, failure=puts[:3])
         return (
             pb.TxnRequest(success=puts)
             if self.chance(50)
-            else pb.TxnRequest(compare=[pb.Compare(key=b"a", target=3)], success=puts[:2], failure=puts)
+            else pb.TxnRequest(compare=[pb.Compare(key=b"a", target=TARGET_VALUE)], success=puts[:2], failure=puts)
         )
 
     def overlap_txn(self):
         """Puts and deletes of the same keys, in all arrangements that the rules for overlaps distinguish."""
-        key = self.random.choice(KEYS[2:11])
+        key = self.random.choice(KEYS[2:11])  # the plain keys from "a/1" to "c"
 
         def put():
             return pb.RequestOp(request_put=pb.PutRequest(key=key, value=self.value()[:50]))
 
-        def delete():
+        def delete_range():
             end = self.pick(prefix_end(key[:1]), b"\0", prefix_end(key[:1]))
             return pb.RequestOp(
                 request_delete_range=pb.DeleteRangeRequest(key=key[:1], range_end=end, prev_kv=self.chance(50))
             )
 
-        def single():
+        def delete_key():
             return pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key))
 
         def leaf():
-            return self.pick(put, delete, single)()
+            return self.pick(put, delete_range, delete_key)()
 
         def nested(*parts):
             compare = [pb.Compare(key=self.key(), version=1)] if self.chance(50) else []
@@ -418,20 +449,22 @@ class Workload:
         return pb.TxnRequest(success=branch, failure=branch if self.chance(30) else [])
 
     def txn(self):
-        kind = self.random.random()
-        if kind < 0.02:
+        roll = self.random.random()
+        if roll < 0.02:
             request = self.wide_txn()
-        elif kind < 0.15:
+        elif roll < 0.15:
             request = self.overlap_txn()
-        elif kind < 0.17:
+        elif roll < 0.17:
             request = pb.TxnRequest(success=[pb.RequestOp()])
-        elif kind < 0.30:
+        elif roll < 0.30:
             # A transaction with only ranges is not written to the log.
-            def only():
+            def ranges():
                 return [pb.RequestOp(request_range=self.range_request(False)) for _ in range(self.random.randrange(4))]
 
             request = pb.TxnRequest(
-                compare=[self.compare(False) for _ in range(self.random.randrange(3))], success=only(), failure=only()
+                compare=[self.compare(False) for _ in range(self.random.randrange(3))],
+                success=ranges(),
+                failure=ranges(),
             )
         else:
             request = self.txn_request(errors=self.chance(25))
@@ -443,12 +476,14 @@ class Workload:
         return Call("Txn", request, self.metadata())
 
     def compact(self):
+        """Compacts at a recent revision, or at one that must be rejected as already compacted or in the future."""
         request = pb.CompactionRequest(physical=self.chance(50))
-        kind = self.random.random()
-        if kind < 0.25 or not self.compacts:
+        roll = self.random.random()
+        if roll < 0.25 or not self.compacts:
             request.revision = self.pick(
                 -1, 0, self.compacted, self.compacted - 1, self.revision + 1, self.revision + 500
             )
+            # Before the first compaction, revision 0 would be accepted.
             if request.revision == 0 and self.compacted == -1:
                 request.revision = -1
         else:
@@ -458,6 +493,7 @@ class Workload:
     # ---- Watches
 
     def open(self):
+        """The steps that open a stream and create its barrier watcher."""
         name = self.opened
         self.opened += 1
         self.streams[name] = Stream()
@@ -465,6 +501,7 @@ class Workload:
         return [Open(), Send(name, barrier, "reply")]
 
     def watch(self):
+        """Usually creates a watcher with random options. Sometimes opens a stream (up to three) or closes one."""
         if not self.streams or (len(self.streams) < 3 and self.chance(15)):
             return self.open()
         if self.chance(8) and len(self.streams) > 1:
@@ -480,18 +517,22 @@ class Workload:
         waits = "reply"
         if self.chance(45):
             create.start_revision = self.past()
+            # Negative start revisions are a known difference (CASES in differences.py).
             if create.start_revision < 0:
                 create.start_revision = 1
             if self.compacted > 1 and self.chance(20):
                 create.start_revision = self.random.randint(1, self.compacted - 1)
             waits = "past" if create.start_revision <= self.revision else "reply"
         if self.chance(25):
+            # NOPUT (0), NODELETE (1) or both.
             create.filters.extend(self.random.sample((0, 1), self.pick(1, 1, 1, 2)))
         if self.chance(25):
+            # Choose from a few explicit IDs, so that some are duplicates.
             create.watch_id = self.pick(3, 5, 77, -9, 1 << 50)
         return Send(name, pb.WatchRequest(create_request=create), waits)
 
     def unwatch(self):
+        """Cancels a watcher, or sometimes an unknown ID, which gets no response."""
         if not self.streams:
             return self.put()
         name = self.random.choice(sorted(self.streams))
@@ -501,13 +542,14 @@ class Workload:
             # cancelled.
             known = sorted(self.streams[name].watchers)
             exists = known and self.chance(85)
-            watch_id = self.random.choice(known) if exists else 987_654
+            watch_id = self.random.choice(known) if exists else UNKNOWN_WATCH_ID
             request = pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=watch_id))
             return Send(name, request, "reply" if exists else "nothing")
 
         return [Settle(), cancel]
 
     def progress(self):
+        """Requests a progress notification, or sometimes sends an empty request, which gets no response."""
         if not self.streams:
             return self.range()
         name = self.random.choice(sorted(self.streams))
@@ -539,7 +581,7 @@ class Workload:
             ]
             return [Send(name, pb.WatchRequest(create_request=create), waits) for create in creates]
 
-        def every(value):
+        def large_txn(value):
             """A single revision that is too large for one response if previous values are included."""
             return Call(
                 "Txn",
@@ -553,7 +595,7 @@ class Workload:
 
         historical = watches("past", start_revision=first)
         live = watches("reply", prev_kv=True)
-        return puts + self.open() + historical + live + [every(b"1"), Pause(), every(b"2"), Pause()]
+        return puts + self.open() + historical + live + [large_txn(b"1"), Pause(), large_txn(b"2"), Pause()]
 
     # ---- Other calls
 
@@ -570,15 +612,15 @@ class Workload:
 
     def lease(self):
         lease = self.pick(UNKNOWN_LEASE, *LEASES, *LEASES)
-        kind = self.random.random()
-        if kind < 0.4:
-            # The last one is larger than allowed.
+        roll = self.random.random()
+        if roll < 0.4:
+            # The maximum TTL is 9,000,000,000 seconds.
             return Call(
                 "LeaseGrant", pb.LeaseGrantRequest(ID=lease, TTL=self.pick(1_000_000, 9_000_000_000, 9_000_000_001))
             )
-        if kind < 0.6:
+        if roll < 0.6:
             return Call("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease))
-        if kind < 0.75:
+        if roll < 0.75:
             return Call("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=lease))
         return self.pick(
             Call("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=self.chance(70))),
@@ -622,9 +664,16 @@ class Workload:
                     return call
 
         steps = []
-        for kind in (1, 2):  # NOSPACE, CORRUPT
-            steps += [change(1, kind), change(self.pick(0, 1), kind), Call("Put", pb.PutRequest(key=b"a"))]
-            steps += [write] * self.random.randrange(8) + [change(2, kind), change(self.pick(0, 2), kind)]
+        for kind in (NOSPACE, CORRUPT):
+            steps += [
+                change(ACTIVATE, kind),
+                change(self.pick(GET, ACTIVATE), kind),
+                Call("Put", pb.PutRequest(key=b"a")),
+            ]
+            steps += [write] * self.random.randrange(8) + [
+                change(DEACTIVATE, kind),
+                change(self.pick(GET, DEACTIVATE), kind),
+            ]
         return steps
 
     def users(self):
@@ -671,7 +720,7 @@ class Workload:
                 None,
                 raw=b"",
             )
-        # Unknown fields must be ignored.
+        # Unknown fields must be ignored. These are field 1000 (a varint) and field 1001 (a string).
         return Call("Range", pb.RangeRequest(key=b"a"), raw=b"\x0a\x01a" + b"\xc0\x3e\x07\xca\x3e\x02hi")
 
     def settle(self):
