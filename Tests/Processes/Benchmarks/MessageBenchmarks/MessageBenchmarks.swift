@@ -21,10 +21,12 @@ import Identifiers
 import Protobuf
 import RaftMessages
 
+/// The cost of one round of an operation: its time in the fastest sample, and its average number of allocations.
 struct Measurement {
     let name: String
     let nanoseconds: Double
     let allocations: Double
+    /// A hash of all results. Computing it also keeps the optimizer from removing the work.
     let digest: UInt64
 
     var line: String {
@@ -42,6 +44,8 @@ let samples = 500
 func measure(_ name: String, rounds: Int, _ body: (Int) -> UInt64) -> Measurement? {
     if let filter = CommandLine.arguments.dropFirst().first, !name.contains(filter) { return nil }
     var digest: UInt64 = 0
+
+    // Warm up first, so one-time allocations aren't counted.
     _ = body(0)
     var best = Duration.seconds(3600)
     let before = allocations_so_far()
@@ -107,7 +111,7 @@ struct MessageBenchmarks {
         exit(failures.isEmpty ? 0 : 1)
     }
 
-    /// The limits for each operation.
+    /// The limits by operation name. A time of infinity means that only allocations are checked.
     static let limits: [String: (nanoseconds: Double, allocations: Double)] = [
         "decode PutRequest into a view": (15, 0),
         "decode PutRequest with a lease into a view": (.infinity, 0),
@@ -120,6 +124,8 @@ struct MessageBenchmarks {
 
     // MARK: Operations
 
+    /// Measures zero-copy decoding. Each round reads some decoded bytes for the digest, and the masks keep the index
+    /// inside the 16-byte key and the 256-byte value.
     static func measureViewDecoding(_ rounds: Int) -> [Measurement?] {
         let bytes = put.encoded()
         let leasedBytes = leased.encoded()
@@ -149,6 +155,7 @@ struct MessageBenchmarks {
         ]
     }
 
+    /// Measures decoding into a message that keeps its bytes alive, by either sharing or copying the input.
     static func measureOwnedDecoding(_ rounds: Int) -> [Measurement?] {
         let bytes = put.encoded()
         let view = bytes.view
@@ -164,6 +171,7 @@ struct MessageBenchmarks {
         ]
     }
 
+    /// Measures encoding into a reused buffer. Each round reads one output byte for the digest.
     static func measureEncoding(_ rounds: Int) -> [Measurement?] {
         var buffer = ByteBuffer(capacity: 4096)
         let plain = reply(put)

@@ -10,6 +10,7 @@ let storage = Storage()
 let network = Network()
 @MainActor var machine = Machine([])
 
+/// Stands in for the application's durable storage.
 struct Storage {
     /// The records of a node that has committed one command after a snapshot.
     func readAll() throws -> [[UInt8]] {
@@ -20,12 +21,16 @@ struct Storage {
                 if case .save(let record, _) = action { records.append(record) }
             }
         }
+
+        // Let the only node elect itself.
         while node.leader == nil {
             node.tick()
             work()
         }
         node.compact(snapshot: [1])
-        // A record has the commit index from before its own entry.
+
+        // A record holds the commit index from before its own entry, so it takes a second proposal to save the first
+        // one as committed.
         for command: UInt8 in [2, 3] {
             try node.propose([command])
             work()
@@ -43,10 +48,12 @@ struct Logger {
     func log(level: Level, _ message: String) { print(level, message) }
 }
 
+/// Stands in for the application's transport, and only prints.
 struct Network {
     func send(_ message: [UInt8], to id: UInt64) { print("sent to", id) }
 }
 
+/// A state machine whose state is the concatenation of its commands.
 struct Machine {
     private(set) var commands: [UInt8]
 

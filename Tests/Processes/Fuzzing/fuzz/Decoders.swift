@@ -15,6 +15,7 @@ import JSON
 import Simulation
 import Trace
 
+/// A fuzz target. `decode` returns normally for invalid input, and traps if it finds a bug.
 struct Decoder {
     let name: String
     let decode: (ByteView) -> Void
@@ -71,6 +72,8 @@ struct Decoder {
         var reader = JSONReader(input)
         var skipper = JSONReader(input)
         _ = try? skipper.skipValue()
+
+        // Each token consumes at least one byte, which bounds their number.
         for _ in 0...input.count {
             guard let token = try? reader.next() else { return }
             if case .end = token { return }
@@ -93,7 +96,8 @@ struct Decoder {
         precondition((try? TraceRecord(line: written.view)) == record, "a record changed by being written")
     }
 
-    /// The compact form of records in the ring buffer between threads.
+    /// Checks the compact records in the ring buffer between threads. Decoding one directly and transcoding it to a
+    /// line must give the same record.
     private static func traceCompact(_ input: ByteView) {
         let origin = TraceOrigin(member: MemberID(rawValue: 1), epoch: BootEpoch(rawValue: 1))
         let record = try? TraceRecord(compact: input, from: origin)

@@ -34,7 +34,7 @@ extension Decoder {
         ]
     }
 
-    // MARK: The log
+    // MARK: The write-ahead log (WAL)
 
     /// The bytes of one log record, without its length and padding.
     private static func logRecord(_ input: ByteView) {
@@ -42,7 +42,7 @@ extension Decoder {
         precondition(record.data.count <= input.count, "the data of a record are longer than the record")
     }
 
-    /// A directory with one log file.
+    /// Reads the input as the only segment of a WAL.
     private static func logSegment(_ input: ByteView) {
         let disk = SimulatedDisk(random: RandomGenerator(seed: 1))
         do {
@@ -52,6 +52,8 @@ extension Decoder {
         } catch {
             preconditionFailure("the simulated disk cannot write a file: \(error)")
         }
+
+        // Read from each of the last few snapshot records, and then from the start.
         for snapshot in ((try? LogReader.survey("wal", on: disk)) ?? []).suffix(3) {
             _ = try? LogReader.read("wal", on: disk, from: snapshot)
         }
@@ -88,6 +90,8 @@ extension Decoder {
         var file = ByteBuffer()
         var checksum: UInt32 = 0
         var cursor = ByteCursor(input)
+
+        // The input is a series of records: a byte that selects the type, a length byte, and the data.
         while let typeByte = try? cursor.readByte(), let length = try? cursor.readByte() {
             let kind = RecordType.named[Int(typeByte) % RecordType.named.count]
             guard let data = try? cursor.take(min(Int(length), cursor.remaining)) else { break }
@@ -117,10 +121,13 @@ extension Decoder {
     /// Reads a database file in every way, and then writes to it.
     private static func boltFile(_ file: ByteSlice) {
         if let version = try? FrozenVersion(mapping: file.view, fileLength: file.count) {
+            // By default, the check gives up after about 100 problems.
             let problems = version.check()
             precondition(problems.count <= 101, "the check returned more problems than its limit")
             walk(version.root, within: file.count, depth: 0)
         }
+
+        // If the file opens for writing, a put must either throw or be readable afterward.
         guard var writer = try? BoltFile(mapping: file.view, fileLength: file.count) else { return }
         let key: ByteSlice = "key"
         let value: ByteSlice = "value"
@@ -132,12 +139,12 @@ extension Decoder {
             _ = try writer.delete(key.view, in: bucket)
             _ = try writer.freeze()
         } catch {
-            // Opening the file does not read all pages, so damage in the others is found here.
+            // Opening the file does not read all pages, so corruption in the others is found here.
         }
     }
 
-    /// Reads all key-value pairs in order. Stops after as many steps as the file has bytes, because damaged pages can
-    /// form a circle.
+    /// Reads all key-value pairs in order, including nested buckets. Corrupt pages can form a cycle, so the walk is
+    /// bounded: it takes at most `bytes` steps, gives each nested bucket a sixteenth of that, and stops at depth 20.
     private static func walk(_ tree: Tree, within bytes: Int, depth: Int) {
         guard depth < 20 else { return }
         var cursor = tree.cursor()
@@ -156,6 +163,8 @@ extension Decoder {
     private static func boltPages(_ input: ByteView) {
         let pageSize = 1024
         let count = max(2, min(60, (input.count + pageSize - 1) / pageSize))
+
+        // Pages 0 and 1 are the meta pages. Adapt those of a new file, making the input's first page the root.
         let fresh = BoltFile.newFile(pageSize: pageSize)
         guard var meta = try? Meta.newest(in: fresh.view, fileLength: fresh.count) else {
             preconditionFailure("a new file has no valid meta page")
@@ -168,6 +177,8 @@ extension Decoder {
             meta.transaction = page + 2
             file.append(meta.encoded(asPage: page))
         }
+
+        // A page starts with its own 8-byte number. Overwrite that, and pad short pages with zeros.
         for page in 0..<count {
             let part = input[min(page * pageSize, input.count)..<min((page + 1) * pageSize, input.count)]
             file.append(littleEndian: UInt64(page + 2))

@@ -21,6 +21,7 @@ extension Decoder {
 
     /// Decompression must respect the limit. Data that is compressed and decompressed again must be the same.
     private static func gzip(_ input: ByteView) {
+        // The wrapper may produce one extra byte, which is how it detects that the limit is exceeded.
         let limit = 1 << 20
         var decompressed = ByteBuffer()
         _ = try? Gzip.decompress(input, into: &decompressed, limit: limit)

@@ -15,7 +15,7 @@
 //     fuzz seeds FOLDER GOLDEN...     writes all golden byte strings below the directories GOLDEN to FOLDER
 //     fuzz run DECODER ARGUMENT...    runs libFuzzer with its own arguments: -max_total_time=3, a corpus directory
 //     fuzz run DECODER FILE           runs one input again, to examine a failure
-//     fuzz replay DECODER SEEDS COPIES FILE   runs each seed, and COPIES damaged copies of it; FILE has the current one
+//     fuzz replay DECODER SEEDS COPIES FILE   runs each seed, and COPIES mutated copies of it; FILE has the current one
 //
 // A decoder passes if no input makes it crash, hang, access memory outside its input (which AddressSanitizer detects),
 // use far too much memory, or violate the property that Decoders.swift checks. Returning an error is correct.
@@ -73,6 +73,7 @@ enum Fuzz {
     }
 
     #if LIBFUZZER
+        /// Hands control to libFuzzer, passing the arguments as a null-terminated C array. Returns its exit code.
         private static func run(_ arguments: [String]) -> CInt {
             var count = CInt(arguments.count)
             // SAFETY: libFuzzer may use the strings until the process exits, so they are never freed.

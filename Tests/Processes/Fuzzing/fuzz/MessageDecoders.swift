@@ -1,6 +1,6 @@
 // MessageDecoders.swift: decoders of messages from clients and other members.
 //
-// Each input is decoded as every message type of a module, so a seed that is a valid PutRequest is a damaged input for
+// Each input is decoded as every message type of a module, so a seed that is a valid PutRequest is an invalid input for
 // all other types. These properties are checked:
 //
 //     canonical     a message stays the same when it is encoded and decoded again
@@ -31,6 +31,7 @@ extension Decoder {
     private static func recode(_ input: ByteView, _ codecs: [MessageCodec]) {
         let ownedInput = ByteSlice(copying: input)
         for codec in codecs {
+            // The input may not be canonical, but our own encoding must survive a second round trip unchanged.
             var fromMessage: ByteSlice?
             do {
                 let first = try codec.recode(ownedInput)
@@ -41,6 +42,8 @@ extension Decoder {
                 precondition(
                     error.offset >= 0 && error.offset <= input.count, "the position of an error is outside the input")
             }
+
+            // If the type also has a zero-copy view, the two decoders must agree.
             guard let view = codec.recodeView else { continue }
             do {
                 let fromView = try view(input)
@@ -55,7 +58,7 @@ extension Decoder {
         }
     }
 
-    /// Messages without strings. JSON can represent all of them, but not strings that are invalid UTF-8.
+    /// The types used for JSON round trips. They have no string fields, because JSON can't represent invalid UTF-8.
     private static let typesWithoutStrings = [
         "etcdserverpb.TxnRequest", "etcdserverpb.TxnResponse", "etcdserverpb.RangeResponse",
         "etcdserverpb.WatchRequest",
@@ -103,7 +106,7 @@ extension Decoder {
             "a message changed when it was written as JSON and read again")
     }
 
-    /// The data of an entry: a command, or an error. Writing what was read gives the same command.
+    /// Decodes the input as a log entry's command. Its kind and number must survive a round trip.
     private static func command(_ input: ByteView) {
         let entry = Entry(data: ByteSlice(copying: input))
         guard let command = try? Command(entry) else { return }

@@ -29,9 +29,13 @@ import Peers
 import RaftMessages
 
 extension Decoder {
+    /// The size limit that we give the HTTP/1.1 parser for a head: the first line and the header fields.
     private static let maxHeadBytes = 4096
+    /// The message size limit for WebSocket and gRPC. It's small so that fuzzed inputs can exceed it.
     private static let maxMessageBytes = 10_000
 
+    /// The fuzz targets. Those that check splitting decode the input twice: in one piece, and split at an arbitrary
+    /// point (after a third).
     static var network: [Decoder] {
         [
             Decoder("http2-server") { input in
@@ -40,6 +44,7 @@ extension Decoder {
                 driver.receive(ByteSlice(copying: input))
                 driver.finish()
             },
+            // Send a request first, so the fuzzed frames have an open stream to respond on.
             Decoder("http2-client") { input in
                 let driver = SessionDriver(isClient: true)
                 let head = HeaderList([
@@ -52,7 +57,8 @@ extension Decoder {
             Decoder("http1-request") { input in
                 checkHead(input, isRequest: true)
 
-                // There are no golden data for heads, so add a valid beginning and end.
+                // The seeds contain no HTTP heads, so also try the input between a valid first line and a valid end.
+                // That gets it to the header field parser.
                 var head = ByteBuffer()
                 head.append(literal: "POST /x HTTP/1.1\r\nHost: a\r\n")
                 head.append(input)
@@ -92,22 +98,27 @@ extension Decoder {
                 }
             },
             Decoder("grpc-fields") { input in
+                // Formatting may round a timeout up, but never down.
                 if let timeout = GRPCTimeout.parse(input) {
                     let written = ByteSlice(utf8: GRPCTimeout.format(timeout))
                     precondition(
                         GRPCTimeout.parse(written.view)! >= timeout,
                         "a timeout became shorter when it was written and read again")
                 }
+
+                // A status message must survive percent-encoding.
                 let text = ByteSlice(utf8: PercentCoding.encode(PercentCoding.decode(input)))
                 precondition(PercentCoding.decode(text.view) == PercentCoding.decode(input), "a text changed")
             },
         ]
     }
 
+    /// Parses an HTTP/1.1 head. The result must be either well formed, or an error with a 4xx or 5xx status.
     private static func checkHead(_ input: ByteView, isRequest: Bool) {
         var finder = HTTP1HeadFinder()
         let fields = HeaderList()
         do {
+            // Find the empty line that ends the head. The finder doesn't count the final line feed toward the limit.
             guard let end = try finder.end(in: input, limit: maxHeadBytes) else { return }
             precondition(
                 end <= input.count && end <= maxHeadBytes + 1, "the end of a head is after the input or the limit")
@@ -119,12 +130,16 @@ extension Decoder {
                 let reply = try HTTP1Parser.response(head, into: fields)
                 precondition(reply.status >= 100 && reply.status <= 999, "a status does not have three digits")
             }
+
+            // The parsed size must be linear in the input. The bound is loose: it leaves room for 32 bytes of overhead
+            // per field, and for the pseudo-headers that the parser adds.
             precondition(fields.listBytes <= 64 * end + 1000, "the header fields use too much memory")
         } catch {
             precondition((400...599).contains(error.status), "an error has an invalid status")
         }
     }
 
+    /// What has been decoded of a chunked body, and whether its end was reached.
     private struct ChunkedBody: Equatable {
         let bytes: [UInt8]
         let isComplete: Bool
@@ -168,7 +183,7 @@ extension Decoder {
         return decoded
     }
 
-    /// Decodes the messages of a stream between members in two parts.
+    /// Decodes a peer stream in two parts. Returns the Raft messages before the first error.
     private static func raftMessages(_ input: ByteView, _ kind: StreamKind, splitAt offset: Int) -> [Message] {
         var reader = FrameReader(kind, from: 1, to: 2)
         var decoded: [Message] = []
@@ -197,12 +212,14 @@ extension Decoder {
     }
 }
 
-/// Our side of a session. Reads every head and body, responds to every request, and takes all output.
+/// Drives our side of an HTTP/2 session. It reads every head, responds to every request, and discards the output.
 private final class SessionDriver: HTTP2SessionDelegate, HTTP2StreamHandler {
     private(set) var session: HTTP2Session!
     private let isClient: Bool
     private var output = ByteBuffer()
+    /// The streams that the peer has opened and that haven't closed yet.
     private var openStreams: [HTTP2Stream] = []
+    /// The total size of the fields and bodies received. Nothing checks it: it only consumes what the session delivers.
     private var receivedBytes = 0
 
     init(isClient: Bool) {
@@ -222,6 +239,8 @@ private final class SessionDriver: HTTP2SessionDelegate, HTTP2StreamHandler {
             } catch {
                 precondition(!error.reason.isEmpty, "an error has no explanation")
             }
+
+            // Drain the output 16 KiB at a time. A batch may overshoot that, but we treat 4 MiB as runaway output.
             var hasMoreOutput = true
             while hasMoreOutput {
                 hasMoreOutput = session.produce(into: &output, limit: 16_384)
@@ -237,6 +256,7 @@ private final class SessionDriver: HTTP2SessionDelegate, HTTP2StreamHandler {
         precondition(openStreams.isEmpty, "a stream is still open after the connection was closed")
     }
 
+    /// Reads every field, so a bad pointer or length is detected.
     private func readFields(_ head: HeaderList?) {
         for field in head?.pairs ?? [] { receivedBytes += field.name.utf8.count + field.value.utf8.count }
     }

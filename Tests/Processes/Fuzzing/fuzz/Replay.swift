@@ -1,7 +1,7 @@
-// Replay.swift: runs every decoder with golden bytes and damaged copies of them, without a fuzzer.
+// Replay.swift: runs every decoder with golden bytes and mutated copies of them, without a fuzzer.
 //
 // test_decoders.py uses the ordinary build, because libFuzzer needs an instrumented build of the whole project, which
-// takes longer than most tests. It runs the same decoders with the same seeds, and with damaged copies of each seed:
+// takes longer than most tests. It runs the same decoders with the same seeds, and with mutated copies of each seed:
 //
 //     seed --> unchanged
 //          --> bits flipped, bytes replaced, truncated, parts repeated, lengths too large     (the same in every run)
@@ -22,7 +22,7 @@ import Glibc
 import RandomGenerator
 import Simulation
 
-/// Runs one decoder with seeds and damaged copies of them.
+/// Runs one decoder with seeds and mutated copies of them.
 @safe struct Replay {
     /// The maximum size of an input in bytes.
     static let maxInputBytes = Seeds.maxInputBytes
@@ -32,7 +32,9 @@ import Simulation
     static let secondsPerInput: UInt32 = 20
 
     private let decoder: Decoder
+    /// Holds the input for the decoder. An unreadable 4,096-byte guard page follows it.
     private let guardedBuffer: UnsafeMutableRawPointer
+    /// The mapped file that preserves the current input after a crash.
     private let inputFile: UnsafeMutableRawPointer
 
     /// `file` contains the current input: its length in 8 bytes, then its bytes.
@@ -55,7 +57,7 @@ import Simulation
         precondition(unsafe setrlimit(__rlimit_resource_t(RLIMIT_AS.rawValue), &limit) == 0, "cannot limit the memory")
     }
 
-    /// Runs every seed once unchanged and `copies` times damaged. Returns the number of inputs.
+    /// Runs every seed once unchanged and `copies` times mutated. Returns the number of inputs.
     func run(_ seeds: [[UInt8]], copies: Int) -> Int {
         var random = RandomGenerator(seed: 1)
         var count = 0
@@ -67,6 +69,8 @@ import Simulation
         return count
     }
 
+    /// Saves one input to the file and decodes it. The input is placed right before the guard page, so reading even one
+    /// byte too many crashes.
     private func feed(_ input: [UInt8]) {
         let count = min(input.count, Self.maxInputBytes)
         // SAFETY: `count` bytes fit into both mappings, and the view is no longer used when the decoder has returned.
@@ -80,17 +84,23 @@ import Simulation
         unsafe decoder.decode(ByteView(unsafeStart: guardedBuffer + (Self.maxInputBytes - count), count: count))
     }
 
-    /// Returns a copy with one to four errors.
+    /// Returns a copy with one to four random mutations.
     static func mutated(_ seed: [UInt8], among seeds: [[UInt8]], _ random: inout RandomGenerator) -> [UInt8] {
         var bytes = seed
         for _ in 0...random.roll(4) where !bytes.isEmpty {
             let offset = random.roll(bytes.count)
             switch random.roll(6) {
+            // Flip a bit.
             case 0: bytes[offset] ^= 1 << UInt8(random.roll(8))
+            // Substitute a boundary value, or a character that's special in JSON.
             case 1: bytes[offset] = random.pick([0, 1, 0x7F, 0x80, 0xFF, UInt8(ascii: "\""), UInt8(ascii: "\\")])
+            // Truncate.
             case 2: bytes.removeSubrange(offset...)
+            // Repeat up to 32 bytes.
             case 3: bytes.insert(contentsOf: bytes[offset..<min(offset + 32, bytes.count)], at: offset)
+            // Write a huge length, whether it's read as a varint or a 32-bit integer.
             case 4: bytes.replaceSubrange(offset..<min(offset + 4, bytes.count), with: [0xFF, 0xFF, 0xFF, 0x7F])
+            // Splice in the tail of a random seed.
             default:
                 let other = random.pick(seeds)
                 bytes.replaceSubrange(

@@ -39,6 +39,8 @@ enum Seeds {
             try disk.open(joinPath(target, name), .replacing).write(bytes.view, at: 0)
         }
         for seed in traceLines() + [Array(scenario.utf8), Array(PlantedBugs.trigger.utf8)] { try writeIfNew(seed) }
+
+        // Walk the directory trees.
         var directories = directories
         while let directory = directories.popLast() {
             for name in try disk.list(directory) {
@@ -101,6 +103,8 @@ enum Seeds {
             }
             result.append(Array(bytes.prefix(maxInputBytes)))
         }
+
+        // Treat a file without NUL bytes as text.
         if !bytes.contains(0) { result += hexStrings(in: bytes) }
         return result
     }
@@ -110,6 +114,7 @@ enum Seeds {
         var result: [[UInt8]] = []
         var start = 0
         while start < text.count {
+            // Take the hex digits at the start of this word, and decode them if they're the entire word.
             var end = start
             while end < text.count, isHex(text[end]) { end += 1 }
             let endsAtWordBoundary = end == text.count || !isWord(text[end])
@@ -126,10 +131,12 @@ enum Seeds {
         return result
     }
 
+    /// Matches 0-9 and a-f.
     private static func isHex(_ byte: UInt8) -> Bool {
         (0x30...0x39).contains(byte) || (0x61...0x66).contains(byte)
     }
 
+    /// Matches 0-9, A-Z, a-z and the underscore.
     private static func isWord(_ byte: UInt8) -> Bool {
         (0x30...0x39).contains(byte) || (0x41...0x5A).contains(byte) || (0x61...0x7A).contains(byte) || byte == 0x5F
     }

@@ -37,8 +37,10 @@ final class Pages: HTTPService, HTTPReceiver {
         $0.append("content-type", literal: "text/plain")
     }
     unowned var server: HTTPServer!
+    /// The body received so far for each /echo request in progress.
     private var bodies: [ObjectIdentifier: ByteBufferBox] = [:]
 
+    /// Lets a dictionary hold a buffer by reference.
     final class ByteBufferBox {
         var bytes = ByteBuffer()
     }
@@ -106,6 +108,7 @@ final class Producer: GRPCCallHandler {
         size = numbers.last ?? 1
         callDrained(call)
     }
+    /// Tops the send buffer up to 64 KiB. It's called again whenever the buffer drains, which provides backpressure.
     func callDrained(_ call: GRPCServerCall) {
         while remaining > 0, call.outgoingBytes < 64 * 1024 {
             let size = self.size
@@ -124,6 +127,7 @@ final class Sleeper: GRPCCallHandler {
 
 @main
 struct NetServer {
+    /// Creates the gRPC test service.
     static func service(_ options: GRPCServer.Options) -> GRPCServer {
         let grpc = GRPCServer(options)
         grpc.unary("/test.Test/Unary") { call, message in
@@ -133,6 +137,8 @@ struct NetServer {
         grpc.unary("/test.Test/Fixed") { call, _ in
             call.reply { $0.append(literal: "0123456789012345678901234567890123456789012345678901234567890123") }
         }
+
+        // The request is the status to fail with: "CODE MESSAGE".
         grpc.unary("/test.Test/Fail") { call, message in
             let parts = message.lossyText.split(separator: " ", maxSplits: 1)
             let code = GRPCCode(rawValue: Int(parts.first ?? "") ?? 2) ?? .unknown
@@ -154,6 +160,7 @@ struct NetServer {
         }
     }
 
+    /// Runs the server until it receives SIGTERM or SIGINT.
     static func serve() throws {
         var settings = Settings()
         settings.read(Array(CommandLine.arguments.dropFirst()))
@@ -168,6 +175,8 @@ struct NetServer {
         pages.server = server
         server.report = { printAndFlush("\($0)") }
         server.reportFiles = { printAndFlush("files: \($0)") }
+
+        // Use TLS if a certificate was given, or if we're asked to generate one.
         if let directory = settings.selfSigned {
             settings.files = TLSFiles(certificate: directory + "/cert.pem", key: directory + "/key.pem")
             try SelfSigned.write(
@@ -186,6 +195,8 @@ struct NetServer {
             let bound = try server.listen(at: Endpoint(address)!.resolve()[0], tls: tls)
             printAndFlush("listening at \(bound)")
         }
+
+        // On a signal, give open requests three seconds to finish.
         let watches = [Signal.terminate, .interrupt].map { signal in
             SignalWatch(signal, on: loop) { server.shutdown(within: 3_000_000_000) { loop.stop() } }
         }
@@ -232,7 +243,7 @@ struct Settings {
         }
     }
 
-    /// Times are in milliseconds.
+    /// Applies one --limit option. Times are given in milliseconds and stored in nanoseconds.
     private mutating func set(limit name: String, _ value: UInt64) {
         let time = value * 1_000_000
         switch name {

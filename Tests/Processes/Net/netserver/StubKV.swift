@@ -27,6 +27,7 @@ final class StubKV {
         }
     }
 
+    /// Decodes a request and responds with the result of `reply`, or with an error if it's malformed.
     private func serve<Request: WireMessage>(
         _ call: GRPCServerCall, _ message: ByteView, _ reply: (Request) -> some WireMessage
     ) {
@@ -43,6 +44,7 @@ final class StubKV {
         return header
     }
 
+    /// Follows etcd's range convention: an empty end means a single key, and a zero byte means no upper bound.
     private func matches(_ key: ByteSlice, _ from: ByteSlice, _ end: ByteSlice) -> Bool {
         end.isEmpty ? key == from : key >= from && (end == [0] || key < end)
     }

@@ -14,15 +14,18 @@ package struct SystemFailure: Error {
     init(_ code: Int32) { self.code = code }
 }
 
-/// A descriptor of this class itself is never ready. It stands for `/dev/null` and for pipes that are not used.
+/// The base class for anything a process can open. A plain instance is never ready, and stands for `/dev/null` or an
+/// unused pipe.
 package class Descriptor {
     let owner: Process
+    /// The descriptor number, or -1 while it isn't open.
     fileprivate(set) var number: Int32 = -1
     /// The bits of `poll` and `epoll` that are set now.
     var readiness: Int32 { 0 }
 
     init(of owner: Process) { self.owner = owner }
 
+    /// Lets a subclass clean up after the descriptor is closed.
     func closed() {}
 }
 
@@ -65,14 +68,17 @@ final class Wakeup: Descriptor {
     override var readiness: Int32 { count > 0 ? POLLIN : 0 }
 }
 
+/// An epoll instance: a set of descriptors, and the events of interest for each.
 final class Epoll: Descriptor {
     private var watched: [(descriptor: Descriptor, interest: EpollEvent)] = []
 
+    /// Sets a descriptor's events of interest, or removes it if they're nil. Also drops closed descriptors.
     func watch(_ descriptor: Descriptor, for interest: EpollEvent?) {
         watched.removeAll { $0.descriptor === descriptor || $0.descriptor.number < 0 }
         if let interest { watched.append((descriptor, interest)) }
     }
 
+    /// The events to report for one watched descriptor. As on Linux, errors and hangups are always included.
     private func readiness(_ index: Int) -> UInt32 {
         let (descriptor, interest) = watched[index]
         return descriptor.number < 0 ? 0 : UInt32(descriptor.readiness) & (interest.events | UInt32(POLLERR | POLLHUP))
@@ -82,10 +88,14 @@ final class Epoll: Descriptor {
     func wait(into events: UnsafeMutablePointer<EpollEvent>, limit: Int, milliseconds: Int) -> Int {
         owner.observer?(.turn)
         let indices = watched.indices
+
+        // A timeout of zero only polls, and a negative one waits forever.
         if milliseconds != 0 {
             let end = milliseconds < 0 ? .max : kernel.now + 1000 * milliseconds
             kernel.wait(until: end) { [self] in indices.contains { readiness($0) != 0 } }
         }
+
+        // Shuffle while collecting: each event takes a random slot, whose occupant moves to the end (Fisher-Yates).
         var count = 0
         for index in indices where readiness(index) != 0 && count < limit {
             let other = kernel.random.roll(count + 1)

@@ -9,7 +9,8 @@ internal import RandomGenerator
 internal import Simulation
 internal import SystemCalls
 
-/// The six registers of a call. The caller guarantees what the manual page of the function says about its pointers.
+/// A system call's six arguments. Each accessor takes the argument's position in the C signature, starting at 0.
+/// Pointers are trusted to be valid as the call's man page requires.
 @safe
 struct Arguments {
     let values: UnsafePointer<Int>
@@ -30,11 +31,13 @@ struct Arguments {
         unsafe ByteView(unsafeStart: pointer(index) as UnsafeMutablePointer<UInt8>, count: count)
     }
 
+    /// Returns the buffers in an `iovec` array.
     func vectors(_ index: Int, count: Int32) -> [ByteView] {
         let all: UnsafeMutablePointer<iovec> = unsafe pointer(index)
         return (0..<Int(count)).map { unsafe ByteView(unsafeStart: all[$0].iov_base, count: all[$0].iov_len) }
     }
 
+    /// Copies bytes into the caller's buffer, and returns their count.
     @discardableResult
     func fill(_ index: Int, from bytes: ByteView) -> Int {
         let target = unsafe UnsafeMutableRawBufferPointer(start: .init(bitPattern: self[index]), count: bytes.count)
@@ -42,11 +45,13 @@ struct Arguments {
         return bytes.count
     }
 
+    /// Decodes a socket address. Machine N has the IP address 10.0.0.N.
     func address(_ index: Int) -> Address {
         let address: sockaddr_in = load(index)
         return Address(machine: Int(address.sin_addr.s_addr.bigEndian & 0xFF), port: Int(address.sin_port.bigEndian))
     }
 
+    /// Stores a socket address through one argument, and its length through the next.
     func store(address: Address, _ index: Int) {
         var result = sockaddr_in()
         result.sin_family = sa_family_t(AF_INET)
@@ -60,20 +65,25 @@ struct Arguments {
 extension Kernel {
     /// The time of day at which each run begins, in seconds since 1970.
     private static let wallClockStart = 1_800_000_000
+    /// What the monotonic clock reads when a run begins, in seconds.
     private static let monotonicClockStart = 1_000
 
     /// `F_OFD_SETLK`. These locks keep a server from deleting the log files that it still needs.
     private static let lockCommand: Int32 = 37
 
+    /// Executes an intercepted call. Returns its result, or a negated errno value.
     func execute(_ call: SystemCall, _ arguments: Arguments) -> Int {
         // These calls never let another thread run, because libraries make them with locks held.
         if let result = executeInstantly(call, arguments) { return result }
+
+        // Mix the call and its time into the digest. The multiplier is the 64-bit FNV prime.
         digest = (digest ^ UInt64(now) ^ UInt64(call.rawValue) << 48) &* 0x100_0000_01B3
         do { return try executePreemptibly(call, arguments) } catch {
             return -Int(((error as? DiskError).map(SystemFailure.init) ?? error as! SystemFailure).code)
         }
     }
 
+    /// Handles the calls that take no simulated time. Returns nil for all others.
     private func executeInstantly(_ call: SystemCall, _ arguments: Arguments) -> Int? {
         switch call {
         case .clock_gettime:
@@ -88,6 +98,7 @@ extension Kernel {
         case .getrlimit:
             arguments.store(
                 rlimit(rlim_cur: .init(process.descriptorLimit), rlim_max: .init(process.descriptorLimit)), 1)
+        // Anonymous mappings and real files are left to the real kernel.
         case .mmap where arguments.int(4) < DescriptorTable.first: return not_simulated
         case .munmap:
             if process.mappings.removeValue(forKey: arguments[0]) == nil { return not_simulated }
@@ -96,16 +107,20 @@ extension Kernel {
         case .closedir: process.listings[arguments[0]] = nil
         case .pthread_setname_np where arguments.text(1) == "etcd-job": createdThreads[arguments[0]].runsJobs = true
         case .sem_destroy: semaphores[arguments[0]] = nil
+        // There's no DNS.
         case .getaddrinfo: return Int(UInt32(bitPattern: EAI_NONAME))
+        // WAL locks are simulated with the other file calls.
         case .fcntl where arguments.int(1) == Self.lockCommand, .fcntl64 where arguments.int(1) == Self.lockCommand:
             return nil
-        // The lock of the database always succeeds, because a machine has one server at a time.
+        // These succeed without doing anything. That includes the database lock, because a machine runs one server at a
+        // time.
         case .setrlimit, .setsockopt, .ioctl, .fcntl, .fcntl64, .flock, .pthread_detach, .pthread_setname_np: break
         default: return nil
         }
         return 0
     }
 
+    /// Handles the calls that take simulated time, during which another thread may run.
     private func executePreemptibly(_ call: SystemCall, _ arguments: Arguments) throws -> Int {
         spendTime()
         switch call {
@@ -122,6 +137,7 @@ extension Kernel {
             let ends = try (0..<2).map { _ in Int32(try descriptors.add(Descriptor(of: process))) }
             arguments.store((ends[0], ends[1]), 0)
         case .poll: return try poll(arguments)
+        // Treat each write to standard error as one log line, and drop its newline.
         case .write where arguments.int(0) == STDERR_FILENO:
             let line = arguments.bytes(1, count: arguments[2] - 1).lossyText
             log(line)
@@ -133,6 +149,7 @@ extension Kernel {
         return 0
     }
 
+    /// Looks up one of the calling process's descriptors. Using a closed or foreign one fails the run.
     func descriptor(_ number: Int32) throws -> Descriptor {
         guard let descriptor = descriptors[number], descriptor.owner === process else {
             shutDown(printing: "violation: \(process.name) uses the descriptor \(number), which is not open", code: 1)
@@ -140,6 +157,7 @@ extension Kernel {
         return descriptor
     }
 
+    /// Reports which descriptors are ready now. It ignores the timeout.
     private func poll(_ arguments: Arguments) throws -> Int {
         let requests = unsafe UnsafeMutableBufferPointer<pollfd>(start: arguments.pointer(0), count: arguments[1])
         for index in 0..<requests.count {
@@ -155,9 +173,11 @@ extension Kernel {
         case (.epoll_ctl, let epoll as Epoll):
             guard let target = descriptors[arguments.int(2)] else { throw SystemFailure(EBADF) }
             epoll.watch(target, for: arguments.int(1) == epoll_delete ? nil : arguments.load(3) as EpollEvent)
+        // Any other call on an epoll instance is a wait.
         case (_, let epoll as Epoll):
             return unsafe epoll.wait(
                 into: arguments.pointer(1), limit: Int(arguments.int(2)), milliseconds: Int(arguments.int(3)))
+        // For an eventfd, plain reads and writes return the counter's size (8 bytes), while glibc's wrappers return 0.
         case (.write, let wakeup as Wakeup), (.eventfd_write, let wakeup as Wakeup):
             wakeup.count += 1
             return call == .write ? 8 : 0
@@ -192,6 +212,7 @@ extension Kernel {
         case .getpeername:
             guard let remote = socket.remote, !socket.isBroken else { throw SystemFailure(ENOTCONN) }
             arguments.store(address: remote, 1)
+        // Assume that the option is SO_ERROR, which returns the pending error and clears it.
         case .getsockopt: arguments.store(exchange(&socket.error, with: 0), 3)
         default: throw SystemFailure(EINVAL)
         }
@@ -199,6 +220,7 @@ extension Kernel {
     }
 
     private func executeOnThreads(_ call: SystemCall, _ arguments: Arguments) throws -> Int {
+        // A thread is identified by its index in `createdThreads`, and a semaphore by its address.
         let first = arguments[0]
         switch call {
         case .pthread_create:
@@ -210,6 +232,7 @@ extension Kernel {
             semaphores[first, default: 0] += 1
             process.changes += 1
         case .sem_wait, .sem_clockwait:
+            // Convert the deadline, if there is one, from the monotonic clock to simulated microseconds.
             let end = call == .sem_wait ? nil : arguments.load(2) as timespec
             wait(until: end.map { ($0.tv_sec - Self.monotonicClockStart) * 1_000_000 + $0.tv_nsec / 1_000 } ?? .max) {
                 [self] in
@@ -219,6 +242,7 @@ extension Kernel {
             semaphores[first]? -= 1
         case .kill: finish(process, .signaled)
         case ._exit: finish(process, .exited(arguments.int(0)))
+        // Only `sched_yield` is left.
         default: sleep(1)
         }
         return 0

@@ -12,8 +12,9 @@ internal import RandomGenerator
 internal import Simulation
 internal import SystemCalls
 
+/// An open file or directory.
 private final class OpenPath: Descriptor {
-    /// Follows the file when it is renamed, or its directory.
+    /// Kept up to date when the file or one of its parent directories is renamed.
     var path: String
     /// Nil for a directory.
     private var opened: SimulatedFile?
@@ -30,7 +31,7 @@ private final class OpenPath: Descriptor {
     override func closed() { opened = nil }
 }
 
-/// The names that `readdir` has not returned yet, and the memory for the one that it has.
+/// An open directory stream: the names that `readdir` has yet to return, and the buffer it returns them in.
 @safe
 final class Listing {
     var names: [String]
@@ -44,6 +45,7 @@ final class Listing {
 extension Kernel {
     private var disk: SimulatedDisk { process.machine.disk }
 
+    /// Executes a call whose first argument is a path.
     func executeOnPath(_ call: SystemCall, _ arguments: Arguments) throws -> Int {
         let path = arguments.text(0)
         switch call {
@@ -55,6 +57,7 @@ extension Kernel {
             guard let status = try disk.status(of: path) else { throw SystemFailure(ENOENT) }
             arguments.store(stat(status), 1)
         case .opendir:
+            // The buffer's address doubles as the stream's handle.
             let listing = Listing(try disk.list(path))
             process.listings[unsafe Int(bitPattern: listing.entry)] = listing
             return unsafe Int(bitPattern: listing.entry)
@@ -63,6 +66,7 @@ extension Kernel {
         return 0
     }
 
+    /// Renames a file or directory, and updates the paths of the descriptors at or below it.
     private func rename(_ old: String, to new: String) throws {
         try disk.rename(old, to: new)
         for case let open as OpenPath in descriptors.all(of: process) where (open.path + "/").hasPrefix(old + "/") {
@@ -82,12 +86,14 @@ extension Kernel {
         }
     }
 
+    /// Implements `readdir`. Returns the entry's address, or 0 at the end.
     func nextName(_ arguments: Arguments) -> Int {
         guard let listing = process.listings[arguments[0]], let name = listing.names.popLast() else { return 0 }
         unsafe withUnsafeMutableBytes(of: &listing.entry.pointee.d_name) { unsafe $0.copyBytes(from: name.utf8 + [0]) }
         return arguments[0]
     }
 
+    /// Executes a call on an open file. The descriptor is the fifth argument of `mmap`, and the first of the others.
     func executeOnFile(_ call: SystemCall, _ arguments: Arguments) throws -> Int {
         guard let open = try descriptor(arguments.int(call == .mmap ? 4 : 0)) as? OpenPath else { return 0 }
         switch call {
@@ -111,6 +117,7 @@ extension Kernel {
             } else if try !open.file.tryLock(.openFileDescription) {
                 throw SystemFailure(EAGAIN)
             }
+        // The arguments are an offset and a length.
         case .fallocate: try open.file.preallocate(arguments[2] + arguments[3])
         case .mmap:
             // The server reserves many gigabytes of addresses, but its database stays small here.
@@ -128,6 +135,7 @@ extension Kernel {
         return pieces.reduce(0) { $0 + $1.count }
     }
 
+    /// Waits out any disk hang and the fsync latency. Only then does the data become durable.
     private func sync(_ open: OpenPath) throws {
         try observed(.sync, open.path) {
             sleep(max(0, process.machine.diskHangsUntil - now) + random.roll(process.machine.syncTime))
@@ -135,6 +143,7 @@ extension Kernel {
         }
     }
 
+    /// Runs a file operation, notifying the observer before it and, if it succeeds, after it.
     private func observed<Result>(_ operation: FileOperation, _ path: String, _ body: () throws -> Result) rethrows
         -> Result
     {

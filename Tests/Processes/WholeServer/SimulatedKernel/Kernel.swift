@@ -30,12 +30,15 @@ package var kernel: Kernel { unsafe theKernel.unsafelyUnwrapped }
 /// Ends the real process, whether or not a kernel runs in it.
 package func endProgram(code: Int32) -> Never { simulation_exit(code) }
 
+/// The scheduler's state for one thread.
 @safe
 final class Thread {
     let process: Process
+    /// The handle of the real thread behind it.
     let runner: OpaquePointer
     var body: (() -> Void)?
     var hasEnded = false
+    /// Whether it's the server's job thread, which a fault can delay separately.
     var runsJobs = false
     /// It can run from this time on, or earlier if `condition` is true.
     var wakesAt = 0
@@ -50,6 +53,7 @@ final class Thread {
 
     var pausedUntil: Int { max(process.pausedUntil, runsJobs ? process.jobsWaitUntil : 0) }
 
+    /// Whether the thread is runnable. Its condition is only reevaluated after something in its process has changed.
     func canRun(at now: Int) -> Bool {
         guard pausedUntil <= now else { return false }
         if wakesAt <= now { return true }
@@ -60,20 +64,24 @@ final class Thread {
     }
 }
 
-/// All times are in microseconds.
+/// The scheduler, clock and shared state of all simulated machines. All times are in microseconds.
 package final class Kernel {
     package var random: RandomGenerator
     package let network: Network
     /// A checksum of all system calls and their times. Two runs of one seed have the same.
     package internal(set) var digest: UInt64 = 0
+    /// Scheduled actions, such as packet deliveries. The queue also keeps the clock.
     var events = EventQueue<() -> Void>()
     var threads: [Thread]
+    /// The only thread that's running.
     var current: Thread
     var processCount = 1
     var descriptors = DescriptorTable()
+    /// Each semaphore's value, by its address.
     var semaphores: [Int: Int] = [:]
     /// Every thread that `pthread_create` has started, by its `pthread_t`.
     var createdThreads: [Thread] = []
+    /// The probability of rescheduling at a system call, in thousandths.
     private let switchesPerMille: Int
 
     /// Makes the calling thread the first thread of the first process.
@@ -98,11 +106,12 @@ package final class Kernel {
     /// The process of the calling thread.
     package var process: Process { current.process }
 
-    /// Tells the calling thread from all others that exist.
+    /// A unique ID for the calling thread.
     package var threadNumber: Int { unsafe Int(bitPattern: current.runner) }
 
     /// Writes a line with the time and the process to standard error.
     package func log(_ text: String) {
+        // Pad the microseconds to six digits by adding a leading 1 and dropping it again.
         let fraction = String(1_000_000 + now % 1_000_000).dropFirst()
         unsafe simulation_print(2, "\(now / 1_000_000).\(fraction) \(process.name): \(text)\n")
     }
@@ -123,7 +132,8 @@ package final class Kernel {
         return thread
     }
 
-    /// The real thread never returns, because it would then run at the same time as the next one.
+    /// Runs a new thread's body, then gives up the processor for good. The real thread never returns, because it would
+    /// then run at the same time as the next one.
     private func runThread() {
         current.body.take()?()
         current.hasEnded = true
@@ -155,7 +165,7 @@ package final class Kernel {
         current.condition = nil
     }
 
-    /// A system call takes a moment, in which another thread may get the processor.
+    /// Charges 2 µs for a system call. This is where a planned pause begins, and where a thread may be preempted.
     func spendTime() {
         advance(to: now + 2)
         if let pause = process.plannedPause, pause.afterCalls == 0 {
@@ -167,6 +177,7 @@ package final class Kernel {
         if random.happens(perMille: switchesPerMille) { reschedule() }
     }
 
+    /// Switches to a random runnable thread. Returns when the calling thread is chosen again.
     func reschedule() {
         let next = chooseThread()
         guard next !== current else { return }
@@ -174,8 +185,11 @@ package final class Kernel {
         unsafe runner_switch(next.runner)
     }
 
+    /// Returns a runnable thread, advancing the clock until there is one.
     private func chooseThread() -> Thread {
         while true {
+            // Choose uniformly in one pass: the nth runnable thread replaces the choice with probability 1/n (reservoir
+            // sampling). Also find the earliest wakeup, in case none is runnable.
             var chosen: Thread? = nil
             var count: Int = 0
             var earliest: Int = .max
@@ -188,6 +202,8 @@ package final class Kernel {
                 earliest = min(earliest, wakesAt)
             }
             if let chosen { return chosen }
+
+            // All threads are waiting, so jump to the next event or wakeup. If there's neither, it's a deadlock.
             events.popNext(until: earliest)?()
             if now == .max { shutDown(printing: "violation: all threads wait forever", code: 1) }
         }

@@ -40,13 +40,18 @@ package struct LinkFault {
     package init() {}
 }
 
+/// The state that all connections share. The seed picks the window size, the latency and how often writes are split.
 package final class Network {
-    /// Decides for the numbers of two machines.
+    /// Returns the current fault, if any, on the link from one machine to another.
     package var fault: ((_ from: Int, _ to: Int) -> LinkFault?)?
     fileprivate var listeners: [Address: Connection] = [:]
+    /// The last ephemeral port assigned. As on Linux, they start at 32,768.
     fileprivate var lastPort = 32_767
+    /// The most bytes that can be in flight or unread in one direction of a connection.
     fileprivate let window: Int
+    /// The one-way latency in microseconds.
     fileprivate let latency: ClosedRange<Int>
+    /// How many of a thousand writes arrive as two packets.
     fileprivate let splitsPerMille: Int
     /// For each pair of sending and receiving machine: when their link will have carried the segments reserved so far.
     private var busyUntil: [[Int]: Int] = [:]
@@ -68,6 +73,7 @@ package final class Network {
 /// A socket: one end of a connection, or a listener.
 package final class Connection: Descriptor {
     private enum Packet {
+        /// In TCP's terms: SYN, SYN-ACK, FIN and RST.
         case open, accepted, end, reset
         case data(ByteSlice)
     }
@@ -81,8 +87,11 @@ package final class Connection: Descriptor {
     private var isClosed = false
     private var sentEnd = false
     private var receivedEnd = false
+    /// The outgoing packets and their earliest arrival times. `isReserved` means that a packet already has its time
+    /// slot on a slow link.
     private var queue: [(time: Int, packet: Packet, isReserved: Bool)] = []
     private var queuedBytes = 0
+    /// Bytes that have arrived but haven't been read.
     private var input = ByteBuffer()
     /// The connections that a listener has not accepted yet.
     private var backlog: [Connection] = []
@@ -125,7 +134,7 @@ package final class Connection: Descriptor {
         send(.open)
     }
 
-    /// `consume` receives the bytes. Returns their number, which is 0 at the end.
+    /// Passes up to `limit` received bytes to `consume`. Returns their count, which is 0 at the end of the stream.
     func read(upTo limit: Int, _ consume: (ByteView) -> Void) throws -> Int {
         let count = min(limit, input.count)
         if count == 0 {
@@ -135,15 +144,20 @@ package final class Connection: Descriptor {
         consume(input.view.prefix(count))
         input.consume(count)
         owner.traffic.input += count
+
+        // Reading opens the window, which may unblock the sender.
         peer?.owner.changes += 1
         return count
     }
 
+    /// Sends as many bytes as fit in the window, and returns their count.
     func write(_ bytes: ByteView) throws -> Int {
         guard !isBroken, !sentEnd else { throw SystemFailure(EPIPE) }
         guard isConnected, freeWindow > 0, let remote else { throw SystemFailure(EAGAIN) }
         let payload = ByteSlice(copying: bytes.prefix(min(freeWindow, bytes.count)))
         owner.traffic.output += payload.count
+
+        // The connection may break at a random byte, or the write may be split there. Otherwise it's one packet.
         let splitOffset = kernel.random.roll(payload.count)
         let fault = network.fault?(local.machine, remote.machine)
         if kernel.random.happens(perMille: fault?.breaksPerMille ?? 0) {
@@ -182,7 +196,8 @@ package final class Connection: Descriptor {
         }
     }
 
-    /// The machine is gone without a word. The other end notices that only when the system probes the connection.
+    /// Simulates a power failure at this end. Packets in flight are lost, and the peer hears nothing until a reset
+    /// arrives 0.5 to 6 seconds later.
     func vanish() {
         for waiting in backlog { waiting.vanish() }
         guard remote != nil else { return }
@@ -194,6 +209,7 @@ package final class Connection: Descriptor {
 
     // MARK: Packets
 
+    /// Queues a packet. Only the first one schedules `deliver`, which reschedules itself while any remain.
     private func send(_ packet: Packet, after pause: Int = 0) {
         guard let remote else { return }
         let extra = network.fault?(local.machine, remote.machine)?.delay ?? 0...0
@@ -203,12 +219,17 @@ package final class Connection: Descriptor {
         if queue.count == 1 { kernel.events.schedule(deliver, after: delay) }
     }
 
+    /// Delivers the packets that are due, in order.
     private func deliver() {
         guard let remote else { return }
         while let (time, packet, isReserved) = queue.first {
             if time > kernel.now { return kernel.events.schedule(deliver, after: time - kernel.now) }
             let fault = network.fault?(local.machine, remote.machine)
+
+            // During a partition, retry every 200 ms, like a TCP retransmission.
             if fault?.isCut == true { return kernel.events.schedule(deliver, after: 200_000) }
+
+            // On a slow link, reserve time for just the next 4 KiB, so other connections get their share in between.
             if !isReserved, let rate = fault?.bytesPerSecond, case .data(let bytes) = packet {
                 let count = min(bytes.count, 4096)
                 let arrival = network.reserve([local.machine, remote.machine], for: count, at: rate)
@@ -223,6 +244,8 @@ package final class Connection: Descriptor {
         }
     }
 
+    /// Handles our connection request at its destination: creates the other end in the listener's backlog, or refuses
+    /// the connection if nothing is listening.
     private func open(_ address: Address) {
         guard let listener = network.listeners[address] else { return receive(.reset) }
         let other = Connection(of: listener.owner)
@@ -254,7 +277,7 @@ package final class Connection: Descriptor {
     }
 }
 
-/// For clients that speak no protocol properly. These functions wait, at most until the time `end`.
+/// A blocking API for test clients that send raw bytes. `end` is a deadline in simulated time.
 extension Connection {
     package static func dial(_ address: Address) -> Connection? {
         let connection = Connection(of: kernel.process)

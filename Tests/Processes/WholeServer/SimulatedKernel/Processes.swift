@@ -42,6 +42,7 @@ package enum Step {
     case receiving(Connection)
 }
 
+/// The file operations that an observer is told about.
 package enum FileOperation: Equatable {
     case create, open, size, sync, remove
     case write(offset: Int)
@@ -58,10 +59,11 @@ package final class Process {
 
     package let name: String
     package let machine: Machine
+    /// How the process ended, or nil while it's running.
     package fileprivate(set) var end: End?
     /// None of its threads runs before this time.
     package var pausedUntil = 0
-    /// The process stops for this time when it has made so many more system calls, in the middle of whatever it does.
+    /// Pauses the process for `time` microseconds after `afterCalls` more system calls.
     package var plannedPause: (afterCalls: Int, time: Int)?
     /// The thread for jobs does not run before this time. Computing takes no time here, so this makes a job long.
     package var jobsWaitUntil = 0
@@ -76,7 +78,9 @@ package final class Process {
     let number: Int
     /// Grows whenever something happens that one of its threads may wait for.
     var changes = 0
+    /// Its memory-mapped files, by address.
     var mappings: [Int: SimulatedMapping] = [:]
+    /// Its open directory streams, by handle.
     var listings: [Int: Listing] = [:]
 
     init(_ name: String, number: Int, on machine: Machine) {
@@ -92,8 +96,11 @@ package final class Process {
 
     /// How many instances of each Swift class it has, by names such as `GRPC.GRPCServerCall`.
     package var objects: [String: Int] {
+        // Ask the allocator for each live object's type pointer, allowing for one object per 32 bytes in use.
         var types = unsafe [UnsafeRawPointer?](repeating: nil, count: bytesInUse / 32)
         let count = unsafe memory_objects(Int32(number), &types, types.count)
+
+        // Count by pointer, so each type's name is only looked up once.
         var counts: [Int: Int] = [:]
         for index in 0..<count { counts[unsafe Int(bitPattern: types[index]), default: 0] += 1 }
         let named = counts.sorted { $0.key < $1.key }.map {
@@ -131,6 +138,7 @@ extension Kernel {
         kill(process)
     }
 
+    /// Ends a process and releases its resources. Never returns if the calling thread belongs to it.
     func finish(_ process: Process, _ end: Process.End) {
         guard process.end == nil else { return }
         process.end = end

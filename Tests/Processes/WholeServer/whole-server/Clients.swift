@@ -19,6 +19,7 @@ import Protobuf
 import SimulatedKernel
 import Simulation
 
+/// A blocking etcd client that checks its responses against the history. Times are in microseconds.
 final class Client {
     let run: Run
     let etcd: EtcdCaller
@@ -40,6 +41,8 @@ final class Client {
         var settings = ClientSettings(endpoints: usesProxy ? [Operator.proxyAddress] : members)
         self.user = run.hasUsers ? user : ""
         self.usesProxy = usesProxy
+
+        // Ten minutes, in nanoseconds: longer than any run.
         settings.requestTimeout = 600_000_000_000
         // Small enough that a stream which holds its messages soon makes the member wait.
         settings.windowBytes = 1 << 20
@@ -50,7 +53,7 @@ final class Client {
         etcd = try! EtcdCaller(settings)
     }
 
-    /// Nil after an error.
+    /// Makes a call and checks its result. Returns nil if it fails, and leaves the reason in `error`.
     @discardableResult
     func call<Request: UnaryRequest>(_ request: Request, within limit: Int? = nil) -> Request.Response? {
         let limit = limit ?? (usesShortTimeouts && chance(50) ? roll(1...20) * millisecond : nil)
@@ -72,6 +75,8 @@ final class Client {
             return response
         case .failure(let status):
             error = status.apiError
+
+            // A missed deadline is only acceptable if we set a short one.
             if limit == nil || status.code != .deadlineExceeded { check(status, of: Request.path) }
             checkTimeout(status, of: Request.path, since: sent)
             return nil
@@ -96,13 +101,15 @@ final class Client {
         }
     }
 
+    /// The current position in the history. Capture it just before sending a request.
     var start: History.Start {
         History.Start(
             index: history.steps.count - 1, proxyWrites: history.proxyWrites.count,
             floor: run.servers.map { server in server.read { $0.revision } ?? .zero }.min() ?? .zero)
     }
 
-    /// Makes a call until it succeeds, or fails because it was executed before.
+    /// Retries a call until it succeeds, and fails the run after 60 attempts. Returns nil on one of the `done` errors,
+    /// which mean that an earlier attempt took effect.
     @discardableResult
     func callWithRetries<Request: UnaryRequest>(_ request: Request, unless done: APIError...) -> Request.Response? {
         for _ in 0..<60 {
@@ -113,6 +120,7 @@ final class Client {
         fail(.clusterRecovers, "\(Request.path) fails again and again: \(error?.text ?? "no connection")")
     }
 
+    /// Fails the run unless the status is an error that etcd's clients expect.
     func check(_ status: GRPCStatus, of path: String) {
         run.count("errors")
         // Locks and elections report the errors of their steps as text.
@@ -128,7 +136,8 @@ final class Client {
         if isRepeated, sent > ended - 3 * second { fail(.clusterRecovers, "\(path) times out") }
     }
 
-    /// Runs the event loop for this time, or until the condition is true.
+    /// Runs the event loop for this time, or until the condition is true. Returns whether it became true. The condition
+    /// is checked at least every 200 ms.
     @discardableResult
     func pause(_ time: Int, until isTrue: () -> Bool = { false }) -> Bool {
         let end = kernel.now + time
@@ -143,7 +152,8 @@ final class Client {
         return true
     }
 
-    /// Clients rest between bursts, because a request costs real time and rest does not.
+    /// Repeats an action in bursts until the faults end. The pauses keep a run fast, because simulated idle time is
+    /// free.
     func work(_ action: () -> Void) {
         usesShortTimeouts = true
         while !run.isEnding {
@@ -154,6 +164,7 @@ final class Client {
 }
 
 extension Run {
+    /// Starts a client process. Its machine number is from 101 to 250, between the operator's and the proxy's.
     @discardableResult
     func startClient(_ kind: String, main: @escaping () -> Void) -> Process {
         let number = newNumber()

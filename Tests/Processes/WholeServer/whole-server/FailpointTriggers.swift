@@ -13,8 +13,11 @@ import SimulatedKernel
 import Simulation
 
 extension Operator {
+    /// Arms a failpoint on one member and tries to trigger it. Not reaching the failpoint isn't an error.
     func stop(at point: Failpoint) {
         waitForCluster()
+
+        // Choose a member in the role that the failpoint needs. Nil means either role.
         let wantsLeader: Bool? =
             point.cause == .leaderWrite ? true : [.followerWrite, .snapshot].contains(point.cause) ? false : nil
         let server = pick(servers.filter { wantsLeader == nil || $0.isLeader == wantsLeader })
@@ -22,6 +25,8 @@ extension Operator {
         if [.compaction, .defragmentation].contains(point.cause) {
             client.writeMany(compacting: point.cause == .defragmentation)
         }
+
+        // Match the failpoint's conditions in order. After the last one, delay or crash the member.
         var steps = point.steps[...]
         server.stepObserver = { [self] step in
             guard steps.first?(step, server) == true else { return }
@@ -31,6 +36,8 @@ extension Operator {
             run.count(point.name)
             if point.delays { kernel.sleep(pick([10, 200, 1_500]) * millisecond) } else { crash(server) }
         }
+
+        // Generate the activity that leads there, and give the member four seconds to arrive.
         let trigger = run.startClient("cause") { [self] in cause(point.cause, at: server) }
         if point.cause == .snapshot { run.disturb { makeLag(server) } }
         if point.cause == .membershipChange { run.disturb { replace(pick(servers.filter { $0 !== server })) } }
@@ -40,6 +47,7 @@ extension Operator {
         client.etcd.close()
     }
 
+    /// Sends the requests that lead to a failpoint. Snapshots and membership changes are the caller's job.
     private func cause(_ cause: Failpoint.Cause, at server: Server) {
         let client = Client(run, of: [server])
         switch cause {
@@ -54,7 +62,8 @@ extension Operator {
 }
 
 extension Client {
-    /// Enough changes that a compaction needs several turns for them.
+    /// Creates enough history that compacting it takes several turns. Each transaction stays under the limit of 128
+    /// operations.
     fileprivate func writeMany(compacting: Bool) {
         for _ in 0..<5 {
             let puts = (0..<125).map { RequestOp(request: .requestPut(PutRequest(key: ByteSlice(utf8: "many/\($0)")))) }
@@ -76,6 +85,8 @@ extension Client {
     fileprivate func watchLargeEvents() {
         let request = WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "large")))
         let stream = OpenStream("/etcdserverpb.Watch/Watch", request, of: self)
+
+        // Create 16 watchers in all. Then stop reading, and write about 2 MB of events against a 1 MiB window.
         for _ in 0..<15 { stream.call.send(request) }
         pause(second) { stream.messages >= 16 }
         stream.call.holdsMessages = true

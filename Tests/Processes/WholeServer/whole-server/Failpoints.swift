@@ -14,6 +14,7 @@ import Raft
 import RaftMessages
 import SimulatedKernel
 
+/// A point in a member's execution at which it's crashed or delayed. The names are etcd's.
 struct Failpoint {
     /// What the operator must do, so that a member comes to the point.
     enum Cause {
@@ -21,6 +22,7 @@ struct Failpoint {
             slowWatch
     }
 
+    /// Tests one observed step of a server's process.
     typealias Condition = (Step, Server) -> Bool
 
     let name: String
@@ -33,10 +35,13 @@ struct Failpoint {
         self.steps = steps
     }
 
+    /// Whether the member sleeps here instead of crashing, going by etcd's naming convention.
     var delays: Bool { name.hasPrefix("Sleep") || name.hasSuffix("Sleep") }
 
     static var all: [Failpoint] { commits + compactions + raft + snapshots + watches }
 
+    /// A database commit writes its data pages, fsyncs, writes a meta page and fsyncs again. These failpoints fall
+    /// before, between and after those steps, or inside a defragmentation.
     private static var commits: [Failpoint] {
         [
             Failpoint(
@@ -58,6 +63,7 @@ struct Failpoint {
     }
 
     private static var compactions: [Failpoint] {
+        // Listing `begun` twice waits for the compaction's second turn, when it's partly done.
         let begun = turn { $0.isCompacting }
         let commit = after(.sync, database)
         let finished = logs("finished scheduled compaction")
@@ -92,6 +98,8 @@ struct Failpoint {
         ]
     }
 
+    /// A follower saves the leader's database as a .snap.db file, records the snapshot, and renames that file over its
+    /// own database.
     private static var snapshots: [Failpoint] {
         let received: Condition = { step, _ in
             if case .after(.rename(let new), _) = step { new.hasSuffix(".snap.db") } else { false }
@@ -126,7 +134,8 @@ struct Failpoint {
 
     private static let database = "/snap/db"
 
-    /// The first two pages of the database are its meta pages.
+    /// Whether the step is about to write a meta page or, if `meta` is false, a data page. The meta pages are the
+    /// file's first two 4 KiB pages.
     private static func writesDatabase(_ step: Step, meta: Bool) -> Bool {
         if case .before(.write(let offset), let path) = step {
             path.hasSuffix(database) && (offset < 2 * 4096) == meta
@@ -138,6 +147,7 @@ struct Failpoint {
     private static var writesPages: Condition { { step, _ in writesDatabase(step, meta: false) } }
     private static var writesMetaPage: Condition { { step, _ in writesDatabase(step, meta: true) } }
 
+    /// Matches just before an operation on a path with this suffix. An empty suffix matches any file.
     private static func before(_ operation: FileOperation, _ suffix: String) -> Condition {
         { step, _ in if case .before(operation, let path) = step { path.hasSuffix(suffix) } else { false } }
     }
@@ -146,6 +156,7 @@ struct Failpoint {
         { step, _ in if case .after(operation, let path) = step { path.hasSuffix(suffix) } else { false } }
     }
 
+    /// Matches the end of an event loop turn, if the member is in the given state.
     private static func turn(_ isTrue: @escaping (borrowing Member) -> Bool) -> Condition {
         { step, server in if case .turn = step { server.has(isTrue) } else { false } }
     }
@@ -154,6 +165,7 @@ struct Failpoint {
         { step, _ in if case .logged(let line) = step { line.contains(text) } else { false } }
     }
 
+    /// Matches a write to a connection that was accepted on this port, if the member is in the given state.
     private static func sends(on port: Int, if isTrue: @escaping (borrowing Member) -> Bool) -> Condition {
         { step, server in
             if case .sending(let socket) = step { socket.local.port == port && server.has(isTrue) } else { false }
@@ -162,6 +174,7 @@ struct Failpoint {
 }
 
 extension Member {
+    /// Whether the Raft log holds a membership change that hasn't been applied.
     fileprivate var hasUnappliedChange: Bool {
         let first = max(raft.log.applied, raft.log.base.index).rawValue + 1
         return stride(from: first, through: lastEntry.rawValue, by: 1).contains {

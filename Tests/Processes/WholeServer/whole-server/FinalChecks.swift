@@ -26,6 +26,7 @@ import Simulation
 import StateMachine
 
 extension Operator {
+    /// Checks that the cluster has converged, and that the departed clients left nothing behind.
     func checkLeftovers() {
         if let proxy { kernel.kill(proxy) }
         if exchange(&run.hasUsers, with: false) {
@@ -43,6 +44,7 @@ extension Operator {
         waitUntilIdle()
     }
 
+    /// Waits for every server to release what it held for clients, and reports a leak if one doesn't.
     func waitUntilIdle() {
         for server in servers {
             var held: String?
@@ -55,6 +57,7 @@ extension Operator {
         }
     }
 
+    /// Shuts all members down gracefully. One run in five then tests disaster recovery.
     func stopCluster() {
         checkShutdown(of: pick(servers))
         for server in servers { terminate(server) }
@@ -62,7 +65,8 @@ extension Operator {
         if chance(200) { forceNewCluster() }
     }
 
-    /// The member with the newest log has every committed entry, so the history simply continues.
+    /// Restarts one member with --force-new-cluster, and then once more without it. The member with the newest log has
+    /// every committed entry, so the history simply continues.
     private func forceNewCluster() {
         let survivor = servers.max { ($0.log.synced.last.term, $0.durable) < ($1.log.synced.last.term, $1.durable) }!
         run.servers = [survivor]
@@ -78,6 +82,7 @@ extension Operator {
         }
     }
 
+    /// Checks that all members have the same hash. A linearizable read makes each one catch up first.
     private func checkHashes() {
         client.callWithRetries(PutRequest(key: Client.lastKey))
         client.compact(leaving: 0)
@@ -90,12 +95,14 @@ extension Operator {
         if Set(hashes).count > 1 { fail(.hashesAreEqual, "the members have the hashes \(hashes)") }
     }
 
-    /// One client holds the office. Another one campaigns through the gateway, and disconnects.
+    /// Checks that a candidate leaves an election when its connection closes.
     private func checkGivingUp() {
         let leases = [LeaseID(rawValue: 101), LeaseID(rawValue: 102)]
         for lease in leases { client.callWithRetries(LeaseGrantRequest(ttl: 60, id: lease), unless: .leaseExists) }
         let candidates = { [self] in client.call(RangeRequest(key: "last/", rangeEnd: "last0"))?.count }
         client.callWithRetries(CampaignRequest(name: "last", lease: leases[0]))
+
+        // The first candidate has won. Queue a second one through the gateway ("bGFzdA==" is Base64 for "last").
         let connection = RawClient(run: run, server: pick(servers)).dial()
         let request = RawClient.request("/v3/election/campaign", #"{"name":"bGFzdA==","lease":\#(leases[1].rawValue)}"#)
         connection?.send(ByteSlice(request), until: kernel.now + second)
@@ -108,6 +115,7 @@ extension Operator {
         for lease in leases { client.callWithRetries(LeaseRevokeRequest(id: lease), unless: .leaseNotFound) }
     }
 
+    /// Checks that SIGTERM ends open-ended streams as unavailable, but lets a range stream finish.
     private func checkShutdown(of server: Server) {
         let client = Client(run, of: [server])
         let streams = [
@@ -155,11 +163,15 @@ extension Server {
         if let file = files.first(where: { $0.hasPrefix("tmp") || $0.hasSuffix(".snap.db") }) {
             return "the file \(file)"
         }
+
+        // Look for leaked objects by comparing with a server that hadn't seen a client yet.
         for (type, count) in process.objects.sorted(by: { $0.key < $1.key }) {
             guard let more = additionalObjects(type, sockets: sockets.count) else { continue }
             if count > idle[type, default: 0] + more { return "\(count) objects of type \(type)" }
         }
-        // Buffers keep their size, and the member keeps the end of its log.
+
+        // Memory doesn't return to its initial level, because buffers keep their capacity and the member keeps the tail
+        // of its log. Large values and tracing get a bigger allowance.
         let megabytes = (run.hasLargeValues ? 24 : 8) + (run.optionalFlags.contains("--trace-dir=/traces") ? 6 : 0)
         return process.bytesInUse > megabytes << 20 ? "\(process.bytesInUse) bytes of memory" : nil
     }

@@ -11,6 +11,7 @@ import EtcdCaller
 import SimulatedKernel
 
 extension Client {
+    /// One time in five, starts up to 40 large reads at once and stalls while their responses arrive.
     func requestTooMuch() {
         guard chance(200) else { return }
         var pendingCalls = 0
@@ -29,7 +30,9 @@ extension Client {
                 }
             }
         }
-        // While it sleeps, it reads nothing. The longest time is enough to be given up for a compaction.
+
+        // Alternate between reading briefly and not reading at all. The 8-second stall is long enough for the server to
+        // abort a response that's holding up a compaction.
         for _ in 0..<3 where pendingCalls > 0 {
             pause(roll(1...20) * millisecond)
             kernel.sleep(pick([1, 100, 500, chance(200) ? 8_000 : 1]) * millisecond)
@@ -37,6 +40,7 @@ extension Client {
         pause(600 * second) { pendingCalls == 0 }
     }
 
+    /// Returns a transaction with one or two prefix reads, sometimes preceded by a put.
     private func randomLargeRead() -> TxnRequest {
         let ranges = (0..<roll(1...2)).map { _ in
             var range =

@@ -1,7 +1,7 @@
 // History.swift: records the committed log, and checks members and responses against it.
 //
 // The simulator sees each entry as soon as any member has committed it, and applies it to a model (Model.swift). A
-// client notes how long this log was when it sent its request, so no search is needed to judge the response:
+// client notes how long this log was when it sent its request, so no search is needed to check the response:
 //
 //     committed entries    ... 40 | 41  42  43 | 44 ...
 //                            sent ^            ^ received
@@ -23,18 +23,21 @@ import SimulatedKernel
 import Simulation
 
 final class History {
+    /// One committed entry, with the result and the state that the model computed for it.
     struct Step {
+        /// Nil for entries without a request, such as membership changes.
         var command: Command?
         var user = ""
         let time = kernel.now
         var result: Result<Reply, APIError> = .success(.done)
         var model = Model()
-        /// The revision that it has created.
+        /// The revision that the entry created, if it changed any keys.
         var written: ModelKeys.Version?
     }
 
     /// One for each index of the log, from 0.
     private(set) var steps = [Step()]
+    /// Checks Raft's invariants across members.
     var raft = Raft.ClusterChecker()
     private(set) var leaders: [Term: MemberID] = [:]
     /// The hashes that members have reported, by their compacted and their last revision.
@@ -43,7 +46,7 @@ final class History {
     var logs: [MemberID: SyncedLog] = [:]
     /// The alarms for which the operator has given a reason.
     var expectedAlarms: Set<AlarmType> = []
-    /// The old API compacts the history by rules of its own (V2Compactor.swift).
+    /// The v2 API compacts the history by rules of its own (V2Compactor.swift).
     var compactsForV2 = false
     var compactsByTime = false
     /// The revisions whose clients have received their response from the proxy.
@@ -52,8 +55,9 @@ final class History {
     var requested: Set<Command> = []
     /// The values that were written or refused. Each request has new ones (`newValue`).
     private var usedValues: Set<ByteSlice> = []
-    /// Until when a client may rely on each lease, and when each has expired.
+    /// The time until which clients may rely on each lease.
     private var guaranteedUntil: [LeaseID: Int] = [:]
+    /// The time at which each expired lease's revocation was committed.
     private var expiries: [LeaseID: Int] = [:]
 
     var model: Model { steps[steps.count - 1].model }
@@ -61,6 +65,7 @@ final class History {
 
     // MARK: The log
 
+    /// Applies the entries that this member has committed and the model hasn't seen yet.
     func follow(_ raft: Raft) {
         if raft.role == .leader { leaders[raft.term] = raft.id }
         while case let next = LogIndex(rawValue: UInt64(steps.count)), next <= raft.log.committed {
@@ -83,6 +88,8 @@ final class History {
         }
     }
 
+    /// Checks that a successful command was justified: it's no duplicate, and no unexpected alarm, early expiry or
+    /// excessive compaction.
     private func checkCause(of command: Command, at index: LogIndex) {
         if !markUsed(valuesOf: command) {
             fail(.requestsAreAppliedOnce, "entry \(index) was applied or refused before")
@@ -91,10 +98,13 @@ final class History {
         case .alarm(let request) where request.action == .activate:
             require(expectedAlarms.contains(request.alarm), "entry \(index) raises an alarm without a reason")
         case .leaseRevoke(let request) where !requested.contains(command):
+            // No client asked for this, so the lease has expired. A guarantee until time 0 adds nothing, but checks the
+            // expiry against the earlier guarantees.
             expiries[request.id] = kernel.now
             recordGuarantee(request.id, until: 0)
         case .compaction(let request) where !requested.contains(command) && !compactsForV2:
-            // The period is checked ten times within itself.
+            // An automatic compaction must respect the retention. The server samples ten times per period, so allow an
+            // error of one tenth.
             let old = steps.last { $0.time <= kernel.now - Server.retentionTime * 9 / 10 }?.revision.rawValue
             let newest = compactsByTime ? old ?? 0 : revision - Server.retention
             require(request.revision.rawValue <= newest, "entry \(index) compacts too much")
@@ -102,13 +112,14 @@ final class History {
         }
     }
 
-    /// Returns false if they were used before.
+    /// Records the 8-byte tags that `newValue` gave the command's values. Returns false if one was already used.
     private func markUsed(valuesOf command: Command) -> Bool {
         let values = (command.operation?.puts ?? []).map(\.value).filter { $0.view.starts(with: "#") }
         return values.allSatisfy { usedValues.insert($0.prefix(8)).inserted }
     }
 
-    /// A member has confirmed a lease. Its TTL counts from the time at which the client sent the request.
+    /// Records that an acknowledged grant or renewal keeps a lease alive until `time`, and fails if it expired earlier.
+    /// Callers count the TTL from when they sent the request.
     func recordGuarantee(_ lease: LeaseID, until time: Int) {
         let promised = max(time, guaranteedUntil[lease] ?? 0)
         guaranteedUntil[lease] = promised
@@ -122,17 +133,22 @@ final class History {
 
     /// What was true when a client sent a request.
     struct Start {
+        /// The last committed index.
         let index: Int
+        /// How many writes the proxy had acknowledged.
         let proxyWrites: Int
         /// The revision that all members had reached.
         var floor: Revision
     }
 
+    /// Checks a call's result against the entries that were committed while it was in progress.
     func check(_ command: Command, _ result: Result<Reply, APIError>, of client: Client, since start: Start) {
         if let operation = command.operation, let ranges = operation.reads {
             let isLocal = ranges.allSatisfy(\.serializable)
             return checkRead(operation, result, of: client, in: steps[(isLocal ? 0 : start.index)...], since: start)
         }
+
+        // Anything but a read goes through the log. Find the entries that could be this request.
         let entries = steps[(start.index + 1)...].filter { $0.command == command && $0.user == client.user }
         switch result {
         case .success(let reply):
@@ -141,6 +157,8 @@ final class History {
             }
             if client.usesProxy, entries.count == 1, let version = entries[0].written { proxyWrites.append(version) }
         case .failure(let error) where Self.admissionErrors.contains(error) || Self.stateErrors.contains(error):
+            // This is a definite failure. The model must agree with it if it depends on the state, and the write must
+            // never be applied, before or after now.
             if Self.stateErrors.contains(error), !entries.contains(where: { $0.result == result }),
                 !wouldFail(command, with: error, of: client, since: start)
             {
@@ -150,6 +168,7 @@ final class History {
             if !markUsed(valuesOf: command) {
                 fail(.requestsAreAppliedOnce, "\(command) has failed with \(error), but was applied")
             }
+        // After any other error, such as a timeout, the write may or may not take effect.
         case .failure: break
         }
     }
@@ -168,7 +187,7 @@ final class History {
         }
     }
 
-    /// Errors that only the data can cause.
+    /// Errors that follow from the replicated state, so the model can predict them.
     private static let stateErrors: Set<APIError> = [
         .keyNotFound, .compacted, .futureRevision, .leaseNotFound, .leaseExists, .corrupt, .userNotFound, .roleNotFound,
         .roleExists, .roleNotGranted, .permissionNotGranted,
@@ -176,6 +195,7 @@ final class History {
     /// Errors that a member may also return before it proposes anything.
     private static let admissionErrors: Set<APIError> = [.tooManyRequests, .noSpace, .permissionDenied, .duplicateKey]
 
+    /// Checks that a read's result matches one of the `possible` states, and that the user was allowed to see it.
     private func checkRead(
         _ operation: RequestOp.Request, _ result: Result<Reply, APIError>, of client: Client,
         in possible: ArraySlice<Step>, since start: Start
@@ -186,6 +206,7 @@ final class History {
         }
         switch result {
         case .success(.keys(let response)):
+            // Steps with the same revision have the same keys. The first is the least compacted, so compare with that.
             let states = possible.filter { $0.revision == response.revision }
             guard let first = states.first else {
                 fail(.linearizableResponsesAreCurrent, "a read has revision \(response.revision): \(operation)")
@@ -205,7 +226,8 @@ final class History {
         }
     }
 
-    /// The proxy may repeat an old reply, unless it has passed on a write of these keys since then.
+    /// Checks that a read isn't older than every member's state. Only the proxy's cache may return such a result, and
+    /// only if the proxy hasn't acknowledged a later write to those keys.
     private func checkAge(of operation: RequestOp.Request, at revision: Revision, of client: Client, since start: Start)
     {
         guard revision < start.floor else { return }
@@ -236,6 +258,7 @@ final class History {
 extension History.Step {
     var revision: Revision { model.keys.revision }
 
+    /// Whether the user may perform the operation in this state, given an up-to-date token.
     func allows(_ operation: RequestOp.Request, for user: String) -> Bool {
         let command = Command.txn(TxnRequest(success: [RequestOp(request: operation)]))
         let caller = RequestHeader(username: user, authRevision: .max)

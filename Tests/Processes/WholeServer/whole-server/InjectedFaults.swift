@@ -14,6 +14,7 @@ import SimulatedKernel
 import Simulation
 
 extension Operator {
+    /// The faults that apply to this cluster. CamelCase names come from etcd's robustness tests.
     var faults: [(name: String, inject: (Server) -> Void)] {
         var common: [(String, (Server) -> Void)] = [
             ("KillFailpoint", crash), ("SIGTERM", terminate), ("paused", pause), ("hanging disk", hangDisk),
@@ -41,8 +42,10 @@ extension Operator {
         ]
     }
 
+    /// How long a typical fault lasts, in microseconds. Each access draws a new value.
     var randomDuration: Int { roll(100...2_500) * millisecond }
 
+    /// Kills the member or cuts its power, which can also lose unsynced writes.
     func crash(_ server: Server) {
         guard server.isRunning else { return }
         if chance(run.powerFailuresPerMille) {
@@ -77,7 +80,7 @@ extension Operator {
         kernel.sleep(max(0, server.process.pausedUntil - kernel.now))
     }
 
-    /// An expensive entry takes long on all members.
+    /// Stalls every member's job thread, as an expensive entry would.
     private func delayJobs(_: Server) {
         for server in servers where server.isReady { server.process.jobsWaitUntil = kernel.now + randomDuration }
     }
@@ -87,7 +90,8 @@ extension Operator {
         kernel.sleep(server.machine.diskHangsUntil - kernel.now)
     }
 
-    /// A failed sync loses data that can still be read, so the machine must be restarted, too.
+    /// Fails 30% of writes or fsyncs, which entitles the member to exit with code 1. Ends with a power cut, because
+    /// after a failed fsync, data can be readable without being durable.
     private func breakDisk(_ server: Server) {
         server.expectedExitCodes = [1]
         let operation: DiskOperation = pick([.write, .sync])
@@ -97,8 +101,8 @@ extension Operator {
         kernel.cutPower(of: server.process)
     }
 
-    /// A member that starts must have all its durable entries, as at any start. One that refuses must change no file,
-    /// and then gets its intact disk back.
+    /// Corrupts the WAL and restarts the member. A member that starts must have all its durable entries, as at any
+    /// start. One that refuses must change no file, and then gets its intact disk back.
     private func corruptLog(_ server: Server) {
         guard server.isReady, !run.hasLyingDisks else { return }
         kernel.kill(server.process)
@@ -109,6 +113,8 @@ extension Operator {
         let before = try! disk.files(in: directories)
         server.start()
         server.expectedExitCodes = [1]
+
+        // Wait until it has either exited or finished loading its files.
         let isDecided = kernel.poll(upTo: 30 * second) { !server.isRunning || server.has { _ in true } }
         require(isDecided, "\(server.name) neither starts nor refuses")
         guard !server.isRunning else { return server.expectedExitCodes = [] }
@@ -119,6 +125,7 @@ extension Operator {
         server.machine.disk = intactDisk
     }
 
+    /// Leaves the member at most two free file descriptors for a while.
     private func exhaustDescriptors(_ server: Server) {
         guard server.isReady else { return }
         server.expectedExitCodes = [1]
@@ -129,6 +136,7 @@ extension Operator {
         kernel.sleep(100 * millisecond)
     }
 
+    /// Raises one or two alarms by hand, sometimes crashes the member, and clears them again.
     private func raiseAlarm(_ server: Server) {
         for id in [server.id, pick(servers).id].prefix(roll(1...2)) {
             let type: AlarmType = pick([.nospace, .corrupt])
@@ -140,7 +148,7 @@ extension Operator {
         disarm()
     }
 
-    /// The member runs with a quota into which nothing fits, and then with the usual one again.
+    /// Restarts the member with a one-byte quota, and then with the default (0) again.
     private func fillDatabase(_ server: Server) {
         run.history.expectedAlarms.insert(.nospace)
         for quota in [1, 0] {
@@ -152,6 +160,7 @@ extension Operator {
         disarm()
     }
 
+    /// Clears all active alarms.
     func disarm() {
         guard !run.history.expectedAlarms.isEmpty else { return }
         waitForCluster()
@@ -160,6 +169,8 @@ extension Operator {
         }
     }
 
+    /// Applies a fault to the server's links to its peers, or to its clients. It lasts while `action` runs, or for a
+    /// random time if there's none.
     func degradeLinks(
         of server: Server, toClients: Bool = false, while action: (() -> Void)? = nil,
         _ change: (inout LinkFault) -> Void
@@ -168,6 +179,8 @@ extension Operator {
         change(&fault)
         let number = server.machine.number
         kernel.network.fault = { from, to in
+            // Servers are numbered below the operator and clients above it. Unrelated links get the operator's number,
+            // so they match neither.
             let other = from == number ? to : to == number ? from : Machine.ofOperator
             return (toClients ? other > Machine.ofOperator : other < Machine.ofOperator) ? fault : nil
         }
@@ -183,9 +196,11 @@ extension Operator {
         degradeLinks(of: server, while: action) { $0.isCut = true }
     }
 
-    /// The others write and delete their log while this member is unavailable, so it will need a snapshot.
+    /// Partitions a member while the others write and compact their Raft logs, so it will need a snapshot.
     func makeLag(_ server: Server) {
         if run.hasLargeValues { temporaryClients += beginLongCalls(at: server) }
+
+        // Sometimes stall the job thread too, so a deletion may still be running when the snapshot arrives.
         if server.isReady, chance(300) {
             server.process.jobsWaitUntil = kernel.now + 2 * randomDuration
             client.call(DeleteRangeRequest(key: "k/", rangeEnd: "k0"), within: 100 * millisecond)
@@ -193,6 +208,8 @@ extension Operator {
         disconnect(server) { [self] in
             let others = Client(run, of: servers.filter { $0 !== server })
             for socket in server.process.sockets where socket.isBetweenMembers { socket.timeOut() }
+
+            // Members take a snapshot about every 50 entries at most and keep 10 more (Servers.swift), so 62 is enough.
             for _ in 0..<62 {
                 guard others.call(DeleteRangeRequest(key: "nothing"), within: 2 * second) != nil else { break }
             }
@@ -211,6 +228,8 @@ extension Operator {
         let reads: [(Client) -> Void] = [{ $0.backUp() }, { $0.call(all) }, { $0.readStream(all) }]
         let readers = reads.map { read in
             let process = run.startClient("slow") { [run] in read(Client(run, of: [server])) }
+
+            // Pause the client once its response has started to arrive.
             process.observer = { [unowned process] _ in
                 if process.traffic.input > 10_000 {
                     process.pausedUntil = kernel.now + 6 * second
@@ -244,6 +263,8 @@ extension Operator {
         others.callWithRetries(MemberRemoveRequest(id: server.id), unless: .memberNotFound)
         require(kernel.poll(upTo: 20 * second) { !server.isRunning }, "\(server.name) continues after its removal")
         server.checkExit()
+
+        // Wipe the disk, and forget what we knew to be durable on it.
         server.machine.disk = Machine(number: 0, random: &kernel.random).disk
         server.joins = true
         server.durable = .zero
@@ -273,6 +294,8 @@ extension Client {
         call(range)
         guard kernel.poll(upTo: second, every: millisecond / 2, until: hasSnapshot) else { return }
         guard chance(600) else { return (0..<30).forEach { _ in call(range) } }
+
+        // Every version is greater than -1, so each comparison has to scan the whole range.
         let comparison = Compare(
             result: .greater, target: .version, key: "k/", targetUnion: .version(-1), rangeEnd: "k0")
         let request = TxnRequest(

@@ -12,6 +12,7 @@ import SimulatedKernel
 import Simulation
 
 extension Client {
+    /// Performs one random operation. The run's traffic profile sets the mix, with each number worth 5%.
     func useKeys() {
         switch (run.traffic, roll(0...19)) {
         case (_, 0): compact()
@@ -25,6 +26,7 @@ extension Client {
         }
     }
 
+    /// Sends a put, delete, transaction or range request with random options.
     func useAnyField() {
         switch roll(0...9) {
         case 0...2: call(run.randomPut())
@@ -34,6 +36,7 @@ extension Client {
         }
     }
 
+    /// Writes a unique value, and returns whether the write was acknowledged.
     @discardableResult
     func put(_ key: ByteSlice, lease: LeaseID = .none) -> Bool {
         call(PutRequest(key: key, value: run.newValue(), lease: lease, prevKV: chance(300))) != nil
@@ -53,7 +56,7 @@ extension Client {
         call(RangeRequest(key: key, rangeEnd: end, serializable: true))
     }
 
-    /// How Kubernetes creates, updates and deletes an object.
+    /// Does a compare-and-swap on a key's mod revision, which is how Kubernetes creates, updates and deletes objects.
     private func changeIfUnchanged() {
         let key = run.randomKey()
         let change =
@@ -76,17 +79,21 @@ extension Client {
             guard let page = call(request) else { return }
             for keyValue in page.kvs { knownRevisions[keyValue.key] = keyValue.modRevision }
             guard page.more, let last = page.kvs.last else { return }
+
+            // Appending a zero byte gives the smallest key after this page.
             request.key = ByteSlice(last.key.array + [0])
             if request.revision == .zero { request.revision = page.header?.revision ?? .zero }
         }
     }
 
+    /// Attaches keys to a new lease, then revokes it or leaves it to expire.
     private func putAndRevoke() {
         guard let lease = call(LeaseGrantRequest(ttl: 2))?.id else { return }
         for _ in 0..<roll(1...3) { put(run.randomKey(), lease: lease) }
         if chance(800) { call(LeaseRevokeRequest(id: lease)) }
     }
 
+    /// Grants, revokes, renews or inspects one of the leases that all clients compete for.
     func useSharedLease() {
         let lease = run.randomLease()
         switch roll(0...5) {
@@ -100,6 +107,7 @@ extension Client {
         }
     }
 
+    /// Compacts at `count` revisions before the current one. A count of -1 asks for a future revision.
     func compact(leaving count: Int = roll(-1...10)) {
         let revision = Revision(rawValue: max(1, history.revision - Int64(count)))
         call(CompactionRequest(revision: revision, physical: chance(300)))
@@ -111,6 +119,7 @@ extension Client {
         readStream(RangeRequest(key: key, rangeEnd: end, limit: pick([0, 0, 3]), revision: revision))
     }
 
+    /// Streams a range, merges its parts, and checks them like a single response.
     func readStream(_ request: RangeRequest) {
         let check = checker(of: request)
         var merged = RangeResponse()

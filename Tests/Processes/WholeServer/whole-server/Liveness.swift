@@ -30,6 +30,7 @@ struct Liveness {
     private let leader: Server
     private let follower: Server
 
+    /// Starts a three-member cluster with no optional features.
     init(_ run: Run) {
         // With tiny slices of work, compacting 150 keys takes as long as 40,000 keys would.
         let slices = ["threshold EtcdServer/MemberSettings.swift 2...1000": 4]
@@ -47,11 +48,14 @@ struct Liveness {
         follower = run.servers.first { !$0.isLeader }!
     }
 
+    /// Starts the background load, runs the three checks and exits.
     func check() -> Never {
         let client = Client(run, of: [leader])
         for number in 0..<Self.keyCount {
             client.callWithRetries(PutRequest(key: ByteSlice(utf8: "k/\(number)"), value: .dots(10)))
         }
+
+        // Add 1 MB of data, so a snapshot takes a second or more on the slow links.
         for number in 0..<4 {
             client.callWithRetries(PutRequest(key: ByteSlice(utf8: "big/\(number)"), value: .dots(250_000)))
         }
@@ -86,9 +90,12 @@ struct Liveness {
         }
     }
 
+    /// Keeps a follower down until it needs a snapshot, then restarts it behind a slow link.
     private func checkCatchingUp() {
         kernel.kill(follower.process)
         kernel.sleep(2 * second)
+
+        // Track the snapshots that the leader sends it, by index.
         var snapshots: Set<LogIndex> = []
         leader.stepObserver = { _ in
             let progress = leader.read { $0.raft.tracker.progress }?.first { $0.member == follower.id }
@@ -98,6 +105,8 @@ struct Liveness {
         limitLinks(delay: roll(1...15) * millisecond, bytesPerSecond: pick([200_000, 500_000, 1_000_000])) {
             let usual = exchange(&follower.machine.syncTime, with: pick([1_000...2_000, 200_000...200_000]))
             follower.start()
+
+            // The log keeps growing, so count the follower as caught up when it's less than 500 ms behind.
             let hasCaughtUp = kernel.poll(upTo: 40 * second) {
                 guard let applied = follower.read({ $0.applied }) else { return false }
                 return run.history.steps[Int(applied.rawValue)].time > kernel.now - 500 * millisecond
@@ -109,6 +118,7 @@ struct Liveness {
         require(snapshots.count == 1, "the test is too easy: \(follower.name) needed no snapshot")
     }
 
+    /// Renews 1,000 leases through a distant follower, three times per TTL. None may expire.
     private func checkLeases() {
         let ttl = 4
         let delay = roll(100...150) * millisecond
@@ -131,6 +141,7 @@ struct Liveness {
         if lost > 0 { fail(.leasesEndInTime, "\(lost) leases expired although they were renewed on time") }
     }
 
+    /// Checks that every member finishes a compaction within three seconds under continuous writes.
     private func checkCompactions() {
         // A member only throttles a compaction if there are no gaps between writes, so this client doesn't wait.
         for server in run.servers { server.machine.syncTime = 50...200 }

@@ -32,7 +32,7 @@ struct Model {
     private(set) var leases: [LeaseID: Int64] = [:]
     private(set) var alarms: Set<AlarmMember> = []
 
-    /// A rejected command changes nothing.
+    /// Applies a command to a copy, and only keeps the copy on success, so a rejected command changes nothing.
     mutating func apply(_ command: Command, from caller: RequestHeader) -> Result<Reply, APIError> {
         var next = self
         let result = Result { () throws(APIError) in
@@ -44,6 +44,7 @@ struct Model {
         return result
     }
 
+    /// A CORRUPT alarm blocks all the commands listed here. NOSPACE only blocks those that add data.
     private func checkAlarms(for command: Command) throws(APIError) {
         var needsSpace = command.operation?.puts.isEmpty == false
         switch command {
@@ -60,6 +61,7 @@ struct Model {
         switch command {
         case .compaction(let request): try keys.compact(at: request.revision)
         case .leaseGrant(let request):
+            // This is etcd's maximum TTL in seconds. The minimum is 2 with the default election timeout.
             guard request.ttl <= 9_000_000_000 else { throw .leaseTTLTooLarge }
             guard leases[request.id] == nil else { throw .leaseExists }
             leases[request.id] = max(request.ttl, 2)
@@ -73,6 +75,7 @@ struct Model {
         return .done
     }
 
+    /// Returns the alarms that were raised, cleared or listed.
     private mutating func execute(_ request: AlarmRequest) -> Set<AlarmMember> {
         let alarm = AlarmMember(memberID: request.memberID, alarm: request.alarm)
         switch request.action {
@@ -159,7 +162,7 @@ extension ResponseOp.Response {
         return header?.revision ?? .zero
     }
 
-    /// Without the member and its term, which the model does not know.
+    /// The response with only the revision in its headers. The model can't predict the member or its term.
     fileprivate var withPlainHeaders: Self {
         let header = ResponseHeader(revision: revision)
         switch self {

@@ -31,6 +31,7 @@ struct ModelKeys {
     private var events: [Event] = []
 
     var revision: Revision { newest.revision }
+    /// A response header, which shows the next revision once the current command has changed something.
     private var header: ResponseHeader { ResponseHeader(revision: events.isEmpty ? revision : revision.next) }
 
     /// The revisions from `first` on, the newest first.
@@ -44,9 +45,13 @@ struct ModelKeys {
 
     // MARK: Commands
 
+    /// Validates an operation, then executes it as at most one new revision. `leases` are the existing leases.
     mutating func execute(_ operation: RequestOp.Request, leases: Set<LeaseID>) throws(APIError) -> ResponseOp.Response
     {
         let chosen = chosenOperations(of: operation)
+
+        // Validate before changing anything. If both the lease and the key are missing, a plain put reports the lease,
+        // but a put in a transaction reports the key.
         for case .requestPut(let put) in chosen {
             let lacksLease = put.lease != .none && !leases.contains(put.lease)
             if lacksLease, case .requestPut = operation { throw .leaseNotFound }
@@ -72,6 +77,7 @@ struct ModelKeys {
         compacted = target
     }
 
+    /// Commits the pending changes, if there are any, as a new revision.
     private mutating func endWrite() {
         if !events.isEmpty { newest = Version(revision.next, keyValues, events, after: newest) }
         events = []
@@ -101,6 +107,7 @@ struct ModelKeys {
         }
     }
 
+    /// Applies a put, and returns the key-value pair that it replaced.
     private mutating func write(_ put: PutRequest) -> KeyValue? {
         let old = keyValues[put.key]
         keyValues[put.key] = KeyValue(
@@ -117,6 +124,7 @@ struct ModelKeys {
             Event(type: .delete, kv: KeyValue(key: key, modRevision: revision.next), prevKV: newest.keyValues[key]))
     }
 
+    /// Selects, filters, sorts and limits, in that order. The count covers the whole range, ignoring filters and limit.
     private func read(_ range: RangeRequest) -> RangeResponse {
         let all = (range.revision == .zero ? keyValues : versions(from: range.revision).last!.keyValues)
             .find(range.key, range.rangeEnd)
@@ -131,6 +139,7 @@ struct ModelKeys {
 
     // MARK: Comparisons
 
+    /// Flattens a transaction into the operations of the branches that its comparisons select.
     private func chosenOperations(of operation: RequestOp.Request) -> [RequestOp.Request] {
         guard case .requestTxn(let txn) = operation else { return [operation] }
         return (txn.compare.allSatisfy(holds) ? txn.success : txn.failure).flatMap { chosenOperations(of: $0.request!) }
@@ -146,6 +155,9 @@ struct ModelKeys {
             default: actual < operand
             }
         }
+
+        // The comparison must hold for every key in the range. A missing key compares as all zeros, except that
+        // comparing its value always fails.
         let matches = newest.keyValues.find(compare.key, compare.rangeEnd)
         return (matches.isEmpty ? [KeyValue()] : matches).allSatisfy { keyValue in
             switch compare.targetUnion {
@@ -161,6 +173,7 @@ struct ModelKeys {
 }
 
 extension ModelKeys.KeyValues {
+    /// Returns the key-value pairs in a range, sorted by key.
     func find(_ start: ByteSlice, _ end: ByteSlice) -> [KeyValue] {
         if end.isEmpty { return self[start].map { [$0] } ?? [] }
         return values.filter { $0.key.isIn(start, end) }.sorted { $0.key < $1.key }
@@ -168,13 +181,14 @@ extension ModelKeys.KeyValues {
 }
 
 extension ByteSlice {
-    /// The range is given as in a request.
+    /// Whether this key is in a range. An empty end means just `start`, and a zero byte means no upper bound.
     func isIn(_ start: ByteSlice, _ end: ByteSlice) -> Bool {
         end.isEmpty ? self == start : self >= start && (end == [0] || self < end)
     }
 }
 
 extension RangeRequest {
+    /// Applies the request's revision filters, in which zero means no limit.
     fileprivate func passes(_ keyValue: KeyValue) -> Bool {
         keyValue.modRevision >= minModRevision && (maxModRevision == .zero || keyValue.modRevision <= maxModRevision)
             && keyValue.createRevision >= minCreateRevision
@@ -201,7 +215,8 @@ extension RequestOp.Request {
 
     var puts: [PutRequest] { all.compactMap { if case .requestPut(let put) = $0 { put } else { nil } } }
 
-    /// Its ranges, if it only reads and therefore gets no entry.
+    /// Its range requests if it's served without a log entry, otherwise nil. A transaction qualifies if everything in
+    /// it is a range request.
     var reads: [RangeRequest]? {
         let ranges = all.compactMap { if case .requestRange(let range) = $0 { range } else { nil } }
         if case .requestTxn = self { return ranges.count == all.count - 1 ? ranges : nil }

@@ -8,6 +8,7 @@ import Identifiers
 
 struct ModelUsers {
     private(set) var isEnabled = false
+    /// The auth revision, which counts changes. Requests authorized at an older one are rejected.
     private(set) var revision: UInt64 = 1
     /// The roles of each user, and the permissions of each role.
     private(set) var users: [String: Set<String>] = [:]
@@ -17,8 +18,10 @@ struct ModelUsers {
 
     // MARK: Permissions
 
+    /// Throws unless the caller may execute the command. Assumes that auth is enabled.
     func check(_ command: Command, from caller: RequestHeader, _ keys: ModelKeys) throws(APIError) {
         let isRoot = users[caller.username]?.contains("root") ?? false
+        /// Using or revoking a lease takes write permission for every key attached to it.
         func checkKeys(of leases: [LeaseID]) throws(APIError) {
             for key in leases.filter({ $0 != .none }).flatMap(keys.keys) where !isRoot {
                 try check(caller, .write, key)
@@ -28,6 +31,8 @@ struct ModelUsers {
             for part in operation.all { try check(part, from: caller) }
             return try checkKeys(of: operation.puts.map(\.lease))
         }
+
+        // Users may look up themselves and their own roles. Anything that isn't listed here needs the root role.
         switch command {
         case .leaseRevoke(let request): try checkKeys(of: [request.id])
         case .authUserGet(let request) where request.name == caller.username: break
@@ -39,6 +44,7 @@ struct ModelUsers {
         }
     }
 
+    /// Checks a single operation. For a transaction, that covers its comparisons but not its branches.
     private func check(_ operation: RequestOp.Request, from caller: RequestHeader) throws(APIError) {
         switch operation {
         case .requestRange(let range): try check(caller, .read, range.key, range.rangeEnd)
@@ -62,7 +68,9 @@ struct ModelUsers {
         let callerRoles = users[caller.username] ?? []
         if callerRoles.contains("root") { return }
         let granted = callerRoles.flatMap { roles[$0] ?? [] }.filter { [access, .readwrite].contains($0.permType) }
-        // A gap begins at the first key, or where a permission ends.
+
+        // Several permissions may cover the range together. A gap could only start at the range's first key or where a
+        // permission ends, so it's enough to check that those keys are covered.
         let ends = granted.map { $0.rangeEnd.isEmpty ? ByteSlice($0.key.array + [0]) : $0.rangeEnd }
         for boundary in [key] + ends.filter({ $0.isIn(key, end) }) {
             if !granted.contains(where: { boundary.isIn($0.key, $0.rangeEnd) }) { throw .permissionDenied }
@@ -71,7 +79,7 @@ struct ModelUsers {
 
     // MARK: Commands
 
-    /// Ignores commands that are not about users.
+    /// Executes an auth command or records the cluster version. Ignores all other commands.
     mutating func execute(_ command: Command) throws(APIError) -> Reply {
         switch command {
         case .authStatus: return .authStatus(isEnabled: isEnabled, revision: revision)
@@ -87,6 +95,7 @@ struct ModelUsers {
             guard let root = users["root"] else { throw .rootUserNotExist }
             guard root.contains("root") else { throw .rootRoleNotGranted }
             isEnabled = true
+        // Root can't be locked out while auth is enabled.
         case .authUserDelete(.init(name: "root")) where isEnabled, .authRoleDelete(.init(role: "root")) where isEnabled,
             .authUserRevokeRole(.init(name: "root", role: "root")) where isEnabled:
             throw .invalidAuthManagement
@@ -98,7 +107,7 @@ struct ModelUsers {
         return .done
     }
 
-    /// Returns whether the command counts as a change.
+    /// Applies a change to users or roles. Returns whether it advances the auth revision.
     private mutating func change(_ command: Command) throws(APIError) -> Bool {
         switch command {
         case .authDisable: return exchange(&isEnabled, with: false)

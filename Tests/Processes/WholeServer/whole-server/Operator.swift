@@ -14,10 +14,12 @@ import Simulation
 
 final class Operator {
     let run: Run
+    /// The operator's own client, for setup and administration.
     var client: Client!
     private(set) var proxy: Process?
-    /// The objects of a server that has not seen a client yet.
+    /// Object counts by type for a server that hasn't seen a client yet: the baseline for leak checks.
     private(set) var idleObjects: [String: Int] = [:]
+    /// The workload clients. `main` is kept so that a killed one can be restarted.
     private var clients: [(kind: String, main: () -> Void, process: Process)] = []
     /// Clients that a fault has started. Their calls must end, too.
     var temporaryClients: [Process] = []
@@ -25,6 +27,7 @@ final class Operator {
 
     init(_ run: Run) { self.run = run }
 
+    /// Starts the members, loads the initial data and starts the workload.
     func startCluster() {
         run.servers = (1...run.memberCount).map { Server($0, of: run) }
         run.history.compactsForV2 = run.hasV2
@@ -32,6 +35,8 @@ final class Operator {
         for server in servers { server.start() }
         waitForCluster()
         idleObjects = servers[0].process.objects
+
+        // Clients log in when `hasUsers` is set, so clear it until auth is enabled.
         let hasUsers = exchange(&run.hasUsers, with: false)
         client = Client(run)
         if hasUsers {
@@ -41,15 +46,20 @@ final class Operator {
             run.hasUsers = true
             reconnect()
         }
+
+        // Create the keys in batches, because a transaction is limited to 128 operations.
         for first in stride(from: 0, to: run.keyCount, by: 100) {
             let keys = (first..<min(first + 100, run.keyCount)).map { ByteSlice(utf8: "k/\($0)") }
             client.callWithRetries(
                 TxnRequest(success: keys.map { RequestOp(request: .requestPut(PutRequest(key: $0))) }))
         }
-        // More than a response can hold without being sent in parts.
+
+        // These 2 MB are enough that a response has to be sent in parts.
         for number in 0..<(run.hasLargeValues ? 8 : 0) {
             client.callWithRetries(PutRequest(key: ByteSlice(utf8: "big/\(number)"), value: .dots(250_000)))
         }
+
+        // Start the clients for each feature that this run uses.
         if run.hasProxy { startProxy() }
         for _ in 0..<run.traffic.clients { add("writer") { client in client.work(client.useKeys) } }
         for _ in 0..<2 {
@@ -73,7 +83,7 @@ final class Operator {
 
     static let proxyAddress = "10.0.0.251:23790"
 
-    /// Replaces the proxy that runs.
+    /// Starts the gRPC proxy, killing the previous one if there is one.
     func startProxy() {
         if let proxy { kernel.kill(proxy) }
         let arguments = [
@@ -99,6 +109,7 @@ final class Operator {
         }
     }
 
+    /// Restarts stopped members, and waits until all are ready and exactly one is the leader.
     func waitForCluster() {
         let isReady = kernel.poll(upTo: 30 * second) {
             restart()
@@ -107,6 +118,7 @@ final class Operator {
         if !isReady { fail(.clusterRecovers, "not ready: \(servers.filter { !$0.isReady }.map(\.name))") }
     }
 
+    /// Lets the cluster recover, then checks that every client finishes and every member serves reads.
     func endFaults() {
         waitForCluster()
         // Few runs have large values, and only those keep a read open until a snapshot arrives.
@@ -142,6 +154,7 @@ final class Operator {
         Array(all.shuffled(using: &kernel.random).prefix(pick([2, 5, all.count / 2, all.count])))
     }
 
+    /// Injects one fault or failpoint. Three times in ten, it returns without waiting for the cluster to recover.
     func injectFault() {
         kernel.sleep(roll(0...400) * millisecond)
         if chance(400) { disturbClient() }
@@ -161,6 +174,7 @@ final class Operator {
         if chance(700) { waitForCluster() }
     }
 
+    /// Pauses a random client, or crashes it and starts a replacement.
     private func disturbClient() {
         let index = roll(0...clients.count - 1)
         let (kind, main, process) = clients[index]

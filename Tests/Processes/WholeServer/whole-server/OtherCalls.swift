@@ -18,6 +18,8 @@ extension Client {
         let sent = kernel.now
         guard let grant = call(LeaseGrantRequest(ttl: Int64(roll(2...3)))), case let lease = grant.id else { return }
         history.recordGuarantee(lease, until: sent + Int(grant.ttl) * second)
+
+        // Either keep it alive automatically for a lock or an election, or attach a key and renew it by hand.
         if chance(500) {
             let keeper = etcd.keepAlive(lease) { [self] result in
                 if case .failure(let status) = result { check(status, of: "LeaseKeepAlive") }
@@ -36,7 +38,7 @@ extension Client {
         if chance(600) { call(LeaseRevokeRequest(id: lease)) }
     }
 
-    /// Returns the new TTL, which is 0 if the lease does not exist.
+    /// Renews a lease once. Returns the new TTL, 0 if the lease doesn't exist, or nil if the call fails.
     @discardableResult
     func renew(_ lease: LeaseID) -> Int64? {
         let start = start
@@ -63,6 +65,7 @@ extension Client {
         call(UnlockRequest(key: owner.key))
     }
 
+    /// Wins an election, proclaims values and resigns, while observing the same election.
     private func campaign(_ lease: LeaseID) {
         let observing = OpenStream("/v3electionpb.Election/Observe", LeaderRequest(name: "office"), of: self)
         defer { observing.call.cancel() }
@@ -79,6 +82,8 @@ extension Client {
         call(ResignRequest(leader: key))
     }
 
+    /// Checks that the owner of a lock or election has the oldest key under the `queue` prefix, unless its key is
+    /// already gone.
     private func checkIsFirst(_ key: ByteSlice, in queue: String) {
         let keys = history.model.keys.newest.keyValues
         guard let own = keys[key] else { return }
@@ -90,6 +95,7 @@ extension Client {
         }
     }
 
+    /// Makes one random maintenance call.
     func maintain() {
         switch roll(0...(run.hasUsers ? 11 : 10)) {
         case 0: checkStatus()
@@ -106,7 +112,7 @@ extension Client {
         }
     }
 
-    /// A member lists the leases that it knows, and it may lag.
+    /// Checks the lease list. The member may lag, so any state at the response's revision is acceptable.
     private func listLeases() {
         guard let response = call(LeaseLeasesRequest()) else { return }
         let listed = response.leases.map(\.id).sorted()
@@ -137,7 +143,7 @@ extension Client {
         }
     }
 
-    /// What one of those users tries, whatever its permissions are.
+    /// Sends random requests as one of the users from `manageUsers`, whether or not it has permission.
     func actAsUser() {
         let userClient = Client(run, as: "user\(roll(0...2))", usesProxy: usesProxy)
         defer { userClient.etcd.close() }
@@ -149,7 +155,8 @@ extension Client {
         }
     }
 
-    /// Creates a user, who writes a key. After the user is deleted, the same connection must not write again.
+    /// Creates a user who writes a key, then revokes that access in one of four ways. The user's existing connection
+    /// must not be able to write again.
     private func checkRevokedAccess() {
         let name = "guest\(run.newNumber())"
         let key = ByteSlice(utf8: name)
@@ -177,7 +184,9 @@ extension Client {
 /// A call that stays open while the client does other things.
 final class OpenStream: GRPCClientHandler {
     private(set) var call: GRPCClientCall!
+    /// The number of responses received.
     private(set) var messages = 0
+    /// Nil until the call ends.
     private(set) var status: GRPCStatus?
     private let receive: (ByteView) -> Void
 
@@ -186,6 +195,8 @@ final class OpenStream: GRPCClientHandler {
         _ receive: @escaping (ByteView) -> Void = { _ in }
     ) {
         self.receive = receive
+
+        // This call goes straight to the channel, so it has to fetch its own token.
         let logIn = client.run.hasUsers ? client.call(AuthenticateRequest(name: client.user, password: "secret")) : nil
         let metadata = logIn.map { HeaderList([("token", $0.token)]) }
         call = client.etcd.channel.call(path, metadata: metadata, waitsForReady: true, handler: self)

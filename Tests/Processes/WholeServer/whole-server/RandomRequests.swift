@@ -6,7 +6,11 @@ import Bytes
 import EtcdAPI
 import Identifiers
 
+/// Probabilities passed to `chance` are in thousandths. The range from "k/" to "k0" is the prefix "k/", because "0"
+/// follows "/" in ASCII.
 extension Run {
+    /// Returns a unique value: an 8-byte tag ("#" and seven digits) plus padding. History.swift uses the tag to detect
+    /// a write that's applied twice.
     func newValue() -> ByteSlice {
         let size = hasLargeValues && chance(150) ? roll(50_000...140_000) : roll(0...200)
         return ByteSlice(Array("#\(1_000_000 + newNumber())".utf8) + ByteSlice.dots(size).array)
@@ -22,10 +26,10 @@ extension Run {
         return chance(500) ? ("k/", "k0") : (min(first, second), max(first, second))
     }
 
-    /// Mostly a recent one. It may be compacted, or in the future.
+    /// Returns a revision near the current one. It may be compacted, or in the future.
     func randomRevision() -> Revision { Revision(rawValue: max(1, history.revision - Int64(roll(-2...30)))) }
 
-    /// All clients grant, use and revoke these leases. Most of the time, some of them do not exist.
+    /// Returns one of three lease IDs that all clients grant, use and revoke. It often doesn't exist.
     func randomLease() -> LeaseID { LeaseID(rawValue: Int64(roll(1...3))) }
 
     func randomRange() -> RangeRequest {
@@ -59,7 +63,7 @@ extension Run {
         return DeleteRangeRequest(key: key, rangeEnd: chance(400) ? end : "", prevKV: chance(500))
     }
 
-    /// A member rejects it if a branch would write a key twice.
+    /// Returns a transaction with up to two levels of nesting. It may write a key twice, which members reject.
     func randomTransaction(depth: Int = 0, onlyReads: Bool = chance(200)) -> TxnRequest {
         func branch() -> [RequestOp] {
             (0..<roll(0...3)).map { _ in
@@ -75,7 +79,7 @@ extension Run {
             compare: (0..<roll(0...2)).map { _ in randomComparison() }, success: branch(), failure: branch())
     }
 
-    /// It compares with the current state of a key, so that "equal" is often true.
+    /// Returns a comparison whose operand comes from a key's current state, so "equal" is often true.
     private func randomComparison() -> Compare {
         let (key, end) = randomKeys()
         let keyValue = history.model.keys.newest.keyValues[chance(700) ? key : randomKey()] ?? KeyValue()
@@ -88,6 +92,7 @@ extension Run {
         return Compare(result: result, target: target, key: key, targetUnion: value, rangeEnd: end)
     }
 
+    /// Returns a watch request. One in five covers the whole keyspace, which is written as two zero bytes.
     func randomWatch() -> WatchCreateRequest {
         let (key, end) = chance(200) ? ([0], [0]) : randomKeys()
         var request = WatchCreateRequest(
@@ -97,7 +102,7 @@ extension Run {
         return request
     }
 
-    /// Ranges that overlap, touch, or leave a gap.
+    /// Returns a permission for one of a few ranges, chosen so that they overlap, touch or leave gaps.
     func randomPermission() -> AuthPermission {
         let (key, end): (ByteSlice, ByteSlice) = pick([
             ("k/", "k/3"), ("k/1", ""), ("k/2", "k/6"), ("k/3", "k0"), ("k/7", [0]), ("k", "l"),
@@ -107,5 +112,6 @@ extension Run {
 }
 
 extension ByteSlice {
+    /// Returns `count` bytes of filler.
     static func dots(_ count: Int) -> ByteSlice { ByteSlice([UInt8](repeating: UInt8(ascii: "."), count: count)) }
 }

@@ -1,11 +1,11 @@
 // RawClients.swift: clients that write bytes to a socket, and behave badly.
 //
-// A visit combines what is sent with how the client behaves:
+// Each connection combines what is sent with how the client behaves:
 //
 //     pages and gateway calls, pipelined        reads all responses, of which there must be one for each request
 //     a stream of the gateway, a WebSocket      reads nothing for a while
 //     gRPC, with calls that it resets           leaves after any byte
-//     garbage, also for the peer port           damages some bytes
+//     garbage, also for the peer port           corrupts some bytes
 //     a flood on many connections
 //
 // READ NEXT  GreedyClients.swift
@@ -20,15 +20,20 @@ struct RawClient {
     let run: Run
     let server: Server
 
+    /// Sends the server one random kind of traffic, often malformed.
     func misbehave() {
         let port = chance(100) ? Server.peerPort : Server.clientPort
         if port == Server.clientPort, chance(400) { return requestPages(isLarge: run.hasLargeValues && chance(100)) }
         if run.hasLargeValues, chance(30) { return flood() }
+
+        // Build the request, and sometimes truncate or corrupt it.
         var bytes = pick([pages, stream, webSocket, grpc, garbage])()
         if chance(300) { bytes.removeLast(roll(0...bytes.count)) }
         if chance(300), !bytes.isEmpty {
             for _ in 0..<roll(1...3) { bytes[roll(0...bytes.count - 1)] = UInt8(roll(0...255)) }
         }
+
+        // Send it, then either read or ignore the response until it's time to hang up.
         guard let connection = dial(port) else { return }
         let end = kernel.now + pick([1, 20, 1_500]) * millisecond
         connection.send(ByteSlice(bytes), until: end)
@@ -42,7 +47,7 @@ struct RawClient {
         run.count("bad visits")
     }
 
-    /// More input at once than a server may read in one turn.
+    /// Sends more input than a server may read in one turn. The server is paused meanwhile, so the input piles up.
     private func flood() {
         let connections = (0..<24).compactMap { _ in dial() }
         let request = ByteSlice(Self.request("/nothing", String(repeating: " ", count: 100_000)))
@@ -57,7 +62,7 @@ struct RawClient {
         Connection.dial(Address(machine: server.machine.number, port: port))
     }
 
-    /// Unless the connection or the server fails, each request gets a response.
+    /// Pipelines up to five HTTP requests, and checks that each gets a response.
     func requestPages(isLarge: Bool) {
         guard server.isReady, let connection = dial() else { return }
         defer { connection.close() }
@@ -68,6 +73,8 @@ struct RawClient {
         let requests = (1...count).flatMap { page(isLast: $0 == count, isLarge: isLarge && $0 <= 2) }
         guard connection.send(ByteSlice(requests), until: kernel.now + 600 * second) else { return }
         let received = connection.receiveAll()
+
+        // Responses may be missing if a fault interfered, or if the server closed a connection to free memory.
         guard !connection.isBroken, process?.end == nil, disturbancesBefore == run.disturbances, !run.isDisturbed else {
             return
         }
@@ -77,6 +84,7 @@ struct RawClient {
         run.count("pipelined requests")
     }
 
+    /// Encodes an HTTP/1.1 GET, or a POST if there's a body. Each line in `fields` must end with CRLF.
     static func request(_ path: String, _ body: String? = nil, fields: String = "") -> [UInt8] {
         let head = "\(body == nil ? "GET" : "POST") \(path) HTTP/1.1\r\nHost: etcd\r\n\(fields)"
         return Array((head + (body.map { "Content-Length: \($0.utf8.count)\r\n\r\n\($0)" } ?? "\r\n")).utf8)
@@ -86,6 +94,7 @@ struct RawClient {
     private static let allKeys = #""key":"ay8=","range_end":"azA=""#
     private static let watch = #"{"create_request":{\#(allKeys),"prev_kv":true,"progress_notify":true}}"#
 
+    /// Returns a random request with a finite response. The last in a pipeline asks the server to close the connection.
     private func page(isLast: Bool, isLarge: Bool = false) -> [UInt8] {
         let fields = isLast ? "Connection: close\r\n" : ""
         if isLarge {
@@ -106,13 +115,14 @@ struct RawClient {
         }
     }
 
-    /// Rarely, they are more than a server may compute in one turn.
+    /// Returns pipelined requests. Occasionally they're 60 for /metrics, which is more work than one turn may do.
     private func pages() -> [UInt8] {
         chance(20)
             ? (0..<60).flatMap { _ in Self.request("/metrics") }
             : (0..<roll(1...8)).flatMap { _ in page(isLast: false) }
     }
 
+    /// Returns a request for a streaming HTTP endpoint.
     private func stream() -> [UInt8] {
         pick([
             Self.request("/v3/watch", Self.watch), Self.request("/v3/maintenance/snapshot", "{}"),
@@ -122,10 +132,13 @@ struct RawClient {
         ])
     }
 
+    /// Returns a WebSocket handshake followed by a watch request.
     private func webSocket() -> [UInt8] {
         let fields =
             "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
             + "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
+
+        // 0x81 starts a final text frame, and 0x80 marks it as masked. An all-zero mask leaves the payload as it is.
         return Self.request("/v3/watch", fields: fields) + [0x81, 0x80 | UInt8(Self.watch.utf8.count), 0, 0, 0, 0]
             + Self.watch.utf8
     }
@@ -141,9 +154,12 @@ struct RawClient {
         let endStream: UInt8 = 1
         let endHeaders: UInt8 = 4
 
+        /// Encodes a frame: a 3-byte length, the type, the flags, a 4-byte stream ID and the payload.
         func frame(_ type: FrameType, flags: UInt8, stream: UInt8, _ payload: [UInt8]) -> [UInt8] {
             [0, 0, UInt8(payload.count), type.rawValue, flags, 0, 0, 0, stream] + payload
         }
+        /// Encodes an HPACK literal field (0x40). `name` is an index into the static table, where 1 is :authority, 4 is
+        /// :path and 31 is content-type.
         func field(_ name: UInt8, _ text: String) -> [UInt8] { [0x40 | name, UInt8(text.utf8.count)] + text.utf8 }
         let calls: [(path: String, request: ByteSlice)] = [
             (RangeRequest.path, RangeRequest(key: "k/", rangeEnd: "k0").encoded()),
@@ -156,6 +172,8 @@ struct RawClient {
         ]
         var bytes = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8) + frame(.settings, flags: 0, stream: 0, [])
         for stream in stride(from: 1, to: UInt8(roll(2...20)), by: 2) {
+            // Client streams have odd IDs. In HPACK, 0x83 is ":method: POST" and 0x86 is ":scheme: http". A gRPC
+            // message starts with a compression flag and a 4-byte length.
             let (path, request) = pick(calls)
             bytes += frame(
                 .headers, flags: endHeaders, stream: stream,
@@ -163,6 +181,8 @@ struct RawClient {
             bytes += frame(
                 .data, flags: chance(700) ? endStream : 0, stream: stream,
                 [0, 0, 0, 0, UInt8(request.count)] + request.array)
+
+            // Error code 8 is CANCEL.
             if chance(300) { bytes += frame(.resetStream, flags: 0, stream: stream, [0, 0, 0, 8]) }
         }
         return bytes
@@ -172,7 +192,8 @@ struct RawClient {
 }
 
 extension Connection {
-    /// Waits for longer than a run takes, so a server that never closes the connection is noticed.
+    /// Reads until the connection closes. Waits for longer than a run takes, so a server that never closes the
+    /// connection is noticed.
     func receiveAll() -> ByteSlice {
         var received = ByteBuffer()
         while let bytes = receive(until: kernel.now + 600 * second), !bytes.isEmpty { received.append(bytes) }

@@ -34,8 +34,9 @@ internal import V2Server
 final class Server {
     static let clientPort = 2379
     static let peerPort = 2380
-    /// How many revisions an automatic compaction keeps, or for how long.
+    /// How many revisions automatic compaction keeps in revision mode.
     static let retention: Int64 = 20
+    /// How much history it keeps in periodic mode, in microseconds.
     static let retentionTime = 2 * second
 
     let machine: Machine
@@ -46,21 +47,25 @@ final class Server {
     private(set) var id = MemberID.none
     /// Whether it joins a running cluster when its disk is empty.
     var joins = false
-    /// The exit codes for which the operator has given it a reason.
+    /// The exit codes that the injected faults justify. Any other exit fails the run.
     var expectedExitCodes: [Int32] = []
-    /// A failed write can end at any byte of a record. The next start may be unable to tell that from damage.
+    /// A failed write can end at any byte of a record. The next start may be unable to tell that from corruption.
     var hadWriteErrors = false
-    /// Waits for a certain step (Failpoints.swift).
+    /// Called at each observed step of the running member, for example to detect a failpoint.
     var stepObserver: ((Step) -> Void)?
     /// The last entry that it believes to be on its disk.
     var durable = LogIndex.zero
     var log = SyncedLog()
     private var raftBeforeTurn: DurabilityRules.PreviousState!
-    /// In bytes; 0 is the default.
+    /// The database quota for the next start, in bytes. 0 selects the default.
     var quota = 0
+    /// The applied index at the last comparison with the model.
     private var checkedIndex: LogIndex?
+    /// The ID of the event loop's thread.
     private var loopThread = 0
+    /// The process's traffic and allocation totals when the current turn began.
     private var beforeTurn = (input: 0, output: 0, allocations: 0)
+    /// The current streak of turns without progress, and when it began.
     private var emptyTurns = (count: 0, since: 0)
     private var compactedChanges = 0
 
@@ -78,7 +83,7 @@ final class Server {
     var isReady: Bool { has { $0.isReady && $0.leader != .none } }
     var isLeader: Bool { has { $0.isLeader } }
 
-    /// False if the member does not run.
+    /// Tests the member's state. Returns false if it isn't running.
     func has(_ property: (borrowing Member) -> Bool) -> Bool { read(property) ?? false }
 
     func read<Value>(_ value: (borrowing Member) -> Value) -> Value? {
@@ -89,6 +94,7 @@ final class Server {
     /// Nil if the member does not run.
     var memory: ClientMemory? { isRunning ? running?.clientMemory : nil }
 
+    /// The command line. Its limits are small, so a short run reaches snapshots and file purging.
     private var flags: [String] {
         [
             "--name=\(name)", "--data-dir=/data", "--listen-client-urls=\(clientURL)",
@@ -117,6 +123,7 @@ final class Server {
         run.count("starts")
     }
 
+    /// The process's main function: starts the server, checks what it recovered, and runs it until it gets a signal.
     private func serve(_ flags: [String]) {
         var warnings: [String] = []
         guard case .start(let settings) = FlagParser.read(arguments: flags, environment: [], warnings: &warnings)
@@ -132,6 +139,8 @@ final class Server {
             id = server.member.id
             raftBeforeTurn = DurabilityRules.PreviousState(server.member.raft)
             run.history.logs[id] = log
+
+            // Run until shutdown, then check that no threads or sockets are left.
             let signal = server.run()
             let isAlone = kernel.poll(upTo: 10 * millisecond, every: millisecond) { process.threadCount == 1 }
             require(isAlone, "\(name) has stopped, but some of its threads still run")
@@ -142,6 +151,8 @@ final class Server {
             ThisProcess.terminate(bySignal: signal.rawValue)
         } catch {
             kernel.log("cannot start: \(error)")
+
+            // Refusing to start is legitimate if a failed write looks like corruption, so the run ends as a pass.
             if hadWriteErrors, ByteSlice(utf8: "\(error)").occurrences(of: "(changed-bytes)") > 0 {
                 run.count("runs ended by a log that a failed write has damaged")
                 run.report()
@@ -157,6 +168,7 @@ final class Server {
 
     // MARK: After each step
 
+    /// Updates the history after each step, and checks that the event loop leaves slow disk work to other threads.
     private func observe(_ step: Step) {
         if case .after(.sync, let path) = step, path.hasSuffix(".wal") { log.read(path, on: machine.disk) }
         guard let running else { return }
@@ -175,6 +187,7 @@ final class Server {
         stepObserver?(step)
     }
 
+    /// Checks the member's invariants at the end of a turn.
     private func check(_ member: borrowing Member) {
         do throws(Raft.Violation) {
             try member.raft.check()
@@ -183,6 +196,8 @@ final class Server {
         run.history.checkDurability(
             of: member.raft, since: exchange(&raftBeforeTurn, with: DurabilityRules.PreviousState(member.raft))!)
         if let broken = member.violatedInvariant { fail("\(name) has \(broken)") }
+
+        // Compare its data with the model, unless a job is still working on it.
         let nextCheck = checkedIndex.map { $0 + run.entriesBetweenChecks } ?? .zero
         if !member.isBusyWithJob, case let applied = member.applied, applied >= nextCheck {
             run.history.check(member.state, of: name, since: exchange(&checkedIndex, with: applied))
@@ -193,23 +208,26 @@ final class Server {
         }
     }
 
-    /// The limits for bytes are above those of WorkLimits.swift, because a step that has begun is completed, and
-    /// members have their own. Allocations stand for CPU time, which the kernel does not simulate: a turn that
-    /// renders /metrics six times makes 100,000.
+    /// Checks that a turn used bounded resources. The byte limits are above those in WorkLimits.swift, because a step
+    /// that has begun runs to completion, and peer traffic has its own budget. Allocations stand in for CPU time, which
+    /// isn't simulated: rendering /metrics six times makes 100,000.
     private func checkTurn(_ member: borrowing Member) {
         let total = (input: process.traffic.input, output: process.traffic.output, allocations: process.allocations)
         let before = exchange(&beforeTurn, with: total)
         let input = total.input - before.input
         let output = total.output - before.output
         let allocations = total.allocations - before.allocations
-        // The data, the log and the queues for other members are not part of the budget.
+
+        // Allow 40 MiB for what the client budget doesn't cover: the data, the log and the peer queues.
         require(process.bytesInUse < run.memoryBytes + (40 << 20), "\(name) uses \(process.bytesInUse) bytes of memory")
         if input > 1 << 20 || output > 8 << 20 || allocations > 250_000 {
             fail(
                 .turnsAreShort,
                 "a turn of \(name) read \(input) bytes, wrote \(output), and allocated \(allocations) times")
         }
-        // With the smallest slices, a compaction needs thousands of turns, in which no byte may move.
+
+        // Detect a busy loop: 3,000 turns within 100 ms with no progress. Compacting counts as progress, because with
+        // the smallest slices it takes thousands of turns without any traffic.
         let hasCompacted = exchange(&compactedChanges, with: member.compactedChanges) != member.compactedChanges
         if input + output > 0 || hasCompacted || kernel.now - emptyTurns.since > 100 * millisecond {
             emptyTurns = (0, kernel.now)

@@ -1,7 +1,7 @@
 // SharedStreams.swift: a client with many watchers on one stream, as Kubernetes and Go's library have them.
 //
 // EtcdCaller gives each watcher a stream of its own, so it would never notice an event with the wrong ID. This client
-// creates and cancels watchers, and sorts the responses by their IDs. Each watcher is then judged as in Watchers.swift.
+// creates and cancels watchers, and sorts the responses by their IDs. Each watcher is checked as in Watchers.swift.
 //
 // READ NEXT  RawClients.swift
 
@@ -13,6 +13,7 @@ import Protobuf
 import Simulation
 
 extension Client {
+    /// Opens a watch stream and sends it a few bursts of random requests.
     func shareStream() {
         let watchers = SharedStream(of: self)
         let stream = OpenStream("/etcdserverpb.Watch/Watch", watchers.nextRequest(), of: self) { watchers.receive($0) }
@@ -24,6 +25,7 @@ extension Client {
     }
 }
 
+/// Tracks the watchers on one stream, and routes each response to its watcher's check.
 private final class SharedStream {
     private let run: Run
     private let user: String
@@ -31,6 +33,7 @@ private final class SharedStream {
     /// The requests whose watchers are not created yet, in order.
     private var pending: [WatchCreateRequest] = []
     private var checks: [Int64: WatchCheck] = [:]
+    /// The IDs that we've asked to cancel.
     private var cancelled: Set<Int64> = []
     /// The events of a response whose last fragment has not arrived.
     private var fragments: [Int64: [Event]] = [:]
@@ -41,6 +44,7 @@ private final class SharedStream {
         usesProxy = client.usesProxy
     }
 
+    /// Returns a random create, cancel or progress request, and records what to expect from it.
     func nextRequest() -> WatchRequest {
         if !checks.isEmpty, chance(500) {
             if chance(300) { return WatchRequest(requestUnion: .progressRequest(WatchProgressRequest())) }
@@ -49,6 +53,8 @@ private final class SharedStream {
             return WatchRequest(requestUnion: .cancelRequest(WatchCancelRequest(watchID: id)))
         }
         var request = run.randomWatch()
+
+        // Sometimes choose the ID ourselves, well above those that the server assigns from 0.
         if chance(300) { request.watchID = Int64(1000 + run.newNumber()) }
         pending.append(request)
         return WatchRequest(requestUnion: .createRequest(request))
@@ -61,20 +67,26 @@ private final class SharedStream {
         let id = response.watchID
         if response.created { return create(response) }
         if response.canceled { return cancel(response) }
-        // A progress notification for the stream is a promise to all of its watchers.
+
+        // ID -1 marks a progress notification that applies to every watcher on the stream.
         if id == -1, response.events.isEmpty { return checks.values.forEach { $0.receive(.success(response)) } }
         guard let check = checks[id] else { fail(.watchersMissNothing, "a response for no watcher: \(response)") }
         require(check.request.fragment || !response.fragment, "a watcher gets fragments without asking for them")
+
+        // Reassemble a fragmented response before checking it.
         response.events = (fragments.removeValue(forKey: id) ?? []) + response.events
         if response.fragment { fragments[id] = response.events } else { check.receive(.success(response)) }
     }
 
+    /// Matches a creation response with the oldest pending request. A requested ID of 0 lets the server choose.
     private func create(_ response: WatchResponse) {
         require(!pending.isEmpty, "a watcher is created without a request")
         let request = pending.removeFirst()
         let id = response.watchID
         if response.canceled { return }
         require(checks[id] == nil && [0, id].contains(request.watchID), "a new watcher has the ID \(id)")
+
+        // The user must have had read permission at some point.
         let read = RequestOp.Request.requestRange(RangeRequest(key: request.key, rangeEnd: request.rangeEnd))
         if run.hasUsers, !run.history.steps.contains(where: { $0.model.users.isEnabled && $0.allows(read, for: user) })
         {
@@ -84,6 +96,7 @@ private final class SharedStream {
         checks[id]?.receive(.success(response))
     }
 
+    /// Checks that a watcher was only canceled on request, or because the revisions it needs were compacted.
     private func cancel(_ response: WatchResponse) {
         let next = checks.removeValue(forKey: response.watchID)?.next ?? .max
         // When its member fails, the proxy continues after the last event, which may be before the last notification.

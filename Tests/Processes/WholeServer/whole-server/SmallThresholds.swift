@@ -14,6 +14,7 @@ struct SmallThresholds {
     static let current = Mutex<SmallThresholds?>(nil)
 
     private var random = kernel.random.fork("thresholds")
+    /// The probability that each threshold is small in this run, in thousandths.
     private let perMille = pick([0, 100, 300, 300, 1000])
     /// If set, only these thresholds change. The keys are names as in `isSmall`.
     private let fixed: [String: Int]?
@@ -22,7 +23,8 @@ struct SmallThresholds {
 
     init(fixed: [String: Int]? = nil) { self.fixed = fixed }
 
-    /// A small threshold gets a new value each time, so the members of a cluster differ.
+    /// Returns the value to use for a threshold. A small threshold gets a new value each time, so the members of a
+    /// cluster differ.
     fileprivate mutating func choose(from least: Int, to usual: Int, in file: String) -> Int {
         let name = "threshold \(file) \(least)...\(usual)"
         if let fixed { return fixed[name] ?? usual }
@@ -31,10 +33,13 @@ struct SmallThresholds {
             if isSmall[name] == true { kernel.log("small \(name)") }
         }
         guard isSmall[name] == true else { return usual }
+
+        // Favor tiny values: the cap is the minimum itself, about twice that, or about twenty times that.
         return random.roll(least...min(usual, random.pick([least, 2 * least + 1, 20 * least + 20])))
     }
 }
 
+/// The replacement that the linker substitutes for `threshold`.
 @_silgen_name("__wrap_etcd_threshold")
 public func smallThreshold(_ usual: Int, atLeast least: Int, in file: StaticString) -> Int {
     SmallThresholds.current.withLock { $0?.choose(from: least, to: usual, in: "\(file)") } ?? usual

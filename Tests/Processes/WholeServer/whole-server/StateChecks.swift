@@ -21,7 +21,8 @@ import StateMachine
 internal import Work
 
 extension History {
-    /// `checked` is the entry after which this state was last compared.
+    /// Fails the run unless the state equals the model's at the same applied index. `checked` is the index of the
+    /// previous comparison, if there was one.
     func check(_ state: borrowing StateMachine, of name: String, since checked: LogIndex? = nil) {
         let index = state.backend.applied.index
         require(index.rawValue < steps.count, "\(name) has applied entry \(index), which is not committed")
@@ -30,6 +31,8 @@ extension History {
             guard actual != expected else { return }
             fail(.equalEntriesMakeEqualStates, "after entry \(index), \(name) has \(what()) \(actual), not \(expected)")
         }
+
+        // Compare the keys. Since the counts match, finding each of the model's keys also rules out extra ones.
         compare("in its index the error", state.store.check(), nil)
         compare("the revision", state.store.revision, model.keys.revision)
         compare("the compaction", max(state.store.compacted, .zero), model.keys.compacted)
@@ -39,6 +42,8 @@ extension History {
             let stored = try? state.store.keyValue(key.view, at: model.keys.revision, in: state.backend, &budget)
             compare("the pair", stored.flatMap { try? KeyValue(decoding: $0) }, keyValue)
         }
+
+        // Compare the leases and their attached keys.
         compare("the leases", state.leases.ids, model.leases.keys.sorted())
         for (lease, ttl) in model.leases {
             let keys = state.leases.keys(of: lease).map { ByteSlice(copying: state.store.key($0)) }
@@ -51,6 +56,8 @@ extension History {
         compare("the auth revision", state.auth.revision, model.users.revision)
         compare("the users", state.auth.userNames, model.users.users.keys.sorted())
         compare("the roles", state.auth.roleNames, model.users.roles.keys.sorted())
+
+        // Only compare permissions and stored members if they've changed since the previous comparison.
         let before = checked.map { steps[Int($0.rawValue)].model }
         if before?.users.revision != model.users.revision {
             for (user, roles) in model.users.users {
@@ -67,9 +74,12 @@ extension History {
         }
     }
 
-    /// After a start, the members in memory are those of an earlier entry than the database.
+    /// Compares the in-memory membership with the model's at `index`. It's a separate check because after a restart,
+    /// the membership can be behind the database.
     func checkMembers(in state: borrowing StateMachine, of name: String, after index: LogIndex) {
         let membership = state.membership
+
+        // Once they're level, the database must hold the cluster version, and after 3.5 a storage version too.
         if index == state.backend.applied.index, let version = membership.version?.decided {
             let stored = try? [
                 Membership.storedVersion(in: state.backend), Membership.storageVersion(in: state.backend),

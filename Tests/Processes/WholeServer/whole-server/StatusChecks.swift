@@ -20,6 +20,7 @@ import TLS
 import Trace
 
 extension Client {
+    /// Checks that a member's status names its term's leader, and has indexes and a revision that fit the history.
     func checkStatus() {
         let start = start
         guard let status = call(StatusRequest()) else { return }
@@ -46,6 +47,7 @@ extension Client {
         }
     }
 
+    /// Checks that the member list was correct at some point: during the call if it's linearizable, otherwise ever.
     func checkMembers() {
         let start = start
         let isLinearizable = chance(500)
@@ -55,7 +57,7 @@ extension Client {
         if !usesProxy, !possible.contains(listed.sorted()) { fail(.readsAreCorrect, "the members are not \(listed)") }
     }
 
-    /// The last message of a backup is the hash of all others.
+    /// Downloads a backup, verifies it and restores it. The stream's last message is the SHA-256 hash of the rest.
     func backUp() {
         var pieces: [ByteSlice] = []
         let isComplete = stream("/etcdserverpb.Maintenance/Snapshot", SnapshotRequest()) {
@@ -68,6 +70,7 @@ extension Client {
         do { try restore(content.view) } catch { fail("a backup cannot be restored: \(error)") }
     }
 
+    /// Opens a backup on a scratch disk and compares it with the model.
     private func restore(_ content: ByteView) throws {
         let disk = Machine(number: 0, random: &kernel.random).disk
         try disk.replace("/backup", with: content)

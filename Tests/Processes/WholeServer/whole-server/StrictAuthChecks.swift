@@ -9,6 +9,7 @@ import Protobuf
 import SimulatedKernel
 
 extension StrictChecker {
+    /// Enables auth, runs the checks below as root and as an ordinary user, and disables it again.
     func users() {
         expect(AuthenticateRequest(name: "root", password: "secret"), fails: .authNotEnabled)
         if model.users.users["root"] == nil {
@@ -17,6 +18,8 @@ extension StrictChecker {
             expect(AuthEnableRequest(), fails: .rootRoleNotGranted)
             expect(AuthUserGrantRoleRequest(user: "root", role: "root"))
         }
+
+        // Ann may only access keys under "ann/".
         expect(AuthUserAddRequest(name: "ann", password: "secret"))
         expect(AuthRoleAddRequest(name: "own"))
         expect(
@@ -25,6 +28,8 @@ extension StrictChecker {
         expect(AuthUserGrantRoleRequest(user: "ann", role: "own"))
         expect(AuthEnableRequest())
         run.hasUsers = true
+
+        // Our own client hasn't logged in, so it's now rejected.
         expect(RangeRequest(key: "a"), fails: .userEmpty)
         expect(LeaseLeasesRequest(), fails: .userEmpty)
         expect(LeaseTimeToLiveRequest(id: 1), fails: .userEmpty)
@@ -39,12 +44,13 @@ extension StrictChecker {
         client.pause(200 * millisecond)
     }
 
-    /// The new client keeps its token, and does not log in again when that is rejected.
+    /// Returns a checker for this user. It keeps its token even if that's rejected, instead of logging in again.
     private func logIn(_ user: String, password: String = "secret") -> StrictChecker {
         let token = expect(AuthenticateRequest(name: user, password: password)).token
         return StrictChecker(of: server, by: clusterOperator, as: user, token: token)
     }
 
+    /// Checks that invalid auth changes fail, and which calls need the root role.
     private func administration(by ann: StrictChecker) {
         expect(AuthUserDeleteRequest(name: "root"), fails: .invalidAuthManagement)
         expect(AuthRoleDeleteRequest(role: "root"), fails: .invalidAuthManagement)
@@ -75,6 +81,8 @@ extension StrictChecker {
         }
         ann.expect(TxnRequest(success: puts.map { RequestOp(request: .requestPut($0)) }))
         ann.expect(LeaseLeasesRequest())
+
+        // Root attaches a key that Ann can't access, sorting either before or after hers.
         expect(PutRequest(key: pick(["a", "z"]), lease: shared))
         require(ann.client.renew(own) == 60 && ann.client.renew(shared) == nil, "a user renews the wrong leases")
         require(
@@ -86,6 +94,7 @@ extension StrictChecker {
         expect(LeaseRevokeRequest(id: shared))
     }
 
+    /// Checks that changing a password or deleting a user invalidates that user's tokens.
     private func passwords(of ann: StrictChecker) {
         expect(AuthUserChangePasswordRequest(name: "ann", password: "new"))
         ann.expect(StatusRequest(), fails: .invalidAuthToken)
@@ -95,13 +104,16 @@ extension StrictChecker {
         expect(AuthUserAddRequest(name: "ann", options: .init(noPassword: true)))
         newSession.expect(StatusRequest(), fails: .invalidAuthToken)
         expect(AuthenticateRequest(name: "ann"), fails: .passwordNotAllowed)
+
+        // Plaintext passwords must never reach the Raft log.
         for step in run.history.steps {
             if case .authUserAdd(let user) = step.command { require(user.password.isEmpty, "the log has a password") }
             if case .authUserChangePassword(let user) = step.command {
                 require(user.password.isEmpty, "the log has a password")
             }
         }
-        // The member waits for the entry that this token names, but not forever.
+
+        // A token ends with a log index. The member waits to reach that index, but must give up on a forged one.
         guard chance(200) else { return }
         StrictChecker(of: server, by: clusterOperator, token: "forged.1000000").expect(
             StatusRequest(), fails: .invalidAuthToken, within: 8 * second)

@@ -17,6 +17,7 @@ import Protobuf
 import SimulatedKernel
 
 extension Operator {
+    /// Runs three randomly chosen groups of strict checks, then checks for leaks again.
     func inspect() {
         let subjects: KeyValuePairs<String, (StrictChecker) -> () -> Void> = [
             "invalid requests": StrictChecker.invalidRequests, "leases": StrictChecker.leases,
@@ -36,6 +37,7 @@ extension Operator {
     }
 }
 
+/// A client of one member that fails the run on any unexpected result.
 final class StrictChecker {
     let clusterOperator: Operator
     let server: Server
@@ -51,6 +53,7 @@ final class StrictChecker {
 
     deinit { client.etcd.close() }
 
+    /// Requires the call to succeed, with the member's own ID, cluster and term in the response header.
     @discardableResult
     func expect<Request: UnaryRequest>(_ request: Request, within limit: Int = second) -> Request.Response {
         guard let response = call(request, within: limit) else {
@@ -65,17 +68,19 @@ final class StrictChecker {
         return response
     }
 
+    /// Requires the call to fail with exactly this error.
     func expect(_ request: some UnaryRequest, fails error: APIError, within limit: Int = second) {
         let response = call(request, within: limit)
         require(client.error == error, "instead of \(error), \(request) has \(response ?? client.error as Any)")
     }
 
+    /// Requires the condition to become true within `limit`.
     func expect(_ what: String, within limit: Int = second, _ isTrue: () -> Bool) {
         require(client.pause(limit, until: isTrue), "without a fault, it is not true that \(what)")
     }
 
-    /// A follower can respond before the leader has applied the entry. Until it has, the leader drops a further change of
-    /// the members, or a proposal beyond its limit.
+    /// Makes a call once the leader has applied everything it has committed. A follower can respond before that, and
+    /// until then the leader would drop another membership change, or a proposal beyond its limit.
     private func call<Request: UnaryRequest>(_ request: Request, within limit: Int) -> Request.Response? {
         kernel.poll(upTo: second, every: millisecond) {
             !run.servers.contains { $0.has { $0.isLeader && $0.applied < $0.committed } }
@@ -90,6 +95,8 @@ final class StrictChecker {
         clusterOperator.waitForCluster()
         kernel.sleep(second)
         client = Client(run, of: [server])
+
+        // A write that changes nothing shows that the member can commit entries again.
         client.callWithRetries(DeleteRangeRequest(key: "nothing"))
     }
 }

@@ -11,10 +11,13 @@ import SimulatedKernel
 import Simulation
 
 extension StrictChecker {
+    /// Checks the status, the member list and downgrade validation for the cluster's version.
     func status() {
         let before = run.history.steps.count
         expect(DeleteRangeRequest(key: "nothing"))
         let status = expect(StatusRequest())
+
+        // A 3.5 cluster doesn't report its storage version, quota (2 GiB by default) or hash revision.
         let version = run.optionalFlags.first { $0.hasPrefix("--cluster-version") }?.suffix(3) ?? "3.7"
         let isAfterV35 = version != "3.5"
         guard (before..<run.history.steps.count).contains(Int(status.raftAppliedIndex.rawValue)),
@@ -36,6 +39,7 @@ extension StrictChecker {
         if !isAfterV35 { expect(DowngradeRequest(action: .cancel), fails: .noDowngradeInProgress) }
     }
 
+    /// Makes a known series of calls, and checks that each metric grows by exactly the right amount.
     func metrics() {
         expect(DeleteRangeRequest(key: "nothing"))
         let before = readMetrics()
@@ -50,6 +54,8 @@ extension StrictChecker {
         expect(LeaseRevokeRequest(id: lease))
         let after = readMetrics()
         require(after["etcd_server_leader_changes_seen_total", default: 0] > 0, "no leader was counted")
+
+        // The two successful puts have 10 bytes of key and value each. Only the leader counts renewals.
         let increases: KeyValuePairs<Substring, Double> = [
             "etcd_mvcc_put_total": 2, "etcd_debugging_mvcc_total_put_size_in_bytes": 20, "etcd_mvcc_delete_total": 2,
             "etcd_mvcc_txn_total": 1, "etcd_mvcc_range_total": 2, "etcd_debugging_lease_granted_total": 1,
@@ -64,6 +70,7 @@ extension StrictChecker {
         }
     }
 
+    /// Fetches /metrics and parses the "name value" lines of etcd's own metrics. The name includes the labels.
     private func readMetrics() -> [Substring: Double] {
         guard let connection = RawClient(run: run, server: server).dial() else {
             fail("\(server.name) does not listen")
@@ -79,7 +86,8 @@ extension StrictChecker {
         }
     }
 
-    /// Some of these errors come from a committed entry, which must have no effect in Raft, also when it is replayed.
+    /// Checks that invalid membership changes are rejected. Some of these errors come from a committed entry, which
+    /// must have no effect in Raft, also when it is replayed.
     func members() {
         let unknown = MemberID(rawValue: 7)
         let unusedURLs = ["http://10.0.0.50:2380"]
@@ -113,6 +121,7 @@ extension StrictChecker {
         for id in added { expect(MemberRemoveRequest(id: id)) }
     }
 
+    /// Checks leadership transfer, both on request and when the leader shuts down.
     func leadership() {
         let old = StrictChecker(of: leader, by: clusterOperator)
         old.expect(MoveLeaderRequest(targetID: MemberID(rawValue: 7)), fails: .badLeaderTransferee)
@@ -124,6 +133,7 @@ extension StrictChecker {
         clusterOperator.terminate(server)
         require(run.servers.contains(where: \.isLeader), "a leader has stopped without passing on its role")
         if run.servers.count == 3 {
+            // With one of three members down, removing another would lose quorum.
             kernel.sleep(500 * millisecond)
             StrictChecker(of: leader, by: clusterOperator).expect(MemberRemoveRequest(id: leader.id), fails: .unhealthy)
         }

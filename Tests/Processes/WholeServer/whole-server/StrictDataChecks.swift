@@ -14,7 +14,8 @@ import Simulation
 import StateMachine
 
 extension StrictChecker {
-    /// An invalid request that reached the log could stop every member.
+    /// Checks request validation, including the limit of 128 operations. An invalid request that reached the log could
+    /// stop every member.
     func invalidRequests() {
         let invalid: [(RequestOp.Request, APIError)] = [
             (.requestRange(.init()), .emptyKey), (.requestPut(.init()), .emptyKey),
@@ -26,6 +27,8 @@ extension StrictChecker {
             (.requestTxn(.init(compare: [Compare()])), .emptyKey),
             (.requestTxn(.init(compare: .init(repeating: Compare(key: "a"), count: 129))), .tooManyOperations),
         ]
+
+        // Each must be rejected on its own, and even in a transaction branch that wouldn't run.
         for (operation, error) in invalid {
             expect(TxnRequest(failure: [RequestOp(request: operation)]), fails: error)
             switch operation {
@@ -36,6 +39,8 @@ extension StrictChecker {
             }
         }
         expect(PutRequest(key: "a", value: .dots(300_000)), fails: .requestTooLarge)
+
+        // A future revision, however, is only an error in the branch that does run.
         let future = RequestOp(request: .requestRange(.init(key: "a", revision: 1_000_000)))
         expect(TxnRequest(success: [client.putOperation("a"), future]), fails: .futureRevision)
         expect(TxnRequest(success: [client.putOperation("a")], failure: [future]))
@@ -47,7 +52,8 @@ extension StrictChecker {
         for _ in 0..<8 { overlappingWrites() }
     }
 
-    /// A transaction may delete a key twice, or put it in both branches. It must not put a key that it changes otherwise.
+    /// Checks duplicate key detection with randomly nested writes. A transaction may delete a key twice, or put it in
+    /// both branches, but it can't put a key that it also puts or deletes elsewhere.
     private func overlappingWrites() {
         let deletions = (0..<roll(0...3)).map { _ in run.randomKeys() }
         let keys = (0..<roll(1...2)).map { _ in run.randomKey() }
@@ -71,9 +77,13 @@ extension StrictChecker {
         let long = expect(LeaseGrantRequest(ttl: 60)).id
         let short = expect(LeaseGrantRequest(ttl: 3)).id
         expect(PutRequest(key: "short", lease: short))
+
+        // The leader lists leases by expiry, and a follower by ID.
         let listed = expect(LeaseLeasesRequest()).leases.map(\.id)
         require(
             listed == (server.isLeader ? [short, long] : [short, long].sorted()), "the leases are listed as \(listed)")
+
+        // The remaining TTL is rounded down: 58 after 1.1 seconds, and 59 just after a renewal.
         client.pause(1_100 * millisecond)
         require(expect(LeaseTimeToLiveRequest(id: long)).ttl == 58, "a lease does not age")
         let renewed = kernel.now
@@ -86,7 +96,7 @@ extension StrictChecker {
         expect(LeaseRevokeRequest(id: long))
     }
 
-    /// The other checks judge the responses that arrive. This one notices those that do not.
+    /// Checks that each expected watch response arrives. Watchers.swift only checks the content of those that do.
     func watches() {
         var responses: [WatchResponse] = []
         let first = WatchCreateRequest(key: "watched", watchID: 1)
@@ -95,6 +105,7 @@ extension StrictChecker {
         ) {
             responses.append(try! WatchResponse(decoding: ByteSlice(copying: $0)))
         }
+        /// Sends the request, if there is one, then requires the next response to satisfy `isRight`.
         func next(after request: WatchRequest.RequestUnion? = nil, _ what: String, _ isRight: (WatchResponse) -> Bool) {
             if let request { stream.call.send(WatchRequest(requestUnion: request)) }
             expect(what, within: 2 * second) { responses.first.map(isRight) ?? false }
@@ -132,6 +143,7 @@ extension StrictChecker {
         stream.call.cancel()
     }
 
+    /// Checks that compaction removes old revisions, and that defragmentation then shrinks the file.
     func space() {
         for _ in 0..<3 { expect(PutRequest(key: "waste", value: .dots(60_000))) }
         expect(PutRequest(key: "waste"))
@@ -143,6 +155,8 @@ extension StrictChecker {
         expect(CompactionRequest(revision: model.keys.revision, physical: true), within: 10 * second)
         let hasHistory = server.has { $0.isCompacting || !$0.isBusyWithJob && $0.state.store.olderChangeCount > 0 }
         require(!hasHistory, "a physical compaction has left old revisions")
+
+        // The file may keep some free space: we tolerate 25% plus 100 KB.
         expect(DefragmentRequest(), within: 20 * second)
         let status = expect(StatusRequest())
         require(
@@ -150,6 +164,7 @@ extension StrictChecker {
         expect(HashRequest())
     }
 
+    /// Checks that a member with a one-byte quota raises NOSPACE and rejects new data, but still allows deletions.
     func quota() {
         // The v2 API clears the alarm by itself (V2Compactor.swift).
         guard !run.hasV2 else { return }
@@ -168,6 +183,8 @@ extension StrictChecker {
         require(expect(AlarmRequest()).alarms == [.init(memberID: server.id, alarm: .nospace)], "no alarm is raised")
         require(expect(StatusRequest()).errors.count == 1, "the status lacks the alarm")
         expect(TxnRequest(success: [RequestOp(request: .requestDeleteRange(.init(key: "a")))]))
+
+        // Restore the default quota. The alarm has to be cleared by hand, unless the quota counts pages in use.
         server.quota = 0
         restart()
         if !run.optionalFlags.contains("--experimental-quota-counts-pages-in-use") {

@@ -14,20 +14,22 @@ import RaftMessages
 import Simulation
 import WriteAheadLog
 
-/// The write-ahead log on one disk.
+/// Tracks what's durable in one member's write-ahead log (WAL).
 final class SyncedLog {
     private(set) var synced = SyncedState()
+    /// Where the latest fsyncs ended, for the fault that corrupts the WAL.
     private(set) var lastSyncs = LastSyncs()
     /// The name of the newest file, and how far it was read.
     private var name: Substring?
     private var offset = 0
 
-    /// A start may remove a torn end of the file, so the next `read` begins again.
+    /// Makes the next `read` start from the beginning of its segment, because a restart may truncate a torn tail.
     func rewind() {
         name = nil
         lastSyncs = LastSyncs()
     }
 
+    /// Reads the records added to a segment since the last call. Call it right after the segment's fsync.
     func read(_ path: String, on disk: SimulatedDisk) {
         if exchange(&name, with: path.split(separator: "/").last) != name { offset = 0 }
         let file = try! disk.open(path, .reading)
@@ -35,6 +37,8 @@ final class SyncedLog {
         if let segment = SegmentName(String(name ?? "")) { lastSyncs.add((segment, offset)) }
     }
 
+    /// Reads one frame: a length word, the record and its padding. Returns nil at the end of the file, or at the zeros
+    /// of its preallocated space.
     private func nextRecord(in file: SimulatedFile) throws -> Record? {
         var bytes = ByteBuffer()
         guard try file.read(Frame.wordBytes, at: offset, into: &bytes) == Frame.wordBytes else { return nil }
@@ -64,11 +68,14 @@ final class SyncedLog {
 }
 
 extension History {
+    /// Checks that everything this member relies on has been fsynced, by itself or by its peers.
     func checkDurability(of raft: Raft, since before: DurabilityRules.PreviousState) {
         let rules = DurabilityRules { [self] in logs[$0]?.synced }
         do throws(RuleViolation) {
             try rules.check(raft, since: before)
-            // The network carries only bytes here, so messages are recognized by their effect on the receiver.
+
+            // The network only carries bytes here, so we infer messages from their effects. A vote for another member
+            // implies that member's vote request, and a leader's match index implies an acknowledgment.
             if raft.vote != .none, raft.vote != raft.id {
                 try rules.check(Message(type: .vote, to: raft.id, term: raft.term), by: raft.vote)
             }

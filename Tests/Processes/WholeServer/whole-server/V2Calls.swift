@@ -25,6 +25,8 @@ struct V2Client {
         var index: Int { node?["modifiedIndex"]?.integer() ?? 0 }
     }
 
+    /// Takes a new node through the steps above, and stops if a write's outcome is unknown. One node in five is just
+    /// left to expire.
     func useNode() {
         let path = "/v2/keys/dir\(roll(0...2))/node\(run.newNumber())"
         if chance(200) {
@@ -43,6 +45,7 @@ struct V2Client {
         expect(nil, from: call("GET", path + "?quorum=true"), "a read of the deleted \(path)")
     }
 
+    /// Checks that waiting for a write's index returns that write.
     private func expectEvent(_ write: Reply, of path: String) {
         // The status 400 means that the history of this member begins later.
         guard let event = call("GET", path + "?wait=true&waitIndex=\(write.index)"), event.status != 400 else { return }
@@ -52,6 +55,7 @@ struct V2Client {
         run.count("v2 events")
     }
 
+    /// Checks a reply's value, where nil means that the node must not exist. Ignores a call that got no reply.
     private func expect(_ value: String?, from reply: Reply?, _ what: String) {
         guard let reply, reply.value != value || reply.status != (value == nil ? 404 : 200) else { return }
         fail(.readsAreCorrect, "\(what) has returned \(reply.value ?? "nothing"), with the status \(reply.status)")
@@ -65,6 +69,8 @@ struct V2Client {
         // With HTTP/1.0, the body has no chunks, and ends with the connection.
         connection.send(ByteSlice(utf8: "\(method) \(path) HTTP/1.0\r\n\r\n"), until: kernel.now + 600 * second)
         let lines = connection.receiveAll().lossyText.split(separator: "\r\n")
+
+        // Only accept a definite result: no server error, and a complete JSON body with an action or an error code.
         guard let status = lines.first.flatMap({ Int($0.dropFirst("HTTP/1.1 ".count).prefix(3)) }), status < 500,
             let body = try? JSONValue(parsing: String(lines.last!)),
             body["action"] ?? body["errorCode"] != nil

@@ -49,10 +49,11 @@ extension Client {
     }
 }
 
+/// Checks one watcher's responses against the model's history.
 final class WatchCheck {
     let request: WatchCreateRequest
     private let run: Run
-    /// The first revision that no response has covered.
+    /// The first revision that no response has covered. It's 0 until creation if the request has no start revision.
     private(set) var next: Int64
     weak var watcher: Watcher?
     private(set) var hasEnded = false
@@ -64,6 +65,7 @@ final class WatchCheck {
         next = request.startRevision.rawValue
     }
 
+    /// Checks the next response, or the error that ended the watch.
     func receive(_ result: Result<WatchResponse, GRPCStatus>) {
         require(!hasEnded, "a watch continues after its end")
         guard let response = try? result.get() else {
@@ -74,6 +76,8 @@ final class WatchCheck {
             {
                 return hasEnded = true
             }
+
+            // The only other valid reason is that the revisions it needs were compacted.
             guard case .failure(let status) = result, status.apiError == .compacted,
                 watcher?.next ?? .zero < run.history.model.keys.compacted
             else {
@@ -85,6 +89,8 @@ final class WatchCheck {
             if next == 0 { next = response.header.revisionNumber + 1 }
             return run.count("/etcdserverpb.Watch/Watch")
         }
+
+        // Compare the response with the model's events for the revisions it covers.
         let last = response.events.last?.kv?.modRevision.rawValue ?? response.header.revisionNumber
         run.count(response.events.isEmpty ? "progress notifications" : "responses with events")
         require(last <= run.history.revision, "a watcher has received revision \(last), which does not exist")
@@ -99,6 +105,7 @@ final class WatchCheck {
         sawLastKey = sawLastKey || response.events.contains { $0.kv?.key == Client.lastKey }
     }
 
+    /// Returns the events that this watcher should receive for these revisions, oldest first.
     private func events(from first: Int64, through last: Int64) -> [Event] {
         let versions = run.history.model.keys.versions(from: Revision(rawValue: first)).reversed()
         return versions.prefix { $0.revision.rawValue <= last }.flatMap(\.events).compactMap { event in

@@ -26,6 +26,7 @@ import Synchronization
 import TLS
 import Work
 
+/// Simulated time is measured in microseconds.
 let millisecond = 1_000
 let second = 1_000_000
 
@@ -42,6 +43,7 @@ enum Traffic: String, CaseIterable {
 /// What all threads of a run share. Only one of them runs at a time.
 final class Run {
     var traffic = kernel.random.pick(Traffic.allCases)
+    /// Repeated choices act as weights, so most runs have three members.
     var memberCount = kernel.random.pick([1, 1, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5])
     /// How many of a thousand crashes also lose unsynced writes.
     var powerFailuresPerMille = 500
@@ -51,7 +53,7 @@ final class Run {
     let hasProxy = chance(300)
     let sharesLeases = chance(500)
     let keyCount = pick([4, 4, 10, 10, 10, 10, 10, 150])
-    /// Features that a server has only on request.
+    /// Optional server features. Each group of flags is enabled in 15% of runs.
     var optionalFlags = [
         pick([
             ["--auto-compaction-mode=revision", "--auto-compaction-retention=\(Server.retention)"],
@@ -65,7 +67,8 @@ final class Run {
         ["--experimental-quota-counts-pages-in-use"], ["--pre-vote=false"], ["--experimental-early-election=false"],
         ["--feature-gates=FastLeaseKeepAlive=false,PriorityRequest=true"],
     ].filter { _ in chance(150) }.flatMap(\.self)
-    /// The limit with the usual thresholds. Small ones are far below the work of one large request.
+    /// The most work allowed in one turn. It's computed before the thresholds are lowered, because a single large
+    /// request would exceed the lowered limit.
     let longestTurn = WorkLimits().longestTurn
     /// Large values fill windows and buffers, but they take most of the time of a run.
     let hasLargeValues = chance(50)
@@ -82,14 +85,17 @@ final class Run {
     /// When all faults have ended. Each client then finishes its work, and exits.
     var faultsEndedAt: Int?
     var isEnding: Bool { faultsEndedAt != nil }
-    /// How many faults have begun that may close a connection, and whether one of them is in progress.
+    /// Increases whenever a fault starts or ends, so a client can tell whether one overlapped its call.
     private(set) var disturbances = 0
+    /// Whether a fault that may close connections is in progress.
     private(set) var isDisturbed = false
     private var counts: [String: Int] = [:]
     private var lastNumber = 0
 
+    /// Counts an event for the final report.
     func count(_ event: String) { counts[event, default: 0] += 1 }
 
+    /// Runs a fault that may close connections.
     func disturb(_ fault: () -> Void) {
         disturbances += 1
         isDisturbed = true
@@ -98,11 +104,13 @@ final class Run {
         isDisturbed = false
     }
 
+    /// Returns a number that's unique within this run.
     func newNumber() -> Int {
         lastNumber += 1
         return lastNumber
     }
 
+    /// Ends the run successfully, printing the event counts and the kernel's digest.
     func report() -> Never {
         let thresholds: [String: Bool] = SmallThresholds.current.withLock { $0?.isSmall ?? [:] }
         for (name, isSmall) in thresholds where isSmall { count(name) }
@@ -111,6 +119,7 @@ final class Run {
     }
 }
 
+/// Ends the run with a violation and exit code 1.
 func fail(_ violation: String) -> Never {
     kernel.log("violation: \(violation)")
     kernel.shutDown(printing: "violation: \(violation)", code: 1)
@@ -120,6 +129,7 @@ func fail(_ rule: RuleViolation.Rule, _ what: String) -> Never { fail("\(RuleVio
 
 func require(_ condition: Bool, _ violation: @autoclosure () -> String) { if !condition { fail(violation()) } }
 
+/// Returns true with a probability given in thousandths. Like `roll` and `pick`, it's determined by the seed.
 func chance(_ perMille: Int) -> Bool { kernel.random.happens(perMille: perMille) }
 
 func roll(_ range: ClosedRange<Int>) -> Int { kernel.random.roll(range) }
@@ -178,6 +188,7 @@ struct WholeServer {
         run.report()
     }
 
+    /// Runs the simulator in Sources/Simulation instead. Every fourth seed includes version changes.
     private static func runOnlyMembers(_ seed: UInt64) -> Never {
         let violation = RandomRun(seed: seed, changesVersions: seed % 4 == 1).run()
         StandardStream.output.write(violation.map { "violation: \($0)\n" } ?? "no violation\n")

@@ -4,10 +4,13 @@ import EtcdClient
 import Foundation
 import Synchronization
 
+/// Tests key ranges, read options, nested transactions and watch filters.
 func reads(_ etcd: EtcdClient) async throws {
+    // Write the keys so that sorting by key, by value and by revision gives three different orders.
     let first = try await etcd.put("r/b", "3")
     try await etcd.put("r/c", Data("1".utf8))
     try await etcd.put("r/a", "2")
+    /// Abbreviates a listing: "a2b3" means r/a=2 followed by r/b=3.
     func names(_ keys: EtcdClient.Keys, _ options: EtcdClient.ReadOption...) async throws -> String {
         try await etcd.list(keys, options: options).entries.map { $0.key.dropFirst(2) + $0.value }.joined()
     }
@@ -22,6 +25,7 @@ func reads(_ etcd: EtcdClient) async throws {
     expect(try await [etcd.count(all), etcd.count(all, at: first)] == [3, 1])
     await expect(.invalid) { try await etcd.transaction(then: [.get(all, limit: 0)]) }
 
+    // Create three revisions for the watch: a replacement, a nested transaction and a deletion of all three keys.
     let changes = try await etcd.watch(all)
     expect(try await etcd.replace("r/a", with: .json(["x": 1, "w": 2]))?.value == "2")
     expect(try await etcd.get("r/a")?.json() == ["x": 1, "w": 2])
@@ -31,6 +35,8 @@ func reads(_ etcd: EtcdClient) async throws {
         if: [.modRevision(of: all, .greater, first - 1), .value(of: all, .notEqual, "")], then: [inner])
     expect(outcome.entries.map(\.value) == [#"{"w":2,"x":1}"#], "\(outcome)")
     expect(try await etcd.take(all).map(\.value).dropFirst() == ["4", "1"])
+
+    // Each iteration of the watch starts again from its first revision.
     let revisions = try await changes.withPreviousEntries.revisions.prefix(3).reduce([]) { $0 + [$1] }
     expect(revisions.map(\.count) == [1, 1, 3] && revisions[1][0].previous?.value == "3", "\(revisions)")
     expect(try await changes.onlyDeletions.first { _ in true } == .delete(revisions[2][0].entry))
@@ -38,6 +44,7 @@ func reads(_ etcd: EtcdClient) async throws {
     expect(try await changes.onlyPuts.dropFirst(2).first { _ in true }?.entry.key == "r/z")
 }
 
+/// Tests that a transaction returns one result per operation, in order.
 func resultsOfOperations(_ etcd: EtcdClient) async throws {
     let all = EtcdClient.Keys.prefix("o/")
     let first = try await etcd.put("o/a", "1")
@@ -56,7 +63,8 @@ func resultsOfOperations(_ etcd: EtcdClient) async throws {
     expect(outcome.results == wanted, "\(outcome)")
 }
 
-/// None of these writes may have happened. The cluster has one member.
+/// Tests that rejected writes report the right kind of error, and that they definitely didn't happen. The cluster has
+/// one member, and 7 isn't its ID.
 func rejections(_ endpoint: String) async throws {
     let etcd = try EtcdClient(endpoints: [endpoint], timeout: .seconds(60))
     let member = try await etcd.members()[0]
@@ -76,6 +84,7 @@ func rejections(_ endpoint: String) async throws {
     }
 }
 
+/// Tests granting, renewing and revoking a lease by hand, without `withLease`.
 func leasesWithoutScope(_ etcd: EtcdClient) async throws {
     let lease = try await etcd.grantLease(ttl: .seconds(600))
     try await etcd.put("l", "kept")
@@ -93,7 +102,8 @@ func leasesWithoutScope(_ etcd: EtcdClient) async throws {
     await expect(.leaseLost) { try await etcd.keepAlive(lease) }
 }
 
-/// That this compiles is half of the test.
+/// Tests that a lock's closure runs on the caller's actor. Otherwise, changing the actor's state and returning a
+/// non-Sendable value wouldn't compile.
 actor Accountant {
     private final class NotSendable {}
     private var total = 0
@@ -114,7 +124,7 @@ actor Accountant {
     }
 }
 
-/// The cluster has one member.
+/// Tests the maintenance, membership and auth calls on a single-member cluster.
 func operators(_ endpoint: String) async throws {
     let etcd = try EtcdClient(endpoints: [endpoint], timeout: .seconds(60))
     // The script has raised this alarm.
@@ -128,11 +138,13 @@ func operators(_ endpoint: String) async throws {
     try await etcd.moveLeader(from: endpoint, to: status.member)
     await expect(.invalid) { try await etcd.status(of: "ftp://a:1") }
 
+    // A snapshot is whole database pages followed by a 32-byte SHA-256 checksum.
     let size = Mutex(0)
     try await etcd.snapshot(of: endpoint) { piece in size.withLock { $0 += piece.count } }
     expect(size.withLock { $0 > 4096 && $0 % 512 == 32 }, "a snapshot is pages and a checksum")
     await expectCancellation { try await etcd.snapshot(of: endpoint) { _ in throw CancellationError() } }
 
+    // Add, update and remove a learner that never starts.
     let learner = try await etcd.addMember(peerURLs: ["http://127.0.0.1:1"], asLearner: true)
     expect(try await etcd.members().filter(\.isLearner) == [learner])
     expect((try? await etcd.promoteMember(learner.id)) == nil, "a learner that never ran was promoted")
@@ -145,6 +157,7 @@ func operators(_ endpoint: String) async throws {
     say("members, maintenance and users")
 }
 
+/// Enables auth, checks that permissions are enforced, and disables it again. `open` is a client with no login.
 private func usersAndRoles(_ open: EtcdClient, at endpoint: String) async throws {
     for name in ["root", "anna"] {
         try await open.addUser(name, password: "old")
@@ -170,7 +183,8 @@ private func usersAndRoles(_ open: EtcdClient, at endpoint: String) async throws
     expect(try await open.users() + open.roles() == ["root", "root"])
 }
 
-/// The client knows only the first member. The script kills it, and later a second one, and writes a line each time.
+/// Tests failover to discovered endpoints. The client knows only the first member. The script kills it, and later a
+/// second one, and writes a line each time.
 func shrinking(_ endpoint: String) async throws {
     let etcd = try EtcdClient(endpoints: [endpoint], timeout: .seconds(60))
     try await etcd.put("a", "b")

@@ -4,18 +4,23 @@ import EtcdClient
 import Foundation
 import Synchronization
 
+/// Tests the key-value, watch, lease and lock calls against a healthy cluster.
 func calls(_ endpoints: [String]) async throws {
     let etcd = try EtcdClient(endpoints: endpoints, timeout: .seconds(60))
     let changes = try await etcd.watch(.prefix("k/"))
     let first = try await etcd.put("k/a", [0, 255])
     let read = try await etcd.get("k/a")!
     expect(read.valueBytes == [0, 255] && read.modRevision == first)
+
+    // The transaction invalidates its own conditions, so it only succeeds the first time.
     for succeeds in [true, false] {
         let outcome = try await etcd.transaction(
             if: [.isUnchanged(read), .exists("k/a"), .isAbsent("k/b"), .value(of: "k/a", is: [0, 255])],
             then: [.put("k/a", "x"), .put("k/b", "y")], else: [.get(.prefix("k/"))])
         expect(outcome.succeeded == succeeds && outcome.entries.map(\.value) == (succeeds ? [] : ["x", "y"]))
     }
+
+    // Paginate at a fixed revision.
     let page = try await etcd.list(.prefix("k/"), limit: 1)
     let rest = try await etcd.list(.prefix("k/").after(page.entries[0]), at: page.revision)
     expect(page.hasMore && rest.entries.map(\.key) == ["k/b"])
@@ -26,13 +31,14 @@ func calls(_ endpoints: [String]) async throws {
     }
     expect(seen == ["+k/a", "+k/a", "+k/b", "-k/a"], "\(seen)")
 
-    // A reader that pauses for more responses than the client keeps.
+    // A reader must miss nothing, even if it falls behind by more responses than the client buffers.
     var slow = try await etcd.watch(.key("slow")).makeAsyncIterator()
     try await etcd.put("slow", "")
     _ = try await slow.next()
     for _ in 2...400 { try await etcd.put("slow", "") }
     for version in 2...400 { expect(try await slow.next()?.entry.version == Int64(version)) }
 
+    // Compact away the first watch's start revision, so iterating it again fails.
     try await etcd.compact(before: first + 5)
     await expect(.compacted) { try await changes.first { _ in true } }
     await expect(.invalid) { try await etcd.put("", "") }
@@ -44,6 +50,8 @@ func calls(_ endpoints: [String]) async throws {
     try await Accountant().count(etcd)
     try await locks(etcd)
     try await strangersInTheQueue(etcd)
+
+    // Closing the client fails both pending and later calls.
     let waiting = Task { [watch = try await etcd.watch(.key("quiet"))] in try await watch.first { _ in true } }
     etcd.close()
     await expect(.closed) { try await waiting.value }
@@ -51,7 +59,8 @@ func calls(_ endpoints: [String]) async throws {
     say("keys, transactions, watches, leases, locks and errors")
 }
 
-/// Stops after each change of a transaction, of a deleted range, and of a single put.
+/// Tests that a watch can resume after any event, even in the middle of a revision. The seven events are three puts in
+/// one transaction, three deletions and a single put.
 private func continuedWatches(_ etcd: EtcdClient) async throws {
     let keys = EtcdClient.Keys.prefix("c/")
     let changes = try await etcd.watch(keys)
@@ -63,6 +72,8 @@ private func continuedWatches(_ etcd: EtcdClient) async throws {
         let next = try await etcd.watch(keys, after: change).first { _ in true }
         expect(next == all[index + 1], "\(change) is followed by \(next as Any)")
     }
+
+    // If the watch never sees the given key, it delivers that revision from its start.
     let whole = etcd.watch(keys, after: all[0].entry.modRevision, key: "elsewhere")
     expect(try await whole.first { _ in true } == all[0])
 }
@@ -74,6 +85,7 @@ private func strangersInTheQueue(_ etcd: EtcdClient) async throws {
     await expect(.invalid) { try await etcd.leader(of: "report") }
     expect(try await etcd.list(.prefix("report/")).entries.count == 1, "the client is still in the queue")
 
+    // Deleting the leader's key must cancel its closure. Merely overwriting the key must not.
     for isRewritten in [false, true] {
         await expect(.leaseLost) {
             try await etcd.withLeadership(of: "throne", as: "old", ttl: .seconds(60)) { lock in
@@ -91,6 +103,7 @@ private func strangersInTheQueue(_ etcd: EtcdClient) async throws {
     }
 }
 
+/// Tests mutual exclusion, canceling a waiter, and losing a lease.
 private func locks(_ etcd: EtcdClient) async throws {
     let old = try await etcd.withLock("lock", ttl: .seconds(60)) { lock in
         try await etcd.put("leased", "", lease: lock.lease)
@@ -103,6 +116,8 @@ private func locks(_ etcd: EtcdClient) async throws {
         expect(try await etcd.list(.prefix("lock/")).entries.count == 1, "a canceled task is still in the queue")
         return lock
     }
+
+    // Leaving the closure has released the lock and revoked its lease.
     expect(try await etcd.get("leased") == nil)
     expect(try await !etcd.transaction(if: [.holds(old)], then: []).succeeded)
     await expect(.leaseLost) { try await etcd.put("leased", "", lease: old.lease) }
@@ -116,8 +131,8 @@ private func locks(_ etcd: EtcdClient) async throws {
     }
 }
 
-/// The first member reads requests and never replies. The script writes a line when it has both, and one
-/// when the canceled call has reset its stream.
+/// Tests `mayHaveHappened`. The `silent` endpoint reads requests but never replies, and nothing listens at `closed`.
+/// The script writes a line when both requests have arrived, and another when the canceled call has reset its stream.
 func silence(_ silent: String, nothingAt closed: String) async throws {
     await expect(.unavailable) { try await EtcdClient(endpoints: [closed], timeout: .milliseconds(100)).put("a", "b") }
     let etcd = try EtcdClient(endpoints: [silent], timeout: .seconds(600))
@@ -136,6 +151,7 @@ func silence(_ silent: String, nothingAt closed: String) async throws {
     say("only the write that was sent may have happened")
 }
 
+/// Tests TLS and logins, with the certificates in `directory`.
 func secure(_ endpoint: String, directory: String) async throws {
     func client(_ password: String, ca: String = "ca", seconds: Int = 120, observer: EtcdClient.Observer? = nil) throws
         -> EtcdClient
@@ -154,6 +170,8 @@ func secure(_ endpoint: String, directory: String) async throws {
     try await etcd.withLock("lock", ttl: .seconds(60)) { _ in }
     await expect(.denied) { try await client("wrong").put("a", "b") }
     await expect(.unavailable) { try await client("secret", ca: "other-ca", seconds: 1).put("a", "b") }
+
+    // A watch keeps retrying an untrusted server, so the observer has to report the reason.
     let (notices, observer) = AsyncStream.makeStream(of: EtcdClient.Notice.self)
     let stranger = try client("secret", ca: "other-ca", seconds: 1) { observer.yield($0) }
     let watch = Task { try await stranger.watch(.key("a"), after: 1).first { _ in true } }
@@ -165,12 +183,17 @@ func secure(_ endpoint: String, directory: String) async throws {
     say("TLS and logins")
 }
 
+/// Set when the script closes standard input, which stops the tasks in `crowd`.
 private let isOver = Atomic(false)
+/// The total number of watch events that those tasks received.
 private let events = Atomic(0)
+/// How many of them have completed their first write.
 private let started = Atomic(0)
 
-/// Each task watches a key of its own and writes it, until the script has killed members and closes the input.
+/// Stress-tests one client with 1,000 tasks, then checks for leaks. Each task watches a key of its own and writes it,
+/// until the script has killed members and closes the input.
 func crowd(_ endpoints: [String]) async throws {
+    /// Waits about a minute at most for the condition.
     func eventually(_ what: @autoclosure () -> String, _ holds: () -> Bool) async throws {
         for _ in 0..<6000 where !holds() { try await Task.sleep(for: .milliseconds(10)) }
         expect(holds(), what())
@@ -206,7 +229,8 @@ private func openFiles() -> [String] {
     }
 }
 
-/// The versions of a key count its writes, so a gap or a repetition shows. Returns the number of events.
+/// Writes a key repeatedly and checks that its watch delivers each write exactly once. The versions of a key count its
+/// writes, so a gap or a repetition shows. Returns the number of events.
 private func writeAndWatch(_ key: String, _ etcd: EtcdClient, isOver: (Int) -> Bool) async throws -> Int {
     var changes = etcd.watch(.key(key), after: 1).makeAsyncIterator()
     var version = 0
@@ -214,6 +238,9 @@ private func writeAndWatch(_ key: String, _ etcd: EtcdClient, isOver: (Int) -> B
     var rejected = Set<String>()
     while !isOver(round) {
         round += 1
+
+        // Retry until a write is acknowledged. Each attempt has its own value, so we can tell if one that was reported
+        // as not applied shows up anyway.
         var revision: Int64?
         var attempt = 0
         while revision == nil {
@@ -223,6 +250,8 @@ private func writeAndWatch(_ key: String, _ etcd: EtcdClient, isOver: (Int) -> B
                 if !error.mayHaveHappened { rejected.insert("\(round).\(attempt)") }
             }
         }
+
+        // Consume the events up to the acknowledged write.
         while let entry = try await changes.next()?.entry {
             version += 1
             expect(entry.version == version && !rejected.contains(entry.value), "\(entry) as event \(version)")

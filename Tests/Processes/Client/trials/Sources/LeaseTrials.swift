@@ -3,7 +3,8 @@
 import EtcdClient
 import Foundation
 
-/// The script gives this process one core, so one function that computes occupies the whole pool.
+/// Tests that a CPU-bound closure is still canceled when it loses its lease or lock. `loss` says how that happens. The
+/// script gives this process one core, so one function that computes occupies the whole pool.
 func computing(_ endpoint: String, until loss: String) async throws {
     let etcd = try EtcdClient(endpoints: [endpoint], timeout: .seconds(60))
     func compute(with lease: EtcdClient.Lease) {
@@ -21,7 +22,8 @@ func computing(_ endpoint: String, until loss: String) async throws {
     }
 }
 
-/// The script kills the only member and writes a line. Later it starts the member again.
+/// Tests that keepalives outlast the client's timeout during an outage, but not the lease's TTL. The script kills the
+/// only member and writes a line. Later it starts the member again.
 func outage(_ endpoint: String) async throws {
     let patient = try EtcdClient(endpoints: [endpoint], timeout: .seconds(120))
     let hasty = try EtcdClient(endpoints: [endpoint], timeout: .milliseconds(100))
@@ -29,6 +31,8 @@ func outage(_ endpoint: String) async throws {
     let short = try await patient.grantLease(ttl: .seconds(2))
     say("granted")
     _ = readLine()
+
+    // Try both the granted lease and one that's only known by its ID.
     let keepers = [long, EtcdClient.Lease(id: long.id)].map { lease in Task { try await hasty.keepAlive(lease) } }
     await expect(.unavailable) { try await hasty.renew(long) }
     await expect(.leaseLost) { try await hasty.keepAlive(short) }

@@ -3,23 +3,28 @@
 
 import Raft
 
+/// A seeded linear congruential generator, with Knuth's MMIX constants.
 private struct Dice: RandomNumberGenerator {
     var state: UInt64
     mutating func next() -> UInt64 {
         state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
         return state
     }
+    /// Returns a number in 0..<limit. It uses the high bits, because the low ones have short periods.
     mutating func below(_ limit: Int) -> Int { Int(next() >> 33) % limit }
 }
 
+/// A simulated cluster of three founders and a fourth node that joins later. A node's ID is its index plus one.
 private struct World {
     var dice: Dice
     var traces = false
     var nodes: [RaftNode] = []
+    /// The records that each node has saved.
     var disks = [[[UInt8]]](repeating: [], count: 4)
     /// Each state machine is the list of its commands, and all are prefixes of `history`.
     var states = [[UInt8]](repeating: [], count: 4)
     var history: [UInt8] = []
+    /// The messages in flight.
     var network: [(message: [UInt8], to: UInt64)] = []
     /// Every message that has arrived. Any of them can arrive again, also terms later.
     var delivered: [(message: [UInt8], to: UInt64)] = []
@@ -27,15 +32,18 @@ private struct World {
     var reads: [Int?] = []
     var proposals = 0
     var restores = 0
+    /// The number of answered reads.
     var answers = 0
+    /// The network drops messages with more bytes than this, and counts them in `oversized`.
     var largestMessage = Int.max
     var oversized = 0
 
+    /// Creates a node from the records on its disk.
     func start(_ nodeIndex: Int) throws -> RaftNode {
         try RaftNode(id: UInt64(nodeIndex + 1), founders: [1, 2, 3], records: disks[nodeIndex], traces: traces)
     }
 
-    /// Returns whether the node has nothing more to do.
+    /// Performs up to `limit` of a node's pending actions. Returns whether the node has nothing more to do.
     @discardableResult
     mutating func work(_ nodeIndex: Int, atMost limit: Int = .max) -> Bool {
         for _ in 0..<limit {
@@ -59,6 +67,7 @@ private struct World {
         return false
     }
 
+    /// Applies commands to a node's state, and checks that they match what other nodes applied at the same position.
     private mutating func add(_ bytes: [UInt8], to nodeIndex: Int) {
         let start = states[nodeIndex].count
         states[nodeIndex] += bytes
@@ -72,7 +81,7 @@ private struct World {
         try nodes[Int(id) - 1].receive(message)
     }
 
-    /// Each command is another number of two bytes.
+    /// Proposes a unique command: a two-byte counter.
     mutating func propose(at nodeIndex: Int) throws {
         proposals += 1
         try nodes[nodeIndex].propose([UInt8(proposals >> 8), UInt8(proposals & 255)])
@@ -80,9 +89,11 @@ private struct World {
 
     var commands: [ArraySlice<UInt8>] { stride(from: 0, to: history.count, by: 2).map { history[$0..<$0 + 2] } }
 
+    /// Takes one random step on a random node. The width of each case is its probability in percent.
     mutating func disturb() throws {
         let nodeIndex = dice.below(4)
         switch dice.below(100) {
+        // Crash and restart.
         case 0:
             nodes[nodeIndex] = try start(nodeIndex)
             states[nodeIndex] = []
@@ -92,16 +103,22 @@ private struct World {
         case 9...10:
             nodes[nodeIndex].read(id: UInt64(reads.count))
             reads.append(history.count)
+        // Lose a message.
         case 11...14: if !network.isEmpty { network.remove(at: dice.below(network.count)) }
         case 15...26: nodes[nodeIndex].tick()
+        // Duplicate a recent message, or a much older one.
         case 27...32:
             let recent = delivered.suffix(dice.below(2) == 0 ? 10 : 1000)
             if !recent.isEmpty { network.insert(recent[recent.startIndex + dice.below(recent.count)], at: 0) }
+        // Deliver one of the first four messages, which reorders them.
         default: if !network.isEmpty { try deliver(dice.below(min(network.count, 4))) }
         }
+
+        // Leave some actions pending, so a crash can fall between any two.
         work(nodeIndex, atMost: dice.below(12))
     }
 
+    /// Runs without faults for long enough to elect a leader, add node 4 and let every node catch up.
     mutating func heal() throws {
         for round in 0..<120 {
             if round % 20 == 0 { try? nodes[0].propose(.addVoter(4)) }
@@ -110,6 +127,7 @@ private struct World {
         }
     }
 
+    /// Delivers messages and performs actions until none are left. No time passes.
     mutating func settle() throws {
         repeat {
             while !network.isEmpty { try deliver(0) }
@@ -138,7 +156,9 @@ private func forwardedProposals() throws {
         world.states[follower] = []
         try world.heal()
     }
-    // The leader has had to forget the first numbers when it sees them again.
+
+    // Forward more proposals than the leader remembers individually, then repeat them all. It must still recognize the
+    // oldest ones as duplicates.
     let leader = Int(world.nodes[0].leader!) - 1
     for _ in 0..<9000 { try world.nodes[follower].propose([0, 0]) }
     world.work(follower)
@@ -148,7 +168,8 @@ private func forwardedProposals() throws {
     expect(world.commands.count == world.proposals + 9000, "\(world.commands.count) commands")
 }
 
-/// Proposals that wait together are saved together, and a snapshot is repeated only after an election timeout.
+/// Tests that pending proposals are batched into one save, and that a snapshot is only resent after an election
+/// timeout.
 private func thrift() throws {
     var world = World(dice: Dice(state: 0))
     world.nodes = try (0..<4).map(world.start)
@@ -177,6 +198,7 @@ private func thrift() throws {
     expect(world.states[3] == world.history, "the lost snapshot was not sent again")
 }
 
+/// Runs the two scripted tests, then checks that 30 clusters converge after random faults.
 func randomClusters() throws {
     try forwardedProposals()
     try thrift()

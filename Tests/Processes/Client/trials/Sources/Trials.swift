@@ -28,14 +28,17 @@ enum Trials {
     }
 }
 
+/// Prints a line without buffering, because the test script may be waiting for it.
 func say(_ line: String) { FileHandle.standardOutput.write(Data("\(line)\n".utf8)) }
 
+/// Exits with a failure message unless the condition holds.
 func expect(_ holds: Bool, _ what: @autoclosure () -> String = "", file: String = #fileID, line: Int = #line) {
     guard !holds else { return }
     say("\(file):\(line): \(what())")
     exit(1)
 }
 
+/// Exits unless the call throws an `EtcdError` of this kind.
 func expect<Value>(
     _ kind: EtcdError.Kind, mayHaveHappened: Bool = false, line: Int = #line, _ call: () async throws -> Value
 ) async {
@@ -55,6 +58,7 @@ func expectCancellation<Value>(line: Int = #line, _ call: () async throws -> Val
     } catch { expect(error is CancellationError, "\(error)", line: line) }
 }
 
+/// Generates benchmark load: `tasks` concurrent tasks make `each` puts or gets apiece.
 func speed(_ endpoint: String, of call: String, tasks: Int, each: Int) async throws {
     let etcd = try EtcdClient(endpoints: [endpoint])
     let value = String(repeating: "v", count: 256)
