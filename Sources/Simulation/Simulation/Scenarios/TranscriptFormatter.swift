@@ -61,8 +61,8 @@ struct TranscriptFormatter {
             guard case .read(let key, _, let keyValues) = response.content else {
                 return "\(client) receives: written at revision \(response.revision)"
             }
-            let value = keyValues[key].map { String(decoding: $0.value, as: UTF8.self) }
-            return "\(client) reads \(key)=\(value ?? "nothing") at revision \(response.revision)"
+            let value = keyValues[key].map { String(decoding: $0.value, as: UTF8.self) } ?? "nothing"
+            return "\(client) reads \(key)=\(value) at revision \(response.revision)"
         case .rejected(let request, let reason):
             return "the client of \(name(request.member)) receives an error: \(reason)"
         }
