@@ -163,7 +163,10 @@ extension EtcdctlCall {
 
     private static func revoke(_ id: LeaseID) -> EtcdctlCall {
         let request = LeaseRevokeRequest(id: id).encoded()
-        return leaseCall(path: LeaseRevokeRequest.path, request: request, label: "revoke") { _ in (id, "revoked") }
+        return leaseCall(path: LeaseRevokeRequest.path, request: request, label: "revoke") { bytes throws(WireError) in
+            _ = try LeaseRevokeResponse(decoding: bytes)
+            return (id, "revoked")
+        }
     }
 }
 
