@@ -11,9 +11,9 @@ import Testing
 struct ArchitectureTests {
     private static let targets = Result { try Checkout.targets() }
 
-    private func report(_ wrong: [String], at location: SourceLocation = #_sourceLocation) {
-        if wrong.isEmpty { return }
-        Issue.record("\(wrong.count) to fix:\n\(wrong.joined(separator: "\n"))", sourceLocation: location)
+    private func report(_ problems: [String], at location: SourceLocation = #_sourceLocation) {
+        if problems.isEmpty { return }
+        Issue.record("\(problems.count) to fix:\n\(problems.joined(separator: "\n"))", sourceLocation: location)
     }
 
     @Test("all source files follow all rules")
@@ -21,23 +21,23 @@ struct ArchitectureTests {
         let table = ModuleTable(try Self.targets.get())
         let sources = try Checkout.sources() + [SourceText(path: "Package.swift", text: Checkout.text("Package.swift"))]
         #expect(sources.count > 10, "the walk over the files found too few")
-        let wrong = sources.flatMap { Rules.check($0, in: table) } + Rules.ruleNames(in: sources)
-        report(wrong.map(\.description))
-        let missing = table.withoutStart(among: sources.map(\.path))
+        let problems = sources.flatMap { Rules.check($0, in: table) } + Rules.ruleNames(in: sources)
+        report(problems.map(\.description))
+        let missing = table.missingEntryFiles(among: sources.map(\.path))
         report(missing.map { "\($0) is missing: readers start a module with the file that has its name" })
         let shipped = sources.filter { $0.path.hasPrefix("Sources/") || $0.path.hasPrefix("Visualizer/") }
-        let namesakes = Dictionary(grouping: shipped, by: \.name).values.filter { $0.count > 1 }
-        report(namesakes.map { "A8: a search cannot tell these files apart by their name: \($0.map(\.path))" })
+        let duplicates = Dictionary(grouping: shipped, by: \.name).values.filter { $0.count > 1 }
+        report(duplicates.map { "A8: a search cannot tell these files apart by their name: \($0.map(\.path))" })
     }
 
-    @Test("scripts, C files and .proto files follow the rules for heads, words and names")
+    @Test("scripts, C files and .proto files follow the rules for headers, words and names")
     func otherFiles() throws {
         let files = ["Sources", "Tests", "Visualizer", "Tutorials"].flatMap {
             Checkout.files(below: $0, endings: ["sh", "c", "h", "proto"])
         }
-        let wrong = try files.map { SourceText(path: $0, text: try Checkout.text($0)) }
-            .flatMap { Rules.head($0) + Rules.words($0) + Rules.names($0) }
-        report(wrong.map(\.description))
+        let problems = try files.map { SourceText(path: $0, text: try Checkout.text($0)) }
+            .flatMap { Rules.header($0) + Rules.words($0) + Rules.names($0) }
+        report(problems.map(\.description))
     }
 
     @Test("the names in comments exist")
@@ -72,9 +72,9 @@ struct ArchitectureTests {
         #expect(!reached(from: "etcd").contains("Kubernetes"))
     }
 
-    @Test("the root folder contains only the expected files and folders")
+    @Test("the root directory contains only the expected files and directories")
     func topLevel() throws {
-        let wrong = PackageRules.strangers(among: try Checkout.topLevel())
-        #expect(wrong.isEmpty, "\(wrong)")
+        let problems = PackageRules.unexpectedEntries(among: try Checkout.topLevel())
+        #expect(problems.isEmpty, "\(problems)")
     }
 }

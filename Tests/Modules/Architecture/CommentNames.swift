@@ -52,6 +52,7 @@ struct CommentNames {
                 isQuoted = false
                 continue
             }
+
             var names = text.split { !(Self.isPartOfWord($0) || "./+<>".contains($0)) }.filter(isMissingFile)
             let parts = text.split(separator: "`", omittingEmptySubsequences: false)
             for (partIndex, part) in parts.enumerated() {
@@ -60,7 +61,7 @@ struct CommentNames {
                 if isQuoted, partIndex > 0, partIndex + 1 < parts.count, isMissing(part) { names.append(part) }
             }
             violations += names.map {
-                Violation(rule: "A10", path: file.path, line: index + 1, what: "there is no \($0) in this project")
+                Violation(rule: "A10", path: file.path, line: index + 1, message: "there is no \($0) in this project")
             }
         }
         return violations
@@ -80,6 +81,7 @@ struct CommentNames {
     private func isMissing(_ quoted: Substring) -> Bool {
         if quoted.hasPrefix("bench: ") { return !benchmarks.contains { $0.hasPrefix(quoted) } }
         guard quoted.allSatisfy({ Self.isPartOfWord($0) || ".:()".contains($0) }) else { return false }
+
         return quoted.split { ".:()".contains($0) }.map { $0.drop { $0 == "-" } }
             .contains { $0.first?.isNumber == false && $0 != "_" && !words.contains($0) }
     }

@@ -50,7 +50,7 @@ struct ModuleTable {
     }
 
     /// Readers start with the file that has the same name as its module. Returns those that do not exist.
-    func withoutStart(among paths: [String]) -> [String] {
+    func missingEntryFiles(among paths: [String]) -> [String] {
         let paths = Set(paths)
         return modules.values.map { "\($0.directory)/\($0.name).swift" }.filter { !paths.contains($0) }.sorted()
     }
@@ -82,16 +82,16 @@ enum Checkout {
     /// a dot.
     static func files(below directory: String, endings: Set<String>) -> [String] {
         let base = checkout.appendingPathComponent(directory)
-        let walk = FileManager.default.enumerator(atPath: base.path)
-        var found: [String] = []
-        while let path = walk?.nextObject() as? String {
+        let enumerator = FileManager.default.enumerator(atPath: base.path)
+        var paths: [String] = []
+        while let path = enumerator?.nextObject() as? String {
             let parts = path.split(separator: "/")
             if parts.contains(where: { $0.hasPrefix(".") }) { continue }
             if endings.contains(String(parts.last?.split(separator: ".").last ?? "")) {
-                found.append(directory + "/" + path)
+                paths.append(directory + "/" + path)
             }
         }
-        return found.sorted()
+        return paths.sorted()
     }
 
     static func sources() throws -> [SourceText] {
@@ -112,6 +112,7 @@ enum Checkout {
             let dependencies = (target["dependencies"] as? [[String: Any]] ?? []).compactMap { dependency in
                 (dependency["byName"] as? [Any])?.first as? String
             }
+
             let settings = (target["settings"] as? [[String: Any]] ?? []).compactMap { setting -> String? in
                 guard let kind = setting["kind"] as? [String: Any], let name = kind.keys.first else { return nil }
                 let value = (kind[name] as? [String: Any])?["_0"]

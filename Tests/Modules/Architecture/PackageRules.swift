@@ -22,31 +22,33 @@ enum PackageRules {
 
     /// Returns one sentence for each violation. `page` is the text of modules.md.
     static func check(_ targets: [PackageTarget], page: String) -> [String] {
-        var wrong: [String] = []
+        var problems: [String] = []
         var earlier: Set<String> = []
         var lastLayer = 0
         for target in targets {
             let layer = layers.firstIndex(where: target.path.hasPrefix) ?? -1
             if layer < lastLayer {
-                wrong.append("\(target.name) is in \(target.path), which is out of order or no layer")
+                problems.append("\(target.name) is in \(target.path), which is out of order or no layer")
             }
             lastLayer = max(lastLayer, layer)
-            wrong += target.dependencies.subtracting(earlier).sorted().map {
+            problems += target.dependencies.subtracting(earlier).sorted().map {
                 "\(target.name) depends on the later \($0)"
             }
             earlier.insert(target.name)
+
             if target.isC {
                 let wrappers = targets.filter { $0.dependencies.contains(target.name) }.map(\.name)
-                if wrappers.count != 1 { wrong.append("\(target.name) needs one wrapper, and has \(wrappers)") }
+                if wrappers.count != 1 { problems.append("\(target.name) needs one wrapper, and has \(wrappers)") }
             } else if !target.path.hasPrefix("Tests/") || target.kind == "test" {
-                wrong += settings.subtracting(target.settings).sorted().map {
+                problems += settings.subtracting(target.settings).sorted().map {
                     "\(target.name) is compiled without \($0)"
                 }
             }
         }
+
         let described = Set(page.matches(of: /\| `(\w+)` \| [^`]/).map { String($0.1) })
         let differing = described.symmetricDifference(ModuleTable(targets).modules.keys)
-        return wrong + differing.sorted().map { "only one of Package.swift and modules.md has the module \($0)" }
+        return problems + differing.sorted().map { "only one of Package.swift and modules.md has the module \($0)" }
     }
 
     // MARK: the top level
@@ -56,7 +58,7 @@ enum PackageRules {
     ]
 
     /// Returns the files and directories that should not be in the root directory.
-    static func strangers(among names: [String]) -> [String] {
+    static func unexpectedEntries(among names: [String]) -> [String] {
         names.filter { !$0.hasPrefix(".") && !allowed.contains($0) }.sorted()
     }
 }

@@ -26,20 +26,21 @@ struct Violation: Hashable, CustomStringConvertible {
     let rule: String
     let path: String
     let line: Int
-    let what: String
+    let message: String
 
-    var description: String { "\(path):\(line): \(rule): \(what)" }
+    var description: String { "\(path):\(line): \(rule): \(message)" }
 }
 
 enum Rules {
     /// Checks all rules that concern a single file.
     static func check(_ file: SourceText, in table: ModuleTable) -> [Violation] {
-        imports(file, in: table) + purity(file, in: table) + memory(file) + head(file) + length(file) + words(file)
+        imports(file, in: table) + purity(file, in: table) + memory(file) + header(file) + length(file) + words(file)
             + names(file) + owners(file) + identities(file) + processes(file) + assignments(file)
     }
 
-    private static func found(_ rule: String, _ file: SourceText, _ index: Int, _ what: String) -> Violation {
-        Violation(rule: rule, path: file.path, line: index + 1, what: what)
+    /// Builds a violation for the line at the zero-based `index`.
+    private static func violation(_ rule: String, _ file: SourceText, _ index: Int, _ message: String) -> Violation {
+        Violation(rule: rule, path: file.path, line: index + 1, message: message)
     }
 
     // MARK: A1
@@ -48,14 +49,16 @@ enum Rules {
     private static let standard: Set<String> = ["Swift", "_Concurrency", "Synchronization", "Testing"]
     /// The C library, whose name depends on the platform. Only wrappers outside the pure layers can import it.
     private static let system: Set<String> = ["Glibc", "Musl", "Darwin"]
-    /// Other packages want to pass `Data`. No program of this project contains this file.
-    private static let userOfData = "Sources/Client/EtcdClient/DataValues.swift"
+    /// The one file that may import Foundation, so that other packages can pass `Data` to the client. None of our
+    /// binaries include it.
+    private static let dataBridgeFile = "Sources/Client/EtcdClient/DataValues.swift"
     /// The source labs' checks call the internal functions that students write. They aren't part of this package.
     private static let labChecks = "Tutorials/labs/source/Checks/"
 
     /// Returns the module that a line imports, and whether the import is `@testable`.
     static func importedModule(_ line: String) -> (module: String, testable: Bool)? {
         guard line.has("import") else { return nil }
+
         var words = line.split(separator: " ").map(String.init)
         var testable = false
         while let word = words.first,
@@ -65,6 +68,7 @@ enum Rules {
             words.removeFirst()
         }
         guard words.first == "import", words.count > 1 else { return nil }
+
         let kinds: Set = ["struct", "class", "enum", "protocol", "typealias", "func", "let", "var", "actor"]
         let path = kinds.contains(words[1]) && words.count > 2 ? words[2] : words[1]
         return (String(path.split(separator: ".")[0]), testable)
@@ -74,38 +78,41 @@ enum Rules {
         file.code.enumerated().compactMap { index, line in
             guard let (module, testable) = importedModule(line) else { return nil }
             if testable, !file.path.hasPrefix(labChecks) {
-                return found("A1", file, index, "@testable reaches what the module keeps internal")
+                return violation("A1", file, index, "@testable reaches what the module keeps internal")
             }
             guard let importer = table.module(of: file.path) else {
                 // Tests may import all modules, except C libraries, which have wrappers.
                 let isC =
                     module.first == "C" && module.dropFirst().first?.isUppercase == true && table.modules[module] == nil
                 guard isC, !file.path.hasPrefix("Tests/Processes/Fuzzing/") else { return nil }
-                return found("A1", file, index, "a test reaches \(module) only through its wrapper")
+                return violation("A1", file, index, "a test reaches \(module) only through its wrapper")
             }
             if importer.imports.contains(module) || standard.contains(module) { return nil }
-            if module == "FoundationEssentials", file.path == userOfData { return nil }
+            if module == "FoundationEssentials", file.path == dataBridgeFile { return nil }
             if system.contains(module) {
-                if table.isPure(file.path) { return found("A1", file, index, "a pure module must build on any system") }
+                if table.isPure(file.path) {
+                    return violation("A1", file, index, "a pure module must build on any system")
+                }
                 if ModuleTable.unsafePaths.contains(where: file.path.hasPrefix) { return nil }
-                return found("A1", file, index, "only wrappers import the C library, and \(importer.name) is not one")
+                return violation(
+                    "A1", file, index, "only wrappers import the C library, and \(importer.name) is not one")
             }
-            return found("A1", file, index, "Package.swift does not let \(importer.name) import \(module)")
+            return violation("A1", file, index, "Package.swift does not let \(importer.name) import \(module)")
         }
     }
 
     // MARK: A2
 
     /// Words that indicate clocks, random numbers, concurrency, locks, or input and output.
-    private static let impure: [String: String] = {
+    private static let impureWords: [String: String] = {
         var words: [String: String] = [:]
         for clock in [
             "ContinuousClock", "SuspendingClock", "clock_gettime", "gettimeofday", "Date", "DispatchTime",
             "mach_absolute_time",
         ] { words[clock] = "a clock" }
-        for chance in [
+        for name in [
             "SystemRandomNumberGenerator", "randomElement", "arc4random", "getrandom", "hashValue", "drand48", "srand",
-        ] { words[chance] = "randomness" }
+        ] { words[name] = "randomness" }
         for thread in [
             "async", "await", "Task", "TaskGroup", "actor", "MainActor", "AsyncStream", "Thread", "DispatchQueue",
             "withCheckedContinuation", "withUnsafeContinuation", "pthread_create",
@@ -113,36 +120,36 @@ enum Rules {
         for lock in [
             "Mutex", "Atomic", "NSLock", "os_unfair_lock", "pthread_mutex_lock", "DispatchSemaphore", "Synchronization",
         ] { words[lock] = "a lock" }
-        for talk in ["print", "debugPrint", "dump", "readLine", "CommandLine"] { words[talk] = "input or output" }
+        for name in ["print", "debugPrint", "dump", "readLine", "CommandLine"] { words[name] = "input or output" }
         return words
     }()
     /// Functions that are allowed if the caller passes a random generator.
-    private static let seeded: Set<Substring> = ["random", "shuffled", "shuffle"]
+    private static let seedableFunctions: Set<Substring> = ["random", "shuffled", "shuffle"]
 
     static func purity(_ file: SourceText, in table: ModuleTable) -> [Violation] {
         let inSources = file.path.hasPrefix("Sources/") || file.path.hasPrefix("Visualizer/")
         let isPure = table.isPure(file.path)
         return file.code.enumerated().flatMap { index, line -> [Violation] in
             if let (module, _) = importedModule(line) {
-                if inSources, file.path != userOfData, module.hasPrefix("Foundation") || module == "Dispatch" {
-                    return [found("A2", file, index, "\(module) is not used outside of tests")]
+                if inSources, file.path != dataBridgeFile, module.hasPrefix("Foundation") || module == "Dispatch" {
+                    return [violation("A2", file, index, "\(module) is not used outside of tests")]
                 }
             }
             guard isPure else { return [] }
             return SourceText.words(of: line).compactMap { word -> Violation? in
-                if let what = impure[String(word)] {
+                if let message = impureWords[String(word)] {
                     // This is a method of our own. The function `print` has no dot before it.
-                    if what == "input or output", line.contains("." + word) || line.contains("func " + word) {
+                    if message == "input or output", line.contains("." + word) || line.contains("func " + word) {
                         return nil
                     }
-                    return found("A2", file, index, "`\(word)` is \(what), in a pure module")
+                    return violation("A2", file, index, "`\(word)` is \(message), in a pure module")
                 }
-                if seeded.contains(word), line.contains(".\(word)("), !line.contains("using:") {
-                    return found(
+                if seedableFunctions.contains(word), line.contains(".\(word)("), !line.contains("using:") {
+                    return violation(
                         "A2", file, index, "`\(word)` without `using:` is random, in a pure module")
                 }
                 if word == "Hasher", line.contains("Hasher()") {
-                    return found("A2", file, index, "`Hasher()` differs from run to run")
+                    return violation("A2", file, index, "`Hasher()` differs from run to run")
                 }
                 return nil
             }
@@ -153,7 +160,7 @@ enum Rules {
 
     /// How many lines above or below `unsafe` the comment may be (below, if `unsafe` opens a closure). Comment lines
     /// above it don't count, so a safety argument can be as long as it needs to be.
-    private static let reachAbove = 12, reachBelow = 4
+    private static let linesAbove = 12, linesBelow = 4
 
     static func memory(_ file: SourceText) -> [Violation] {
         let allowed = ModuleTable.unsafePaths.contains { file.path.hasPrefix($0) }
@@ -162,31 +169,38 @@ enum Rules {
             guard unchecked || line.has("unsafe") && SourceText.words(of: line).contains("unsafe") else { return nil }
             let word = unchecked ? "@unchecked Sendable" : "unsafe"
             if !allowed {
-                return found(
+                return violation(
                     "A3", file, index, "`\(word)` is allowed only in Bytes, Containers, System's wrappers and Graphviz")
             }
             // Tests need no comment. For a function marked `@unsafe`, the callers must explain why their use is safe.
             if file.path.hasPrefix("Tests/") || line.contains("@unsafe") { return nil }
-            let start = (0..<index).filter { !file.isComment($0) }.dropLast(reachAbove - 1).last ?? 0
-            let near = start...min(index + reachBelow, file.lines.count - 1)
+
+            // Search from `linesAbove` non-comment lines above to `linesBelow` lines below.
+            let start = (0..<index).filter { !file.isComment($0) }.dropLast(linesAbove - 1).last ?? 0
+            let near = start...min(index + linesBelow, file.lines.count - 1)
             if near.contains(where: { file.lines[$0].contains("SAFETY") || file.code[$0].contains("@unsafe") }) {
                 return nil
             }
-            return found("A3", file, index, "`\(word)` without a `// SAFETY:` comment near it")
+            return violation("A3", file, index, "`\(word)` without a `// SAFETY:` comment near it")
         }
     }
 
     // MARK: A4
 
-    static func head(_ file: SourceText) -> [Violation] {
+    /// Checks that the header starts with the file's name, followed by a summary of more than a few characters.
+    static func header(_ file: SourceText) -> [Violation] {
         // The head follows the version line in Package.swift, and the `#!` line in a script.
         var first = file.name == "Package.swift" ? 2 : 0
-        let mark = file.name.hasSuffix(".sh") ? "#" : "//"
+        let commentMarker = file.name.hasSuffix(".sh") ? "#" : "//"
         if file.lines.first?.hasPrefix("#!") == true { first = 1 }
         let name = file.name.hasSuffix(".sh") ? file.path : file.name
-        guard first < file.lines.count, file.lines[first].hasPrefix("\(mark) \(name): "),
+        guard first < file.lines.count, file.lines[first].hasPrefix("\(commentMarker) \(name): "),
             file.lines[first].count > name.count + 12
-        else { return [found("A4", file, first, "a file begins with `\(mark) \(name): ` and what it is about")] }
+        else {
+            return [
+                violation("A4", file, first, "a file begins with `\(commentMarker) \(name): ` and what it is about")
+            ]
+        }
         return []
     }
 
@@ -202,7 +216,7 @@ enum Rules {
             for (index, line) in file.lines.enumerated() {
                 guard let name = definedRule(line) else { continue }
                 if let first = definitions[name] {
-                    violations.append(found("A5", file, index, "\(name) is defined in \(first) already"))
+                    violations.append(violation("A5", file, index, "\(name) is defined in \(first) already"))
                 }
                 definitions[name] = "\(file.path):\(index + 1)"
             }
@@ -211,9 +225,9 @@ enum Rules {
             for (index, line) in file.lines.enumerated() {
                 guard let name = namedRule(line) else { continue }
                 if !name.contains("-") {
-                    violations.append(found("A5", file, index, "the rule \(name) lacks the name of its module"))
+                    violations.append(violation("A5", file, index, "the rule \(name) lacks the name of its module"))
                 } else if definitions[name] == nil {
-                    violations.append(found("A5", file, index, "no comment defines the rule \(name)"))
+                    violations.append(violation("A5", file, index, "no comment defines the rule \(name)"))
                 }
             }
         }
@@ -237,6 +251,7 @@ enum Rules {
         }
         guard text.hasPrefix("//") else { return nil }
         let words = text.drop { $0 == "/" }.split(separator: " ", omittingEmptySubsequences: false)
+
         guard let index = words.firstIndex(where: { $0.contains("-") && isRuleName($0) }), index > 1,
             words[index - 1].isEmpty, index + 2 < words.count, words[index + 1].isEmpty, !words[index + 2].isEmpty
         else { return nil }
@@ -256,7 +271,7 @@ enum Rules {
         let limit = 700
         let count = file.lines.indices.dropLast().count { !file.isComment($0) }
         guard count > limit, !file.isGenerated, file.path != "Package.swift" else { return [] }
-        return [found("A6", file, 0, "\(count) non-comment lines, but the limit is \(limit): split the file")]
+        return [violation("A6", file, 0, "\(count) non-comment lines, but the limit is \(limit): split the file")]
     }
 
     // MARK: A7
@@ -275,24 +290,24 @@ enum Rules {
 
     static func words(_ file: SourceText) -> [Violation] {
         file.lines.enumerated().flatMap { index, line in
-            forbidden.filter { line.has($0.word) }.map { found("A7", file, index, "`\($0.word)`: \($0.why)") }
+            forbidden.filter { line.has($0.word) }.map { violation("A7", file, index, "`\($0.word)`: \($0.why)") }
         }
     }
 
     // MARK: A9
 
     /// Functions whose result shares the memory of the value on which they are called.
-    private static let sharing: Set<Substring> = ["prefix", "dropFirst", "suffix", "slice"]
+    private static let borrowingFunctions: Set<Substring> = ["prefix", "dropFirst", "suffix", "slice"]
 
     /// Properties that return a new value with its own memory each time.
-    private static let making = [".slice", ".json", ".snapshotData", ".peersJSON", ".id.key", ".exact"]
+    private static let allocatingProperties = [".slice", ".json", ".snapshotData", ".peersJSON", ".id.key", ".exact"]
 
     static func owners(_ file: SourceText) -> [Violation] {
         file.code.enumerated().flatMap { index, line -> [Violation] in
             guard line.has(".view") else { return [] }
-            if let name = making.first(where: { line.has($0 + ".view") }) {
+            if let name = allocatingProperties.first(where: { line.has($0 + ".view") }) {
                 return [
-                    found(
+                    violation(
                         "A9", file, index,
                         "the owner of this view is a temporary value: store `\(name)` in a variable first")
                 ]
@@ -300,12 +315,15 @@ enum Rules {
             guard line.has(").view") || line.has(")?.view") || line.has(")!.view") else { return [] }
             let text = Array(line)
             return text.indices.compactMap { offset -> Violation? in
+                // Look for ".view" as a whole word after a closing parenthesis, with an optional "?" or "!" in between.
+                let after = offset + ".view".count
                 guard line.dropFirst(offset).hasPrefix(".view"),
-                    text.count == offset + 5 || !(text[offset + 5].isLetter || text[offset + 5].isNumber)
+                    text.count == after || !(text[after].isLetter || text[after].isNumber)
                 else { return nil }
                 var end = offset - 1
                 if end >= 0, text[end] == "?" || text[end] == "!" { end -= 1 }
                 guard end >= 0, text[end] == ")" else { return nil }
+
                 var depth = 0
                 var start = end
                 while start > 0 {
@@ -315,8 +333,8 @@ enum Rules {
                     start -= 1
                 }
                 let name = SourceText.words(of: String(text[..<start])).last ?? ""
-                if sharing.contains(name) { return nil }
-                return found(
+                if borrowingFunctions.contains(name) { return nil }
+                return violation(
                     "A9", file, index,
                     "the owner of this view is a temporary value: store `\(name)(...)` in a variable first")
             }
@@ -326,16 +344,17 @@ enum Rules {
     // MARK: A8
 
     static func names(_ file: SourceText) -> [Violation] {
-        let empty = ["util", "common", "helper", "manager", "misc"]
+        let vagueWords = ["util", "common", "helper", "manager", "misc"]
         let parts = file.path.lowercased().split { !$0.isLetter && $0 != "/" }.joined(separator: "/")
-        return empty.filter { parts.contains($0) }.map {
-            found("A8", file, 0, "name it after its contents; \"\($0)\" does not describe them")
+        return vagueWords.filter { parts.contains($0) }.map {
+            violation("A8", file, 0, "name it after its contents; \"\($0)\" does not describe them")
         }
     }
 
     // MARK: A11
 
-    private static let identifying = [
+    /// The code that identifies members, users or keys by name or URL.
+    private static let identityPaths = [
         "/Membership/", "/V2API/", "/TLS/", "/Peers/", "/EtcdCaller/", "/GRPCProxy/", "/EtcdServer/Cluster/",
         "/V2Server/", "/ServerSettings/InitialCluster",
     ]
@@ -343,12 +362,12 @@ enum Rules {
     /// The text of a file does not show types, so this rule goes by the names of variables. It allows a comparison with
     /// a literal, which is a word of a protocol.
     static func identities(_ file: SourceText) -> [Violation] {
-        guard file.path.hasPrefix("Sources/"), identifying.contains(where: { file.path.has($0) }) else { return [] }
+        guard file.path.hasPrefix("Sources/"), identityPaths.contains(where: { file.path.has($0) }) else { return [] }
         let comparison = #/(\.name|Names|url|urls|URLs)( [=!]= (?!nil)[\w$]|\.contains\((?!where)[\w$]|\.sorted\(\))/#
         return file.code.enumerated().compactMap { index, line in
             let mayCompare = line.has("ame") || line.has("url") || line.has("URL")
             guard line.has("[String: ") || mayCompare && line.contains(comparison) else { return nil }
-            return found("A11", file, index, "a String is equal to one that only looks the same: use `exact`")
+            return violation("A11", file, index, "a String is equal to one that only looks the same: use `exact`")
         }
     }
 
@@ -358,7 +377,8 @@ enum Rules {
         guard file.path.hasPrefix("Tests/Modules/"), !file.path.has("/TestSupport/") else { return [] }
         return file.code.enumerated().compactMap { index, line in
             guard line.has("Process"), SourceText.words(of: line).contains("Process") else { return nil }
-            return found("A12", file, index, "use `runCommand`, `Subprocess` or `ServerProcess` instead of `Process`")
+            return violation(
+                "A12", file, index, "use `runCommand`, `Subprocess` or `ServerProcess` instead of `Process`")
         }
     }
 
@@ -373,7 +393,7 @@ enum Rules {
             // The formatter may have moved the right-hand side to the next line.
             let statement = line.hasSuffix("=") ? file.code[index...].prefix(2).joined(separator: " ") : line
             guard statement.contains(packed) else { return nil }
-            return found("A13", file, index, "give each assignment its own line, or use `swap`")
+            return violation("A13", file, index, "give each assignment its own line, or use `swap`")
         }
     }
 }

@@ -123,35 +123,36 @@ struct RulesTests {
     @Test("A3: unsafe only in certain modules, and with a SAFETY comment")
     func memory() {
         let plain = "let a = unsafe pointer.pointee"
-        let argued = "// SAFETY: the pointer is ours.\n" + plain
+        let withSafetyComment = "// SAFETY: the pointer is ours.\n" + plain
         for path in ["Sources/Storage/MVCC/A.swift", "Sources/Net/HTTP/A.swift", "Tests/Modules/Net/HTTPTests/A.swift"]
         {
-            #expect(Self.check(path, argued).map(\.rule) == ["A3"])
+            #expect(Self.check(path, withSafetyComment).map(\.rule) == ["A3"])
             #expect(Self.check(path, "extension A: @unchecked Sendable {}").map(\.rule) == ["A3"])
             #expect(Self.check(path, "nonisolated(unsafe) var a = 1").map(\.rule) == ["A3"])
         }
         for path in ["Sources/Base/Bytes/A.swift", "Sources/System/TLS/A.swift", "Visualizer/Drawing/Graphviz/A.swift"]
         {
-            #expect(Self.check(path, argued).isEmpty)
+            #expect(Self.check(path, withSafetyComment).isEmpty)
             #expect(Self.check(path, "// SAFETY:\n" + String(repeating: "// More.\n", count: 20) + plain).isEmpty)
             #expect(Self.check(path, plain).map(\.rule) == ["A3"])
             #expect(Self.check(path, "struct A: @unchecked Sendable {}").map(\.rule) == ["A3"])
-            #expect(Self.check(path, argued + String(repeating: "\n", count: 20) + plain).map(\.line) == [22])
+            #expect(
+                Self.check(path, withSafetyComment + String(repeating: "\n", count: 20) + plain).map(\.line) == [22])
         }
         #expect(Self.check("Tests/Processes/Fuzzing/A.swift", plain).isEmpty)
     }
 
     @Test(
-        "A4: missing or wrong heads",
+        "A4: missing or wrong headers",
         arguments: [
             "", "import Bytes", "// B.swift: another name here", "// A.swift", "// A.swift: ",
             "\n// A.swift: one line late",
         ] as [Snippet])
     func badHead(snippet: Snippet) {
-        #expect(Rules.head(SourceText(path: "Sources/Net/HTTP/A.swift", text: snippet.text)).map(\.rule) == ["A4"])
+        #expect(Rules.header(SourceText(path: "Sources/Net/HTTP/A.swift", text: snippet.text)).map(\.rule) == ["A4"])
     }
 
-    @Test("A4: correct heads of source files, scripts and manifests")
+    @Test("A4: correct headers of source files, scripts and manifests")
     func goodHead() {
         for (path, text) in [
             ("Sources/Net/HTTP/A.swift", "// A.swift: how does one port serve two protocols?"),
@@ -161,10 +162,11 @@ struct RulesTests {
                 "// swift-tools-version: 6.2\n//\n// Package.swift: the modules and what each may import."
             ),
         ] {
-            #expect(Rules.head(SourceText(path: path, text: text)).isEmpty)
+            #expect(Rules.header(SourceText(path: path, text: text)).isEmpty)
         }
         #expect(
-            !Rules.head(SourceText(path: "Tests/run.sh", text: "#!/bin/sh\n# run.sh: a name without its path")).isEmpty)
+            !Rules.header(SourceText(path: "Tests/run.sh", text: "#!/bin/sh\n# run.sh: a name without its path"))
+                .isEmpty)
     }
 
     @Test("A5: rule names without a module, without a definition, or with two definitions")
@@ -183,9 +185,9 @@ struct RulesTests {
     @Test("each module has a file with its name")
     func start() {
         let all = Self.table.modules.values.map { "\($0.directory)/\($0.name).swift" }
-        #expect(Self.table.withoutStart(among: all).isEmpty)
+        #expect(Self.table.missingEntryFiles(among: all).isEmpty)
         #expect(
-            Self.table.withoutStart(among: all.filter { !$0.hasSuffix("HTTP.swift") }) == [
+            Self.table.missingEntryFiles(among: all.filter { !$0.hasSuffix("HTTP.swift") }) == [
                 "Sources/Net/HTTP/HTTP.swift"
             ])
     }
@@ -311,20 +313,22 @@ struct RulesTests {
         let page = Self.table.modules.keys.map { "| | `\($0)` | a purpose |\n" }.joined()
         #expect(PackageRules.check(Self.targets, page: page).isEmpty)
         let lower = Self.targets.dropLast()
-        for (last, what) in [
+        for (last, message) in [
             ([Self.target("Net/HTTP"), Self.target("Net/Extra")], "module Extra"), ([], "module HTTP"),
             ([Self.target("Wire/HTTP")], "out of order"), ([Self.target("Net/HTTP", "GRPC")], "the later GRPC"),
             ([Self.target("Net/HTTP", settings: PackageRules.settings.subtracting(["strictMemorySafety"]))], "without"),
             ([Self.target("Net/HTTP", "COpenSSL")], "one wrapper"),
         ] {
-            let wrong = PackageRules.check(lower + last, page: page)
-            #expect(wrong.count == 1 && wrong[0].contains(what), "\(wrong)")
+            let problems = PackageRules.check(lower + last, page: page)
+            #expect(problems.count == 1 && problems[0].contains(message), "\(problems)")
         }
     }
 
-    @Test("files in the root folder")
+    @Test("files in the root directory")
     func topLevel() {
         #expect(
-            PackageRules.strangers(among: ["Sources", ".git", "README.md", "docs", "Makefile"]) == ["Makefile", "docs"])
+            PackageRules.unexpectedEntries(among: ["Sources", ".git", "README.md", "docs", "Makefile"]) == [
+                "Makefile", "docs",
+            ])
     }
 }

@@ -29,7 +29,7 @@ struct SourceText {
         self.path = path
         lines = Self.lines(of: text)
         var blanker = Blanker(Array(text.unicodeScalars))
-        blanker.code(untilParenthesis: false)
+        blanker.scanCode(untilParenthesis: false)
         code = Self.lines(of: String(blanker.output))
         comments = Self.lines(of: String(blanker.comments))
     }
@@ -72,7 +72,8 @@ private struct Blanker {
 
     init(_ text: [Unicode.Scalar]) { self.text = text }
 
-    private func sees(_ pattern: String) -> Bool {
+    /// Whether the text at the current position starts with `pattern`.
+    private func isAt(_ pattern: String) -> Bool {
         text.dropFirst(position).starts(with: pattern.unicodeScalars)
     }
 
@@ -95,15 +96,15 @@ private struct Blanker {
     }
 
     /// Copies code until the end of the file, or until the parenthesis that ends an interpolation.
-    mutating func code(untilParenthesis: Bool) {
+    mutating func scanCode(untilParenthesis: Bool) {
         var depth = 0
         while position < text.count {
-            if text[position] == "/", sees("//") {
+            if text[position] == "/", isAt("//") {
                 while position < text.count, text[position] != "\n" { blank(isComment: true) }
-            } else if text[position] == "/", sees("/*") {
-                blockComment()
+            } else if text[position] == "/", isAt("/*") {
+                scanBlockComment()
             } else if text[position] == "\"" || (text[position] == "#" && hashesBeforeQuote() > 0) {
-                literal()
+                scanStringLiteral()
             } else {
                 if text[position] == "(" { depth += 1 }
                 if text[position] == ")" {
@@ -115,13 +116,14 @@ private struct Blanker {
         }
     }
 
-    private mutating func blockComment() {
+    /// Consumes a block comment, including any nested ones.
+    private mutating func scanBlockComment() {
         var depth = 0
         repeat {
-            if sees("/*") {
+            if isAt("/*") {
                 depth += 1
                 blank(2, isComment: true)
-            } else if sees("*/") {
+            } else if isAt("*/") {
                 depth -= 1
                 blank(2, isComment: true)
             } else {
@@ -137,21 +139,23 @@ private struct Blanker {
         return end < text.count && text[end] == "\"" ? end - position : 0
     }
 
-    private mutating func literal() {
+    /// Consumes a string literal, keeping only its delimiters and interpolations. In a raw string, a backslash or
+    /// closing quote only counts if it's followed by as many #'s as opened the string.
+    private mutating func scanStringLiteral() {
         let hashes = String(repeating: "#", count: hashesBeforeQuote())
         keep(hashes.count)
-        let quote = sees("\"\"\"") ? "\"\"\"" : "\""
+        let quote = isAt("\"\"\"") ? "\"\"\"" : "\""
         keep(quote.count)
         while position < text.count {
             if text[position] != "\\", text[position] != "\"" {
                 blank()
-            } else if sees("\\" + hashes + "(") {
+            } else if isAt("\\" + hashes + "(") {
                 keep(2 + hashes.count)
-                code(untilParenthesis: true)
+                scanCode(untilParenthesis: true)
                 if position < text.count { keep() }
-            } else if sees("\\" + hashes) {
+            } else if isAt("\\" + hashes) {
                 blank(2 + hashes.count)
-            } else if sees(quote + hashes) {
+            } else if isAt(quote + hashes) {
                 keep(quote.count + hashes.count)
                 return
             } else {

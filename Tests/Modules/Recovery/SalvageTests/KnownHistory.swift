@@ -38,7 +38,8 @@ final class KnownHistory {
 
     private let cluster: Cluster
     private var random: RandomGenerator
-    private var watch: (() -> Void)?
+    /// Cancels the current watch.
+    private var cancelWatch: (() -> Void)?
 
     var revision: Int64 { Int64(states.count) }
 
@@ -52,19 +53,20 @@ final class KnownHistory {
         oldDatabases = cluster.ids.map { _ in [] }
         settle()
         for step in 1...requests {
-            act(at: cluster.leader ?? 1)
+            sendRandomRequest(at: cluster.leader ?? 1)
             if random.once(in: 5) { cluster.run(for: 110) }
             if step % 12 == 0 { try copyFiles() }
-            if random.once(in: 70) { disturb() }
+            if random.once(in: 70) { injectFault() }
         }
         settle()
         settled = revision
-        // These are only in the log.
-        for _ in 0..<random.roll(6) { send(.txn, update(of: anyKey()), to: cluster.leader ?? 1) }
+
+        // Copy the files right after a few last writes, which have reached the WAL but not yet the database.
+        for _ in 0..<random.roll(6) { send(.txn, update(of: randomKey()), to: cluster.leader ?? 1) }
         try copyFiles()
         cluster.run(for: 300)
         if size == 1 { settled = revision }
-        watch = nil
+        cancelWatch = nil
     }
 
     /// Keeps the log files that a member deletes.
@@ -78,20 +80,21 @@ final class KnownHistory {
     }
 
     private func files(of id: MemberID) throws -> MemberFiles {
-        let found = try cluster.member(id).disk.files(in: ["/data/member/wal", "/data/member/snap"])
-        let named = found.map { (String($0.key.split(separator: "/").last ?? ""), $0.value.array) }
-        return MemberFiles(uniqueKeysWithValues: named.filter { !$0.0.contains("tmp") })
+        let filesByPath = try cluster.member(id).disk.files(in: ["/data/member/wal", "/data/member/snap"])
+        let filesByName = filesByPath.map { (String($0.key.split(separator: "/").last ?? ""), $0.value.array) }
+        return MemberFiles(uniqueKeysWithValues: filesByName.filter { !$0.0.contains("tmp") })
     }
 
     // MARK: Faults
 
-    private func disturb() {
+    /// Either restarts the leader, or isolates it with writes that it can't commit while the others move on.
+    private func injectFault() {
         let id = cluster.leader ?? 1
         if cluster.ids.count > 1, random.once(in: 2) {
             cluster.dropsOnDelivery = { $0.from == id || $0.to == id }
-            for _ in 0..<3 { send(.put, put(anyKey()), to: id) }
+            for _ in 0..<3 { send(.put, put(randomKey()), to: id) }
             cluster.run(for: 4000)
-            for _ in 0..<random.pick([4, 60]) { act(at: cluster.leader ?? 1) }
+            for _ in 0..<random.pick([4, 60]) { sendRandomRequest(at: cluster.leader ?? 1) }
             cluster.dropsOnDelivery = nil
         } else {
             cluster.crash(id, .killed)
@@ -107,13 +110,13 @@ final class KnownHistory {
             precondition(attempts < 200, "the cluster never elects a leader")
             cluster.run(for: 700)
         } while cluster.leader == nil
-        watch?()
+        cancelWatch?()
         let create = WatchCreateRequest(key: [0], rangeEnd: [0], startRevision: Revision(rawValue: revision + 1))
         let stream = cluster.watch(WatchRequest(requestUnion: .createRequest(create)).encoded(), at: 1) {
             [unowned self] in
             for event in (try? WatchResponse(decoding: $0))?.events ?? [] { record(event) }
         }
-        watch = { [cluster] in cluster.endWatch(stream, at: 1) }
+        cancelWatch = { [cluster] in cluster.endWatch(stream, at: 1) }
         cluster.run(for: 700)
     }
 
@@ -128,26 +131,30 @@ final class KnownHistory {
 
     @discardableResult
     private func send(_ method: Member.Method, _ request: some WireMessage, to id: MemberID) -> Bool {
-        var isDone: Bool?
+        var succeeded: Bool?
         _ = cluster.call(method, request.encoded(), at: id) {
-            if case .response = $0 { isDone = true } else { isDone = false }
+            if case .response = $0 { succeeded = true } else { succeeded = false }
         }
-        for _ in 0..<20 where isDone == nil { cluster.run(for: 10) }
-        return isDone == true
+        for _ in 0..<20 where succeeded == nil { cluster.run(for: 10) }
+        return succeeded == true
     }
 
-    private func act(at id: MemberID) {
-        let key = anyKey()
+    /// Sends one random request. The width of each case's range is its probability in percent.
+    private func sendRandomRequest(at id: MemberID) {
+        let key = randomKey()
         let lease = LeaseID(rawValue: Int64(random.roll(1...6)))
         switch random.roll(100) {
         case 0..<25: send(.put, put(key), to: id)
         case 25..<33: send(.put, put(key, lease: lease), to: id)
         case 33..<35: send(.put, PutRequest(key: key, ignoreValue: true), to: id)
         case 35..<70: send(.txn, update(of: key), to: id)
-        case 70..<76: send(.txn, branching(on: key), to: id)
+        case 70..<76: send(.txn, branchingTxn(on: key), to: id)
         case 76..<83: send(.deleteRange, DeleteRangeRequest(key: key), to: id)
         case 83..<85:
-            send(.deleteRange, DeleteRangeRequest(key: key, rangeEnd: ByteSlice(key.array.dropLast() + [0x3A])), to: id)
+            // ":" sorts right after "9", so this deletes up to ten keys that differ only in their last digit.
+            send(
+                .deleteRange,
+                DeleteRangeRequest(key: key, rangeEnd: ByteSlice(key.array.dropLast() + [UInt8(ascii: ":")])), to: id)
         case 85..<92: if send(.leaseGrant, LeaseGrantRequest(ttl: 9000, id: lease), to: id) { leases.insert(lease) }
         case 92..<96: if send(.leaseRevoke, LeaseRevokeRequest(id: lease), to: id) { leases.remove(lease) }
         case 96:
@@ -161,7 +168,8 @@ final class KnownHistory {
         }
     }
 
-    private func anyKey() -> ByteSlice { ByteSlice(utf8: "/key/\(10 + random.roll(random.pick([12, 90])))") }
+    /// Returns one of 90 keys, favoring the first 12 so that they're overwritten often.
+    private func randomKey() -> ByteSlice { ByteSlice(utf8: "/key/\(10 + random.roll(random.pick([12, 90])))") }
 
     /// Some values span several pages, and some are written again and again.
     private func put(_ key: ByteSlice, lease: LeaseID = .none) -> PutRequest {
@@ -178,20 +186,24 @@ final class KnownHistory {
 
     /// As Kubernetes does it. One in eight has an old revision, and fails.
     private func update(of key: ByteSlice) -> TxnRequest {
-        let known = states[max(0, states.count - (random.once(in: 8) ? 30 : 1))][key]?.modRevision ?? .zero
-        let write = known != .zero && random.once(in: 5) ? deletion(of: key) : RequestOp(request: .requestPut(put(key)))
+        let expectedRevision = states[max(0, states.count - (random.once(in: 8) ? 30 : 1))][key]?.modRevision ?? .zero
+        let write =
+            expectedRevision != .zero && random.once(in: 5)
+            ? deletion(of: key) : RequestOp(request: .requestPut(put(key)))
         return TxnRequest(
-            compare: [Compare(target: .mod, key: key, targetUnion: .modRevision(known))], success: [write],
+            compare: [Compare(target: .mod, key: key, targetUnion: .modRevision(expectedRevision))], success: [write],
             failure: [RequestOp(request: .requestRange(RangeRequest(key: key)))])
     }
 
-    private func branching(on key: ByteSlice) -> TxnRequest {
-        let isOld = Compare(result: .greater, target: .version, key: key, targetUnion: .version(Int64(random.roll(3))))
-        let isSame = Compare(
+    /// Builds a transaction that writes different keys in each branch, one of them in a nested transaction.
+    private func branchingTxn(on key: ByteSlice) -> TxnRequest {
+        let versionCheck = Compare(
+            result: .greater, target: .version, key: key, targetUnion: .version(Int64(random.roll(3))))
+        let valueCheck = Compare(
             target: .value, key: key, targetUnion: .value(states[states.count - 1][key]?.value ?? "same"))
         let others = ["/a", "/b", "/c"].map { ByteSlice(utf8: "\($0)/\(random.roll(6))") }
         return TxnRequest(
-            compare: [random.pick([isOld, isSame])],
+            compare: [random.pick([versionCheck, valueCheck])],
             success: [RequestOp(request: .requestPut(put(others[0]))), deletion(of: others[1])],
             failure: [
                 RequestOp(request: .requestPut(put(others[1]))), RequestOp(request: .requestTxn(update(of: others[2]))),

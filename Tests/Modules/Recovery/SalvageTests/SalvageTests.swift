@@ -15,6 +15,9 @@ import Testing
 
 /// Corrupt files from one history.
 private struct Trial: CustomStringConvertible {
+    /// Where the index starts in a WAL or snapshot file's name: after 16 hex digits and a dash.
+    private static let indexOffset = 17
+
     var members: [MemberFiles] = []
     var backup: [UInt8]?
     var limit: Int64?
@@ -29,10 +32,12 @@ private struct Trial: CustomStringConvertible {
         members = chosen.map { history.members[$0] }
         for index in members.indices where isPurged {
             let logs = members[index].keys.filter { $0.hasSuffix(".wal") }.sorted()
-            // A member deletes a file only if a snapshot has replaced its entries. Both names end in an index.
-            let snapshot = members[index].keys.filter { $0.hasSuffix(".snap") }.max()?.dropFirst(17) ?? ""
+
+            // A member only purges a segment once a snapshot covers its entries. Both kinds of file name have a
+            // fixed-width hex index after the dash, so we can compare them as strings.
+            let snapshot = members[index].keys.filter { $0.hasSuffix(".snap") }.max()?.dropFirst(Self.indexOffset) ?? ""
             for (name, next) in zip(logs, logs.dropFirst()).prefix(random.roll(1...2))
-            where next.dropFirst(17) < snapshot {
+            where next.dropFirst(Self.indexOffset) < snapshot {
                 members[index][name] = nil
             }
         }
@@ -61,7 +66,8 @@ private struct Trial: CustomStringConvertible {
 }
 
 extension SalvageFindings {
-    fileprivate var firstDoubt: String {
+    /// A short label for the main reason why the findings aren't lossless.
+    fileprivate var mainWarning: String {
         if !losses.isEmpty { return "a gap" }
         if logTail != .intact, logTail != .chosen { return "the end of the log" }
         return uncommitted != nil ? "a commit" : keyWarnings.keys.min().map { "\($0)" } ?? "leases, users or numbers"
@@ -78,8 +84,8 @@ private final class KeyCounts: CustomStringConvertible {
     func add(_ checker: OutcomeChecker) {
         let wrongKeys = checker.wrongKeys
         wrong += wrongKeys.count
-        for (doubt, keys) in checker.outcome.findings.keyWarnings {
-            if doubt.hasEvidence {
+        for (warning, keys) in checker.outcome.findings.keyWarnings {
+            if warning.hasEvidence {
                 named += keys.count
                 namedAndWrong += keys.count { wrongKeys.contains($0.name) }
             } else {
@@ -97,8 +103,8 @@ private final class KeyCounts: CustomStringConvertible {
 struct SalvageTests {
     private let keyCounts = KeyCounts()
 
-    private static func setting(_ name: String, or usual: UInt64) -> UInt64 {
-        ProcessInfo.processInfo.environment[name].flatMap { UInt64($0) } ?? usual
+    private static func setting(_ name: String, or defaultValue: UInt64) -> UInt64 {
+        ProcessInfo.processInfo.environment[name].flatMap { UInt64($0) } ?? defaultValue
     }
 
     @Test("no key is wrong or missing without being in the findings", .needsOptimizer)
@@ -107,6 +113,7 @@ struct SalvageTests {
         var counts: [String: Int] = [:]
         for seed in first..<first + min(Self.setting("ETCD_TEST_SEEDS", or: 6), 400) {
             let history = try KnownHistory(seed: seed, size: seed % 3 == 0 ? 3 : 1)
+
             for number in 0..<UInt64(4) {
                 let trial = Trial(of: history, seed: 1000 * seed + 100 + number, isIntact: true)
                 _ = try run(trial, of: history, named: "seed \(seed), intact: \(trial)")
@@ -114,13 +121,15 @@ struct SalvageTests {
             for number in 0..<UInt64(50) {
                 let trial = Trial(of: history, seed: 1000 * seed + number)
                 let result = try run(trial, of: history, named: "seed \(seed), trial \(number): \(trial)")
-                counts[result == "whole" ? result : "\(result): \(trial.cause)", default: 0] += 1
+                counts[result == "\(Verdict.lossless)" ? result : "\(result): \(trial.cause)", default: 0] += 1
             }
         }
-        let all = counts.values.reduce(0, +)
-        for (result, count) in counts.sorted(by: { $0.key < $1.key }) { print("salvage: \(count) of \(all) \(result)") }
+        let total = counts.values.reduce(0, +)
+        for (result, count) in counts.sorted(by: { $0.key < $1.key }) {
+            print("salvage: \(count) of \(total) \(result)")
+        }
         print("salvage: \(keyCounts)")
-        #expect(counts["whole", default: 0] > all / 5, "doubting everything is not enough")
+        #expect(counts["\(Verdict.lossless)", default: 0] > total / 5, "warning about everything is not enough")
     }
 
     private func run(_ trial: Trial, of history: KnownHistory, named name: String) throws -> String {
@@ -139,19 +148,21 @@ struct SalvageTests {
         let checker = OutcomeChecker(history: history, outcome: outcome, corruptions: trial.corruptions)
         let verdict = checker.verdict
         keyCounts.add(checker)
-        if case .wrong(let what) = verdict { Issue.record("\(name): \(what)") }
+        if case .wrong(let reason) = verdict { Issue.record("\(name): \(reason)") }
+
         if trial.cause == "database" || trial.corruptions.isEmpty, history.members.count == 1 {
-            // A deletion does not repeat its revision, so with a flipped bit it can seem to be later than the log.
-            let seemsLater = trial.corruptions.contains(.databaseBit) && outcome.findings.firstDoubt == "stray"
+            // The exception: a tombstone stores its revision only once, so a bit flip can make it look newer than the
+            // WAL.
+            let seemsLater = trial.corruptions.contains(.databaseBit) && outcome.findings.mainWarning == "stray"
             #expect(
-                verdict == .whole || (verdict == .rightButInDoubt && seemsLater),
-                "\(name): \(outcome.findings.firstDoubt)")
+                verdict == .lossless || (verdict == .correctWithWarnings && seemsLater),
+                "\(name): \(outcome.findings.mainWarning)")
         }
-        return verdict == .rightButInDoubt ? "\(verdict) (\(outcome.findings.firstDoubt))" : "\(verdict)"
+        return verdict == .correctWithWarnings ? "\(verdict) (\(outcome.findings.mainWarning))" : "\(verdict)"
     }
 
     @Test(
-        "the trials that longer campaigns have found",
+        "trials that once failed in longer campaigns",
         arguments: [
             // A key was deleted after the last anchor, and rows may be missing after that.
             13_000,
@@ -185,7 +196,7 @@ struct SalvageTests {
         _ = try run(trial, of: history, named: "\(trial)")
     }
 
-    @Test("the campaign fails if the findings hide their doubts")
+    @Test("the campaign fails if the findings omit their warnings")
     func hiddenDoubts() throws {
         let history = try KnownHistory(seed: 1, size: 1)
         let isNoticed = (0..<UInt64(50)).contains { number in

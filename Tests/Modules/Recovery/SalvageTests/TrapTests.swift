@@ -17,7 +17,7 @@ import Testing
 import WriteAheadLog
 
 /// A log file, written record by record. Without members, only its commit index says what is committed.
-private struct WrittenLog {
+private struct WALBuilder {
     private(set) var bytes: [UInt8] = []
     private var checksum: UInt32 = 0
 
@@ -83,7 +83,8 @@ private var longKeys: [ByteSlice] { (1...20).map { ByteSlice([UInt8](repeating: 
 private func database(
     at index: LogIndex, _ keys: [ByteSlice], compacted: Int64? = nil, members: [ByteSlice: ByteSlice] = [:]
 ) throws -> [UInt8] {
-    func stored(_ main: Int64) -> ByteSlice {
+    /// Encodes a revision as MVCC does: the big-endian main revision, "_", and a sub-revision of zero.
+    func revisionKey(_ main: Int64) -> ByteSlice {
         let number = (0..<8).reversed().map { UInt8(truncatingIfNeeded: main >> Int64(8 * $0)) }
         return ByteSlice(number + [UInt8(ascii: "_")] + [UInt8](repeating: 0, count: 8))
     }
@@ -98,11 +99,11 @@ private func database(
     for (main, key) in zip(Int64(2)..., keys) {
         let revision = Revision(rawValue: main)
         let keyValue = KeyValue(key: key, createRevision: revision, modRevision: revision, version: 1, value: "1")
-        try write(stored(main), keyValue.encoded(), in: .key)
+        try write(revisionKey(main), keyValue.encoded(), in: .key)
     }
     if let compacted {
-        try write("scheduledCompactRev", stored(compacted), in: .meta)
-        try write("finishedCompactRev", stored(compacted), in: .meta)
+        try write("scheduledCompactRev", revisionKey(compacted), in: .meta)
+        try write("finishedCompactRev", revisionKey(compacted), in: .meta)
     }
     for (id, member) in members { try write(id, member, in: .members) }
     backend.setApplied(index, term: 2)
@@ -112,14 +113,14 @@ private func database(
 
 extension Outcome {
     fileprivate var values: [ByteSlice: ByteSlice] { keys.mapValues(\.value) }
-    fileprivate func keys(with doubt: KeyWarning) -> [ByteSlice] { findings.keyWarnings[doubt]?.map(\.name) ?? [] }
+    fileprivate func keys(with warning: KeyWarning) -> [ByteSlice] { findings.keyWarnings[warning]?.map(\.name) ?? [] }
 }
 
 @Suite("Salvage: traps")
 struct TrapTests {
     @Test("any single bit of a record can flip without a loss", .needsOptimizer)
     func flippedBits() throws {
-        var log = WrittenLog()
+        var log = WALBuilder()
         log.entry(1, put("a", "1"))
         let records = log.entry(2, put("b", "2")).lowerBound..<log.commit(2).upperBound
         log.entry(3, put("c", "3"))
@@ -134,7 +135,7 @@ struct TrapTests {
 
     @Test("a hole that hides a replacement leaves no index missing, and is still a loss")
     func replacedEntries() throws {
-        var log = WrittenLog()
+        var log = WALBuilder()
         log.entry(1, put("a", "1"))
         log.commit(1)
         log.entry(2, put("never committed", "1"))
@@ -149,9 +150,9 @@ struct TrapTests {
         #expect(outcome.keys(with: .outdated) == ["a"] && outcome.keys(with: .guessed) == ["never committed"])
     }
 
-    @Test("the updates after a hole take effect although their revisions have shifted, and are in doubt")
+    @Test("the updates after a hole take effect although their revisions have shifted, and are flagged")
     func shiftedRevisions() throws {
-        var log = WrittenLog()
+        var log = WALBuilder()
         log.entry(1, put("a", "1"))
         log.commit(1)
         let lost = log.entry(2, put("lost", "1"))
@@ -167,7 +168,7 @@ struct TrapTests {
 
     @Test("an entry that is not known to be committed is applied, and named")
     func uncommitted() throws {
-        var log = WrittenLog()
+        var log = WALBuilder()
         log.entry(1, put("a", "1"))
         log.commit(1)
         log.entry(2, .deleteRange(DeleteRangeRequest(key: "a")))
@@ -179,11 +180,12 @@ struct TrapTests {
 
     @Test("a log inside a value is not taken for the member's own")
     func logInValue() throws {
-        var inner = WrittenLog()
+        var inner = WALBuilder()
         for index in 1...3 as ClosedRange<UInt64> { inner.entry(index, put("invented", "1")) }
         inner.commit(3)
+
         for shift in 0..<8 {
-            var log = WrittenLog()
+            var log = WALBuilder()
             log.entry(1, put("a", "1"))
             log.commit(1)
             let outer = log.entry(2, put("file", ByteSlice([UInt8](repeating: 1, count: 16 + shift) + inner.bytes)))
@@ -200,7 +202,7 @@ struct TrapTests {
     @Test("a backup must fit the entries before it, and one common pair is not enough")
     func backupOfAnotherHistory() throws {
         func salvage(_ commands: [InternalRaftRequest.Command], member: ByteSlice = "1") throws -> SalvageFindings {
-            var log = WrittenLog()
+            var log = WALBuilder()
             for (index, command) in zip(UInt64(8)..., commands + [put("later", "1")]) { log.entry(index, command) }
             log.commit(11)
             let backup = try database(at: 10, ["a", "b", "c"], members: [member: "{}"])
@@ -213,8 +215,8 @@ struct TrapTests {
         #expect(try salvage(puts("a", "b", "c")).isLossless && salvage(creations("a", "b", "c")).isLossless)
         #expect(throws: SalvageError.self) { try salvage(puts("x", "y", "c")) }
         #expect(throws: SalvageError.self) { try salvage(puts("a", "b", "c"), member: "2") }
-        let doubtful = try salvage(creations("x", "y", "c"))
-        #expect(doubtful.unmatchedBackups == ["source 1"] && !doubtful.isLossless)
+        let unmatched = try salvage(creations("x", "y", "c"))
+        #expect(unmatched.unmatchedBackups == ["source 1"] && !unmatched.isLossless)
     }
 
     @Test("a backup may have a name that ends in .snap")
@@ -222,16 +224,16 @@ struct TrapTests {
         #expect(try Outcome(of: [["night.snap": database(at: 1, ["a"])]]).values == ["a": "1"])
     }
 
-    @Test("a row on a stale page is in doubt if its key is written again only after the chosen revision")
+    @Test("a row on a stale page is flagged if its key is written again only after the chosen revision")
     func staleRowAtLimit() throws {
         let stale = try database(at: 99, ["twice", "twice", "deleted"] + longKeys + ["deleted"], compacted: 5)
         #expect(try Outcome(of: [["db": stale]], until: 20).keys(with: .outdated).contains("deleted"))
         #expect(try !Outcome(of: [["db": stale]]).keys(with: .outdated).contains("deleted"))
     }
 
-    @Test("a write that an alarm rejects ends no doubt")
+    @Test("a write that an alarm rejects clears no warning")
     func rejectedWrite() throws {
-        var log = WrittenLog()
+        var log = WALBuilder()
         log.entry(100, alarm(.activate))
         log.entry(101, put("a", "2"))
         log.commit(101)
@@ -242,7 +244,7 @@ struct TrapTests {
 
     @Test("a hole may have ended an alarm, so the writes that it rejects are named")
     func lostEndOfAlarm() throws {
-        var log = WrittenLog()
+        var log = WALBuilder()
         log.entry(1, alarm(.activate))
         log.commit(1)
         let lost = log.entry(2, alarm(.deactivate))
@@ -255,7 +257,7 @@ struct TrapTests {
 
     @Test("a member is alone only when the removal of the other one is committed", arguments: [2, 3] as [UInt64])
     func uncommittedRemoval(commit: UInt64) throws {
-        var log = WrittenLog()
+        var log = WALBuilder()
         log.change(1, .addNode, 1)
         log.change(2, .addNode, 2)
         log.change(3, .removeNode, 2)
@@ -266,9 +268,9 @@ struct TrapTests {
 
     @Test("the logs of a majority of the voters leave no doubt about the last entry")
     func majorityOfLogs() throws {
-        func isWhole(_ members: [MemberID], promotes: Bool = false) throws -> Bool {
+        func isLossless(_ members: [MemberID], promotes: Bool = false) throws -> Bool {
             let files = members.map { member in
-                var log = WrittenLog(of: member)
+                var log = WALBuilder(of: member)
                 log.change(1, .addNode, 1)
                 log.change(2, .addNode, 2)
                 log.change(3, .addLearnerNode, 3)
@@ -281,20 +283,21 @@ struct TrapTests {
             #expect(outcome.values == ["a": "1"] && outcome.findings.member?.id == members[0])
             return outcome.findings.isLossless
         }
-        #expect(try isWhole([2, 1]) && isWhole([1, 3], promotes: true))
-        #expect(try !isWhole([1]) && !isWhole([1, 1]) && !isWhole([1, 3]))
+        #expect(try isLossless([2, 1]) && isLossless([1, 3], promotes: true))
+        #expect(try !isLossless([1]) && !isLossless([1, 1]) && !isLossless([1, 3]))
     }
 
     @Test("a zeroed sector is not corrected, although one bit would explain the checksum")
     func zeroedSectorLikeOneBit() throws {
-        func written(_ value: [UInt8]) -> WrittenLog {
-            var log = WrittenLog()
+        func written(_ value: [UInt8]) -> WALBuilder {
+            var log = WALBuilder()
             log.entry(1, put("a", ByteSlice(value)))
             log.commit(1)
             return log
         }
         var value = [UInt8](repeating: 7, count: 1500)
         let start = try #require(written(value).bytes.firstRange(of: value)).lowerBound
+
         // The polynomial of the CRC, with only its last bit after the sector.
         value.zero(from: 512 - start, count: 508)
         value.replaceSubrange(1020 - start..<1025 - start, with: [0xF1, 0x76, 0xEC, 0x05, 0x01])
@@ -304,9 +307,10 @@ struct TrapTests {
         #expect(outcome.values.isEmpty && !outcome.findings.isLossless)
     }
 
-    @Test("elements that overlap are damage, and are not all copied")
+    @Test("elements that overlap are corruption, and are not all copied")
     func overlappingElements() throws {
         var file = try database(at: 1, ["a"], members: ["1": ByteSlice([UInt8](repeating: 7, count: 200_000))])
+
         let leaf = try #require(stride(from: 8192, to: file.count, by: 4096).first { file[$0 + 12] > 40 })
         file[leaf + 10] = 255
         for number in 0..<255 {
@@ -321,7 +325,7 @@ struct TrapTests {
         "a log with a hole and a new term at each entry is read in linear time", .needsOptimizer,
         .timeLimit(.minutes(1)))
     func manyHoles() throws {
-        var log = WrittenLog()
+        var log = WALBuilder()
         for number in 1...UInt64(400_000) { log.entry(2 * number, term: Term(rawValue: number), put("a", "1")) }
         let bytes = ByteSlice(log.bytes)
         var source = SalvageSource("holes")
@@ -337,7 +341,7 @@ struct TrapTests {
         var file = try database(at: 32, keys, compacted: 16)
         let last = try #require(file.firstRange(of: keys[19].array)).lowerBound
         file.zero(from: last / 4096 * 4096, count: 4096)
-        var log = WrittenLog()
+        var log = WALBuilder()
         log.entry(30, put("y", "1"))
         log.entry(31, put("z", "1"))
         log.entry(32, put(keys[keyIndex], "1"))
@@ -347,12 +351,12 @@ struct TrapTests {
         #expect(outcome.values[keys[19]] == nil && !outcome.findings.losses.isEmpty)
     }
 
-    @Test("going back raises the revision above the last one of the log")
+    @Test("rewinding raises the revision above the last one of the log")
     func raiseAfterGoingBack() throws {
-        var log = WrittenLog()
+        var log = WALBuilder()
         for index in 1...UInt64(5) { log.entry(index, put("a", "1")) }
         log.commit(5)
-        #expect(try Outcome(of: [log.files], until: 2).raised == 1_000_006)
+        #expect(try Outcome(of: [log.files], until: 2).bumpedRevision == 1_000_006)
     }
 
     @Test("files with many random changes never crash or hang it", .needsOptimizer)

@@ -15,21 +15,26 @@ import Simulation
 
 /// The new database of a salvage, and its findings.
 struct Outcome {
+    /// How far salvage raises the revision of the new database.
+    private static let revisionBump: Int64 = 1_000_000
+
     var findings: SalvageFindings
     var keys: [ByteSlice: KeyValue] = [:]
     var leases: Set<LeaseID> = []
     var roles: Set<ByteSlice> = []
-    var raised = Revision.zero
+    /// The new database's revision, including the revision bump.
+    var bumpedRevision = Revision.zero
 
     /// The views in `findings` are not valid afterwards.
     init(of members: [MemberFiles], backup: [UInt8]? = nil, until revision: Int64? = nil) throws {
         let disk = SimulatedDisk(random: RandomGenerator(seed: 1))
         var owners: [ByteSlice] = []
-        var count: Int = 0
+        var databaseCount = 0
         func makeDatabase() throws -> DatabaseFile<SimulatedDisk> {
-            count += 1
-            return try DatabaseFile.open("/db\(count)", on: disk, reserving: 8 << 20).get()
+            databaseCount += 1
+            return try DatabaseFile.open("/db\(databaseCount)", on: disk, reserving: 8 << 20).get()
         }
+
         let sources = (members + (backup.map { [["backup": $0]] } ?? [])).enumerated().map { number, files in
             var source = SalvageSource("source \(number)")
             source.isVerified = number == members.count
@@ -40,19 +45,20 @@ struct Outcome {
             return source
         }
         defer { withExtendedLifetime(owners) {} }
+
         let salvaged = try Salvage(sources, .init(makeDatabase: makeDatabase)).run(
             until: revision.map(Revision.init(rawValue:)))
         let database = try makeDatabase()
-        let raised = try salvaged.write(to: database, revisionBump: 1_000_000)
+        let bumpedRevision = try salvaged.write(to: database, revisionBump: Self.revisionBump)
         findings = salvaged.findings
-        self.raised = raised
-        try read(database, raisedTo: raised)
+        self.bumpedRevision = bumpedRevision
+        try read(database, raisedTo: bumpedRevision)
     }
 
     private mutating func read(_ database: DatabaseFile<SimulatedDisk>, raisedTo revision: Revision) throws {
         let backend = try database.backend()
         let store = try Store(restoring: backend, seed: 0)
-        precondition(store.revision == revision && store.compacted == revision && revision > 1_000_000)
+        precondition(store.revision == revision && store.compacted == revision && revision.rawValue > Self.revisionBump)
         for bucket in [BackendBucket.key, .lease, .authRoles] {
             var cursor = try backend.tree(bucket).cursor()
             try cursor.first()
@@ -73,18 +79,18 @@ struct Outcome {
 }
 
 enum Verdict: Comparable, Hashable {
-    /// Everything is back, and the findings have no doubt.
-    case whole
-    /// Everything is back, although the findings have doubts.
-    case rightButInDoubt
+    /// Everything was recovered, and the findings report no loss.
+    case lossless
+    /// Every value was recovered, but the findings have warnings.
+    case correctWithWarnings
     /// The store is right for an earlier revision, and the findings say that later writes may be lost.
-    case endReported
+    case reportedTailLoss
     /// Each difference is in the findings.
     case differencesReported
-    /// The log has lost its end, and nothing shows that.
-    case endWithoutTrace
-    /// A page that looks right is wrong, where no checksum covers it.
-    case damageWithoutTrace
+    /// The WAL lost its last records in a way that salvage can't detect.
+    case undetectableTailLoss
+    /// A database page is corrupt but well-formed, and has no checksum that would reveal it.
+    case undetectableCorruption
     case wrong(String)
 }
 
@@ -94,7 +100,7 @@ struct OutcomeChecker {
     var corruptions: [Corruption] = []
 
     private var findings: SalvageFindings { outcome.findings }
-    private var mayHide: Bool { corruptions.contains(where: \.canHide) }
+    private var mayBeUndetectable: Bool { corruptions.contains(where: \.canBeUndetectable) }
 
     /// The best verdict among the revisions that the findings allow.
     var verdict: Verdict {
@@ -105,73 +111,96 @@ struct OutcomeChecker {
     /// The keys that are missing, should be missing, or have a wrong value, at the revision that fits best.
     var wrongKeys: Set<ByteSlice> {
         let differences = allowedRevisions.map { revision in
-            let truth = history.states[Int(revision) - 1]
-            return Set(truth.keys).union(outcome.keys.keys).filter { truth[$0]?.value != outcome.keys[$0]?.value }
+            let expected = history.states[Int(revision) - 1]
+            return Set(expected.keys).union(outcome.keys.keys).filter { expected[$0]?.value != outcome.keys[$0]?.value }
         }
         return differences.min { $0.count < $1.count } ?? []
     }
 
     private var allowedRevisions: [Int64] {
         let claimed = findings.revision.rawValue
-        let isShort = findings.logTail != .intact || corruptions.contains(where: \.isInLog)
-        let candidates = (isShort ? 1 : history.settled)...history.revision
+        let mayEndEarly = findings.logTail != .intact || corruptions.contains(where: \.isInLog)
+        let candidates = (mayEndEarly ? 1 : history.settled)...history.revision
         return candidates.filter { $0 == claimed || findings.renumberedAfter != nil }
     }
 
     private func verdict(at revision: Int64) -> Verdict {
-        let truth = history.states[Int(revision) - 1]
-        let named = Dictionary(
-            uniqueKeysWithValues: findings.keyWarnings.flatMap { doubt, keys in keys.map { ($0.name, doubt) } })
-        var worst = findings.isLossless ? Verdict.whole : .rightButInDoubt
+        let expected = history.states[Int(revision) - 1]
+        let warningsByKey = Dictionary(
+            uniqueKeysWithValues: findings.keyWarnings.flatMap { warning, keys in keys.map { ($0.name, warning) } })
+
+        // Stopping early loses writes, unless that's what the operator asked for.
+        var worst = findings.isLossless ? Verdict.lossless : .correctWithWarnings
         if revision < history.settled, findings.logTail != .chosen {
-            worst = findings.logTail == .intact ? .endWithoutTrace : .endReported
+            worst = findings.logTail == .intact ? .undetectableTailLoss : .reportedTailLoss
         }
-        for key in Set(truth.keys).union(outcome.keys.keys) where truth[key] != outcome.keys[key] {
-            worst = max(worst, verdict(on: key, truth[key], named[key]))
+        for key in Set(expected.keys).union(outcome.keys.keys) where expected[key] != outcome.keys[key] {
+            worst = max(worst, verdict(on: key, expected[key], warningsByKey[key]))
         }
-        return revision < history.settled || findings.logTail != .intact ? worst : max(worst, verdictOnAccounts)
+
+        // We only know the final leases and roles, so we can't check them for a result that may end earlier.
+        return revision < history.settled || findings.logTail != .intact ? worst : max(worst, verdictOnLeasesAndRoles)
     }
 
-    private func verdict(on key: ByteSlice, _ truth: KeyValue?, _ doubt: KeyWarning?) -> Verdict {
-        let found = outcome.keys[key]
+    /// Grades a key that differs from the real one, by looking for a warning or a corruption that explains why.
+    private func verdict(on key: ByteSlice, _ expected: KeyValue?, _ warning: KeyWarning?) -> Verdict {
+        let recovered = outcome.keys[key]
         let isUnverified = findings.unverified.contains { $0.name == key }
-        if let found, !history.values.contains(found.value), doubt != .corrupt {
-            let mayBeCorrupt = mayHide && (isUnverified || doubt != nil)
-            return mayBeCorrupt ? .damageWithoutTrace : .wrong("the value of \(key) is invented")
+
+        // No client ever sent this value, and it isn't flagged as corrupt. That's only tolerable if the corruption
+        // could be undetectable and the findings don't vouch for the key.
+        if let recovered, !history.values.contains(recovered.value), warning != .corrupt {
+            let mayBeCorrupt = mayBeUndetectable && (isUnverified || warning != nil)
+            return mayBeCorrupt ? .undetectableCorruption : .wrong("the value of \(key) is invented")
         }
-        if let found, let truth, found.value == truth.value, found.lease == truth.lease {
-            if doubt != nil || findings.renumberedAfter != nil || !findings.losses.isEmpty { return .rightButInDoubt }
-            return corruptions.contains(.databaseBit) ? .damageWithoutTrace : .wrong("\(key) has other numbers")
+
+        // Only the revision or version numbers differ. A reported loss can shift them, and a bit flip can change them
+        // unnoticed.
+        if let recovered, let expected, recovered.value == expected.value, recovered.lease == expected.lease {
+            if warning != nil || findings.renumberedAfter != nil || !findings.losses.isEmpty {
+                return .correctWithWarnings
+            }
+            return corruptions.contains(.databaseBit) ? .undetectableCorruption : .wrong("\(key) has other numbers")
         }
-        if let doubt, doubt != .recounted { return .differencesReported }
-        if found == nil, let written = truth?.modRevision.rawValue {
+
+        // From here on, the key's value, lease or existence is wrong. Any warning covers that except `recounted`, which
+        // promises that the value is right.
+        if let warning, warning != .recounted { return .differencesReported }
+
+        // A missing key also counts as reported if its last write falls in a range of lost revisions.
+        if recovered == nil, let written = expected?.modRevision.rawValue {
             if findings.losses.contains(where: { written > $0.after && written <= $0.upTo ?? .max }) {
                 return .differencesReported
             }
+
             // An older version of a leaf can lack rows, where a compaction has left no way to count them.
             if corruptions.contains(.stalePage), written <= history.compacted, !findings.unverified.isEmpty {
-                return .damageWithoutTrace
+                return .undetectableCorruption
             }
+
             // A flipped bit in its name makes it another key.
             let isRenamed = outcome.keys.values.contains {
-                $0.modRevision == truth?.modRevision && $0.value == truth?.value
+                $0.modRevision == expected?.modRevision && $0.value == expected?.value
             }
-            if corruptions.contains(.databaseBit), isRenamed { return .damageWithoutTrace }
+            if corruptions.contains(.databaseBit), isRenamed { return .undetectableCorruption }
         }
-        if mayHide, isUnverified { return .damageWithoutTrace }
-        let ours = found.map { "\($0.modRevision)" } ?? "none"
-        let true_ = truth.map { "\($0.modRevision)" } ?? "none"
-        return .wrong("\(key) is from revision \(ours) instead of \(true_)")
+
+        // The last acceptable explanation is that the key came from a page without a checksum.
+        if mayBeUndetectable, isUnverified { return .undetectableCorruption }
+        let recoveredRevision = recovered.map { "\($0.modRevision)" } ?? "none"
+        let expectedRevision = expected.map { "\($0.modRevision)" } ?? "none"
+        return .wrong("\(key) is from revision \(recoveredRevision) instead of \(expectedRevision)")
     }
 
-    /// The clients do not learn the results of requests that a fault has interrupted, so only a single member counts.
-    private var verdictOnAccounts: Verdict {
-        guard history.members.count == 1 else { return .whole }
-        let isRight =
+    /// Grades the leases and roles. We skip multi-member clusters, where a fault can interrupt a request and leave the
+    /// client unsure whether it took effect.
+    private var verdictOnLeasesAndRoles: Verdict {
+        guard history.members.count == 1 else { return .lossless }
+        let isCorrectOrReported =
             (outcome.leases == history.leases || findings.hasLostLeases)
             && (outcome.roles == history.roles || findings.hasLostUsers)
-        if isRight { return .whole }
-        return corruptions.contains(where: \.isInLog)
-            ? .endWithoutTrace : mayHide ? .damageWithoutTrace : .wrong("leases or roles differ")
+        if isCorrectOrReported { return .lossless }
+        if corruptions.contains(where: \.isInLog) { return .undetectableTailLoss }
+        return mayBeUndetectable ? .undetectableCorruption : .wrong("leases or roles differ")
     }
 }

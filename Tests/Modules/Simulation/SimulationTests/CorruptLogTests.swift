@@ -5,17 +5,19 @@ import Testing
 
 @Suite("Damaged logs")
 struct CorruptLogTests {
-    @Test("a member with a damaged log has forgotten nothing, or refuses to start and changes no file")
+    @Test("a member with a corrupt log has forgotten nothing, or refuses to start and changes no file")
     func rules() async {
         let first = RandomFaultTests.firstSeed
         let runs = max(1, RandomFaultTests.seeds / 8)
-        let (sum, broken) = await RandomFaultTests.run(first..<(first + runs)) {
+        let (totals, violations) = await RandomFaultTests.run(first..<(first + runs)) {
             RandomRun(seed: $0, corruptsLogs: true)
         }
-        print("damaged logs, \(runs) runs: \(sum[.corruptLogs]) damaged, \(sum[.refusedStarts]) starts refused")
-        for (seed, violation) in broken.prefix(5) {
+        print("corrupt logs, \(runs) runs: \(totals[.corruptLogs]) corrupt, \(totals[.refusedStarts]) starts refused")
+        for (seed, violation) in violations.prefix(5) {
             Issue.record("ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)")
         }
-        if runs >= 100 { #expect(sum[.refusedStarts] > Int(runs)) }
+
+        // With enough runs for a stable average, check that the corruption really does prevent starts.
+        if runs >= 100 { #expect(totals[.refusedStarts] > Int(runs)) }
     }
 }

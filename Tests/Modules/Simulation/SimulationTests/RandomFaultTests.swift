@@ -33,45 +33,48 @@ struct RandomFaultTests {
 
     /// Runs the seeds in two tasks.
     static func run(
-        _ seeds: Range<UInt64>, stopsAtFirst: Bool = false, _ make: @escaping @Sendable (UInt64) -> RandomRun
-    ) async -> (counts: Counts<ClusterEvent>, broken: [(seed: UInt64, violation: RuleViolation)]) {
+        _ seeds: Range<UInt64>, stopsAtFirst: Bool = false, _ makeRun: @escaping @Sendable (UInt64) -> RandomRun
+    ) async -> (counts: Counts<ClusterEvent>, violations: [(seed: UInt64, violation: RuleViolation)]) {
         await withTaskGroup(of: (Counts<ClusterEvent>, [(UInt64, RuleViolation)]).self) { group in
             for part in 0..<2 {
                 group.addTask {
                     var counts = Counts<ClusterEvent>()
-                    var broken: [(UInt64, RuleViolation)] = []
+                    var violations: [(UInt64, RuleViolation)] = []
                     for seed in seeds where seed % 2 == part {
-                        let chaos = make(seed)
-                        if let violation = chaos.run() { broken.append((seed, violation)) }
-                        counts += chaos.cluster.counts
-                        if stopsAtFirst, !broken.isEmpty { break }
+                        let randomRun = makeRun(seed)
+                        if let violation = randomRun.run() { violations.append((seed, violation)) }
+                        counts += randomRun.cluster.counts
+                        if stopsAtFirst, !violations.isEmpty { break }
                     }
-                    return (counts, broken)
+                    return (counts, violations)
                 }
             }
-            var sum = Counts<ClusterEvent>()
+            var totals = Counts<ClusterEvent>()
             var all: [(seed: UInt64, violation: RuleViolation)] = []
-            for await (counts, broken) in group {
-                sum += counts
-                all += broken.map { (seed: $0.0, violation: $0.1) }
+            for await (counts, violations) in group {
+                totals += counts
+                all += violations.map { (seed: $0.0, violation: $0.1) }
             }
-            return (sum, all.sorted { $0.seed < $1.seed })
+            return (totals, all.sorted { $0.seed < $1.seed })
         }
     }
 
     @Test("no rule is violated with any seed, and every kind of event happens often enough")
     func rules() async {
         let start = ContinuousClock.now
-        let (sum, broken) = await Self.run(Self.firstSeed..<(Self.firstSeed + Self.seeds)) { RandomRun(seed: $0) }
-        print("chaos, \(Self.seeds) runs in \((ContinuousClock.now - start) / .seconds(1)) s: \(sum)")
-        for (seed, violation) in broken.prefix(5) {
+        let (totals, violations) = await Self.run(Self.firstSeed..<(Self.firstSeed + Self.seeds)) {
+            RandomRun(seed: $0)
+        }
+        print("chaos, \(Self.seeds) runs in \((ContinuousClock.now - start) / .seconds(1)) s: \(totals)")
+        for (seed, violation) in violations.prefix(5) {
             Issue.record("ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)")
         }
+
         guard Self.seeds >= 30 else { return }
         for (kind, count) in Self.minimums {
             // With few runs, the number of rare events varies more, so require less.
             let minimum = Self.seeds >= 1000 ? count * Int(Self.seeds) / 1000 : count * Int(Self.seeds) / 3000
-            #expect(sum[kind] >= minimum, "\(kind.rawValue)")
+            #expect(totals[kind] >= minimum, "\(kind.rawValue)")
         }
     }
 
@@ -98,16 +101,16 @@ struct RandomFaultTests {
     @Test("no rule is violated while an operator upgrades, downgrades and cancels")
     func versions() async {
         let runs = max(1, Self.seeds / 25)
-        let (sum, broken) = await Self.run(Self.firstSeed..<(Self.firstSeed + runs)) {
+        let (totals, violations) = await Self.run(Self.firstSeed..<(Self.firstSeed + runs)) {
             RandomRun(seed: $0, changesVersions: true)
         }
-        print("versions, \(runs) runs: \(sum)")
-        for (seed, violation) in broken.prefix(5) {
+        print("versions, \(runs) runs: \(totals)")
+        for (seed, violation) in violations.prefix(5) {
             Issue.record("ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)")
         }
         guard runs >= 40 else { return }
         // The round trip alone has two downgrades, and cancels none.
-        #expect(sum[.downgrades] > 2 * Int(runs) && sum[.cancelledDowngrades] > 0)
+        #expect(totals[.downgrades] > 2 * Int(runs) && totals[.cancelledDowngrades] > 0)
     }
 
     @Test("a deliberate bug with versions is found by the rule that it violates", .needsOptimizer)
@@ -126,12 +129,12 @@ struct RandomFaultTests {
     }
 
     private func expectCaught(
-        _ name: String, by rule: RuleViolation.Rule? = nil, _ make: @escaping @Sendable (UInt64) -> RandomRun
+        _ name: String, by rule: RuleViolation.Rule? = nil, _ makeRun: @escaping @Sendable (UInt64) -> RandomRun
     ) async {
         // Some bugs have an effect only in rare situations, so this may need more runs than the first test in a debug
         // build.
-        let (_, broken) = await Self.run(1..<1001, stopsAtFirst: true, make)
-        guard let first = broken.first else {
+        let (_, violations) = await Self.run(1..<1001, stopsAtFirst: true, makeRun)
+        guard let first = violations.first else {
             Issue.record("\(name): not caught")
             return
         }
@@ -142,9 +145,9 @@ struct RandomFaultTests {
     @Test("equal seeds lead to equal runs", .needsOptimizer)
     func repeats() {
         let runs = (1...2).map { _ in
-            let chaos = RandomRun(seed: 7)
-            _ = chaos.run()
-            return chaos.cluster.counts
+            let randomRun = RandomRun(seed: 7)
+            _ = randomRun.run()
+            return randomRun.cluster.counts
         }
         #expect(runs[0] == runs[1])
     }

@@ -40,15 +40,16 @@ struct ReopenedDatabaseTests {
         return cluster.firstViolation
     }
 
-    private func broken(flaws: SimulatedMember.Flaws) -> [RuleViolation] {
+    /// Tries every combination of the two times from 100 to 190 ms, in steps of one disk operation.
+    private func violations(flaws: SimulatedMember.Flaws) -> [RuleViolation] {
         stride(from: 100, to: 200, by: 10).flatMap { kill in
             stride(from: 100, to: 200, by: 10).compactMap { run(killAfter: kill, powerFailsAfter: $0, flaws: flaws) }
         }
     }
 
     @Test("no combination of a kill and a power failure loses the database")
-    func synced() { #expect(broken(flaws: []).isEmpty) }
+    func synced() { #expect(violations(flaws: []).isEmpty) }
 
     @Test("without the sync at the start, some combination does")
-    func unsynced() { #expect(!broken(flaws: .reopensDatabaseUnsynced).isEmpty) }
+    func unsynced() { #expect(!violations(flaws: .reopensDatabaseUnsynced).isEmpty) }
 }

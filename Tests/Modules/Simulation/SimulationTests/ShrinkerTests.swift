@@ -10,12 +10,12 @@ struct ShrinkerTests {
         steps.contains(7) && steps.contains(60) && steps.contains(20) == steps.contains(45) ? steps : nil
     }
 
-    @Test("stretches leave the steps that cannot be deleted with their neighbours")
+    @Test("removing chunks keeps the steps that cannot be deleted with their neighbors")
     func stretches() {
         #expect(shrinker.removingChunks(Array(0..<100), [(8, 4), (1, 1)]) == [7, 20, 45, 60])
     }
 
-    @Test("two distant steps are deleted together, and a smallest run stays")
+    @Test("two distant steps are deleted together, and a minimal run can't be shrunk")
     func pairs() {
         #expect(shrinker.removingPair([7, 20, 33, 45, 60]) == [7, 33, 60])
         #expect(shrinker.removingPair([7, 60]) == nil)

@@ -11,7 +11,7 @@ import Testing
 @Suite("Simulated disk")
 struct SimulatedDiskTests {
     /// Creates a disk with the empty file "a", whose name is durable.
-    private func make(
+    private func makeDisk(
         seed: UInt64 = 1, _ settings: SimulatedDisk.Settings = .init()
     ) throws -> (disk: SimulatedDisk, file: SimulatedFile) {
         let disk = SimulatedDisk(settings, random: RandomGenerator(seed: seed))
@@ -25,13 +25,14 @@ struct SimulatedDiskTests {
         try withExtendedLifetime(bytes) { try file.write(bytes.view, at: offset) }
     }
 
-    private func text(_ disk: SimulatedDisk, _ path: String = "a") throws -> [UInt8] {
+    /// Returns a file's contents.
+    private func readFile(_ disk: SimulatedDisk, _ path: String = "a") throws -> [UInt8] {
         try disk.contents(of: path, limit: 1 << 30).array
     }
 
     /// Returns the first byte of each sector as text, with a dot for zero.
     private func sectors(_ disk: SimulatedDisk, _ path: String = "a") throws -> String {
-        let bytes = try text(disk, path)
+        let bytes = try readFile(disk, path)
         return String(
             decoding: stride(from: 0, to: bytes.count, by: 512).map { bytes[$0] == 0 ? UInt8(ascii: ".") : bytes[$0] },
             as: UTF8.self)
@@ -41,7 +42,7 @@ struct SimulatedDiskTests {
 
     @Test("a crash loses unsynced data, but not synced data")
     func losesUnsynced() throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         var random = RandomGenerator(seed: 2)
         try write(file, "s", 1024, at: 0)
         try file.syncData()
@@ -59,31 +60,31 @@ struct SimulatedDiskTests {
 
     @Test("after a kill everything can be read, and the next power failure may still take what was not synced")
     func kill() throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         var random = RandomGenerator(seed: 2)
         try write(file, "s", 1024, at: 0)
         try file.syncData()
         try write(file, "u", 512, at: 512)
         _ = try disk.open("b", .creatingNew)
-        let left = disk.afterCrash(.killed, random: &random)
-        #expect(try sectors(left) == "su" && left.list("/") == ["a", "b"])
-        #expect(left.unsyncedBytes == 512 && left.unsyncedDirectoryChanges == 1)
-        let lost = left.afterCrash(.synced, random: &random)
+        let recovered = disk.afterCrash(.killed, random: &random)
+        #expect(try sectors(recovered) == "su" && recovered.list("/") == ["a", "b"])
+        #expect(recovered.unsyncedBytes == 512 && recovered.unsyncedDirectoryChanges == 1)
+        let lost = recovered.afterCrash(.synced, random: &random)
         #expect(try sectors(lost) == "ss" && lost.list("/") == ["a"])
         // The next process writes more, syncs all of it, and it is safe. Nothing of this reaches the first disk
         // (Simulation-D3).
-        let again = try left.open("a", .writing)
-        try write(again, "n", 512, at: 1024)
-        try again.syncData()
-        try left.syncDirectory("/")
-        let kept = left.afterCrash(.synced, random: &random)
+        let reopened = try recovered.open("a", .writing)
+        try write(reopened, "n", 512, at: 1024)
+        try reopened.syncData()
+        try recovered.syncDirectory("/")
+        let kept = recovered.afterCrash(.synced, random: &random)
         #expect(try sectors(kept) == "sun" && kept.list("/") == ["a", "b"])
         #expect(try sectors(disk) == "su" && sectors(disk.afterCrash(.synced, random: &random)) == "ss")
     }
 
     @Test("a crash can keep any subset of the unsynced sectors, and older versions of a sector")
     func keepsAnySubset() throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         try write(file, "-", 4 * 512, at: 0)
         try file.syncData()
         try write(file, "A", 512, at: 0)
@@ -109,12 +110,12 @@ struct SimulatedDiskTests {
         for atomic in [true, false] {
             var settings = SimulatedDisk.Settings()
             settings.sectorsAreAtomic = atomic
-            let (disk, file) = try make(seed: 1, settings)
+            let (disk, file) = try makeDisk(seed: 1, settings)
             try write(file, "w", 2000, at: 100)
             var lengths: Set<Int> = []
             for seed in 0..<400 {
                 var random = RandomGenerator(seed: UInt64(seed))
-                lengths.insert(try text(disk.afterCrash(.inOrder, random: &random)).count)
+                lengths.insert(try readFile(disk.afterCrash(.inOrder, random: &random)).count)
             }
             if atomic {
                 #expect(lengths == [0, 512, 1024, 1536, 2048, 2100])
@@ -126,7 +127,7 @@ struct SimulatedDiskTests {
 
     @Test("a crash can keep exactly the first n unsynced bytes of all files")
     func firstBytes() throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         let other = try disk.open("b", .creatingNew)
         try disk.syncDirectory("/")
         try write(file, "a", 3, at: 0)
@@ -134,9 +135,9 @@ struct SimulatedDiskTests {
         try write(file, "c", 2, at: 3)
         let states = try (0...8).map { count in
             var random = RandomGenerator(seed: 0)
-            let left = disk.afterCrash(.firstBytes(count), random: &random)
-            return String(decoding: try text(left, "a"), as: UTF8.self) + "|"
-                + String(decoding: try text(left, "b"), as: UTF8.self)
+            let recovered = disk.afterCrash(.firstBytes(count), random: &random)
+            return String(decoding: try readFile(recovered, "a"), as: UTF8.self) + "|"
+                + String(decoding: try readFile(recovered, "b"), as: UTF8.self)
         }
         #expect(states == ["|", "a|", "aa|", "aaa|", "aaa|b", "aaa|bb", "aaac|bb", "aaacc|bb", "aaacc|bb"])
     }
@@ -150,18 +151,18 @@ struct SimulatedDiskTests {
         var seen: Set<[String]> = []
         for seed in 0..<300 {
             var random = RandomGenerator(seed: UInt64(seed))
-            let left = disk.afterCrash(.inOrder, random: &random)
-            let names = try left.list("/")
+            let recovered = disk.afterCrash(.inOrder, random: &random)
+            let names = try recovered.list("/")
             seen.insert(names)
             // If a file exists, the data of all earlier files must be complete.
-            for name in names.dropLast() { #expect(try !text(left, name).isEmpty) }
+            for name in names.dropLast() { #expect(try !readFile(recovered, name).isEmpty) }
         }
         #expect(seen == [[], ["a"], ["a", "b"], ["a", "b", "c"]])
     }
 
     @Test("a crash can undo a truncation, and lose writes after it")
     func cuts() throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         try write(file, "x", 2048, at: 0)
         try file.syncData()
         try file.truncate(to: 512)
@@ -193,7 +194,7 @@ struct SimulatedDiskTests {
         try disk.syncDirectory("/")
         #expect(try disk.afterCrash(.synced, random: &random).list("d") == [])
         try disk.syncDirectory("d")
-        #expect(try text(disk.afterCrash(.synced, random: &random), "d/a").count == 10)
+        #expect(try readFile(disk.afterCrash(.synced, random: &random), "d/a").count == 10)
         try disk.remove("d/a")
         #expect(try disk.afterCrash(.synced, random: &random).list("d") == ["a"], "a removal can be undone")
         try disk.syncDirectory("d")
@@ -203,7 +204,7 @@ struct SimulatedDiskTests {
 
     @Test("a rename is atomic", arguments: [false, true])
     func renameIsAtomic(acrossDirectories: Bool) throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         try write(file, "o", 1, at: 0)
         try file.sync()
         try disk.createDirectory("d", permissions: .privateDirectory)
@@ -216,18 +217,19 @@ struct SimulatedDiskTests {
         var seen: Set<String> = []
         for seed in 0..<100 {
             var random = RandomGenerator(seed: UInt64(seed))
-            let left = disk.afterCrash(.anySectors, random: &random)
-            let there =
-                try left.status(of: target) != nil ? String(decoding: try text(left, target), as: UTF8.self) : "-"
-            seen.insert(there + (try left.status(of: "tmp") == nil ? "" : " and tmp"))
+            let recovered = disk.afterCrash(.anySectors, random: &random)
+            let targetContents =
+                try recovered.status(of: target) != nil
+                ? String(decoding: try readFile(recovered, target), as: UTF8.self) : "-"
+            seen.insert(targetContents + (try recovered.status(of: "tmp") == nil ? "" : " and tmp"))
         }
         #expect(seen == (acrossDirectories ? ["- and tmp", "n"] : ["o and tmp", "n"]))
         // If a file was renamed into another directory, syncing either directory makes the rename durable.
         try disk.syncDirectory(acrossDirectories ? "d" : "/")
         var random = RandomGenerator(seed: 0)
-        let left = disk.afterCrash(.synced, random: &random)
-        #expect(try text(left, target) == Array("n".utf8))
-        #expect(try left.status(of: "tmp") == nil)
+        let recovered = disk.afterCrash(.synced, random: &random)
+        #expect(try readFile(recovered, target) == Array("n".utf8))
+        #expect(try recovered.status(of: "tmp") == nil)
     }
 
     // MARK: Errors
@@ -236,7 +238,7 @@ struct SimulatedDiskTests {
     func fills() throws {
         var settings = SimulatedDisk.Settings()
         settings.capacityBytes = 10_000
-        var (disk, file): (SimulatedDisk, SimulatedFile?) = try make(seed: 1, settings)
+        var (disk, file): (SimulatedDisk, SimulatedFile?) = try makeDisk(seed: 1, settings)
         try write(#require(file), "x", 6000, at: 0)
         let error = #expect(throws: DiskError.self) { try write(#require(file), "y", 6000, at: 6000) }
         #expect(error?.kind == .noSpace)
@@ -249,6 +251,7 @@ struct SimulatedDiskTests {
         try disk.open("b", .writing).preallocate(9000)
         try disk.remove("a")
         #expect(throws: DiskError.self) { try disk.open("b", .writing).preallocate(9001) }
+
         file = nil
         try disk.syncDirectory("/")
         try disk.open("b", .writing).preallocate(10_000)
@@ -257,7 +260,7 @@ struct SimulatedDiskTests {
 
     @Test("a requested error occurs once, at the requested operation", arguments: DiskOperation.allCases)
     func errors(operation: DiskOperation) throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         try write(file, "x", 1, at: 0)
         func attempt(_ number: Int) throws {
             var buffer = ByteBuffer()
@@ -290,7 +293,7 @@ struct SimulatedDiskTests {
 
     @Test("random errors have the requested frequency")
     func errorsByChance() throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         disk.settings.errorsPerMille = [.write: 100]
         var failures = 0
         for _ in 0..<2000 {
@@ -304,7 +307,7 @@ struct SimulatedDiskTests {
     func failedSync() throws {
         var lost = 0
         for seed in 0..<50 {
-            let (disk, file) = try make(seed: UInt64(seed))
+            let (disk, file) = try makeDisk(seed: UInt64(seed))
             try write(file, "x", 8 * 512, at: 0)
             disk.fail(DiskFault(.sync))
             #expect(throws: DiskError.self) { try file.syncData() }
@@ -318,26 +321,26 @@ struct SimulatedDiskTests {
 
     @Test("a flipped bit changes one byte, before and after a crash")
     func flipsBits() throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         try write(file, "x", 2000, at: 0)
         try file.syncData()
         var random = RandomGenerator(seed: 0)
         let before = disk.afterCrash(.synced, random: &random)
         let offset = try disk.flipRandomBit(of: "a")
-        for (left, what) in [(disk, "now"), (disk.afterCrash(.synced, random: &random), "after the crash")] {
-            let bytes = try text(left)
+        for (recovered, what) in [(disk, "now"), (disk.afterCrash(.synced, random: &random), "after the crash")] {
+            let bytes = try readFile(recovered)
             let changed = bytes.indices.filter { bytes[$0] != UInt8(ascii: "x") }
             #expect(changed == [offset], "\(what)")
             #expect((bytes[offset] ^ UInt8(ascii: "x")).nonzeroBitCount == 1)
         }
-        #expect(try text(before).allSatisfy { $0 == UInt8(ascii: "x") }, "an earlier crash has its own bytes (D3)")
+        #expect(try readFile(before).allSatisfy { $0 == UInt8(ascii: "x") }, "an earlier crash has its own bytes (D3)")
     }
 
     // MARK: The crash itself
 
     @Test("after the crash, all operations fail")
     func stops() throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         let before = disk.crashPoints.total
         disk.crashAt(point: before + 3)
         try write(file, "1", 512, at: 0)
@@ -347,16 +350,16 @@ struct SimulatedDiskTests {
         #expect(throws: DiskError(.open, "b", .crashed)) { try disk.open("b", .creatingNew) }
         #expect(disk.crashPoints.total == before + 3)
         var random = RandomGenerator(seed: 0)
-        let left = disk.afterCrash(.synced, random: &random)
-        #expect(try sectors(left) == "1")
+        let recovered = disk.afterCrash(.synced, random: &random)
+        #expect(try sectors(recovered) == "1")
         // After the restart, the disk works again, and there are no locks.
-        #expect(try left.open("a", .writing).tryLock(.openFileDescription))
-        try left.open("a", .writing).syncData()
+        #expect(try recovered.open("a", .writing).tryLock(.openFileDescription))
+        try recovered.open("a", .writing).syncData()
     }
 
     @Test("crash points are counted by kind")
     func countsCrashPoints() throws {
-        let (disk, file) = try make()
+        let (disk, file) = try makeDisk()
         try write(file, "x", 1, at: 0)
         try write(file, "x", 1, at: 0)
         try file.syncData()
@@ -376,12 +379,12 @@ struct SimulatedDiskTests {
     func writesBack() throws {
         var settings = SimulatedDisk.Settings()
         settings.unsyncedLimitBytes = 1000
-        let (disk, file) = try make(seed: 1, settings)
+        let (disk, file) = try makeDisk(seed: 1, settings)
         try write(file, "x", 900, at: 0)
         var random = RandomGenerator(seed: 0)
-        #expect(try text(disk.afterCrash(.synced, random: &random)).count == 0)
+        #expect(try readFile(disk.afterCrash(.synced, random: &random)).count == 0)
         try write(file, "x", 200, at: 900)
-        #expect(try text(disk.afterCrash(.synced, random: &random)).count == 1100)
+        #expect(try readFile(disk.afterCrash(.synced, random: &random)).count == 1100)
     }
 
     // MARK: Random operations
@@ -390,7 +393,7 @@ struct SimulatedDiskTests {
     private struct SyncedContent {
         var bytes: [UInt8] = []
         var touched: Set<Int> = []
-        var wasCut = false
+        var wasTruncated = false
     }
 
     /// Performs random operations. Returns the disk and the durable data.
@@ -407,11 +410,11 @@ struct SimulatedDiskTests {
                 let size = random.roll(6000)
                 try file.truncate(to: size)
                 contents[file.path]?.touched.formUnion((size / 512)..<20)
-                contents[file.path]?.wasCut = true
+                contents[file.path]?.wasTruncated = true
             case 1: try file.preallocate(random.roll(6000))
             case 2...3:
                 try file.syncData()
-                contents[file.path] = SyncedContent(bytes: try text(disk, file.path))
+                contents[file.path] = SyncedContent(bytes: try readFile(disk, file.path))
             default:
                 let count = 1 + random.roll(1500)
                 let offset = random.roll(5000)
@@ -425,16 +428,16 @@ struct SimulatedDiskTests {
     @Test("data that were not changed after a sync survive every crash", arguments: 0..<100)
     func keepsSyncedData(seed: UInt64) throws {
         let (disk, contents) = try randomRun(seed: seed)
-        for survival in CrashMode.all + [.firstBytes(Int(seed) * 37)] {
+        for mode in CrashMode.all + [.firstBytes(Int(seed) * 37)] {
             var random = RandomGenerator(seed: seed)
-            let left = disk.afterCrash(survival, random: &random)
+            let recovered = disk.afterCrash(mode, random: &random)
             for (path, content) in contents {
-                let bytes = try text(left, path)
-                if !content.wasCut { #expect(bytes.count >= content.bytes.count, "\(path), \(survival)") }
+                let bytes = try readFile(recovered, path)
+                if !content.wasTruncated { #expect(bytes.count >= content.bytes.count, "\(path), \(mode)") }
                 for offset in content.bytes.indices
                 where offset < bytes.count && !content.touched.contains(offset / 512) {
                     guard bytes[offset] != content.bytes[offset] else { continue }
-                    Issue.record("byte \(offset) of \(path) is not what was synced, \(survival)")
+                    Issue.record("byte \(offset) of \(path) is not what was synced, \(mode)")
                     return
                 }
             }
@@ -445,13 +448,13 @@ struct SimulatedDiskTests {
     func deterministic(seed: UInt64) throws {
         let runs = try (0..<2).map { _ in try randomRun(seed: seed).disk }
         #expect(runs[0].journal == runs[1].journal)
-        for survival in CrashMode.all {
-            let left = try runs.map { disk in
+        for mode in CrashMode.all {
+            let recovered = try runs.map { disk in
                 var random = RandomGenerator(seed: seed &+ 1)
-                let after = disk.afterCrash(survival, random: &random)
-                return try after.list("/").map { [$0: try text(after, $0)] }
+                let after = disk.afterCrash(mode, random: &random)
+                return try after.list("/").map { [$0: try readFile(after, $0)] }
             }
-            #expect(left[0] == left[1], "\(survival)")
+            #expect(recovered[0] == recovered[1], "\(mode)")
         }
         #expect(try randomRun(seed: seed + 1000).disk.journal != runs[0].journal)
     }
@@ -464,7 +467,7 @@ struct SimulatedDiskTests {
         let rounds = full ? 400_000 : 4_000
         var settings = SimulatedDisk.Settings()
         settings.keepsJournal = false
-        let (disk, file) = try make(seed: 1, settings)
+        let (disk, file) = try makeDisk(seed: 1, settings)
         try file.preallocate(64_000_000)
         let bytes = ByteSlice([UInt8](repeating: 7, count: 512))
         let elapsed = try ContinuousClock().measure {
@@ -484,8 +487,8 @@ struct SimulatedDiskTests {
         let crashes = try ContinuousClock().measure {
             for number in 0..<(full ? 2_000 : 20) {
                 try write(small, "c", 512, at: number % 100 * 512)
-                let left = disk.afterCrash(.anySectors, random: &random)
-                recoveries += try left.open("b", .reading).size() > 0 ? 1 : 0
+                let recovered = disk.afterCrash(.anySectors, random: &random)
+                recoveries += try recovered.open("b", .reading).size() > 0 ? 1 : 0
             }
         }
         #expect(disk.crashPoints.total > rounds && recoveries > 0)

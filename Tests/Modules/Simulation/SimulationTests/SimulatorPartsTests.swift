@@ -29,6 +29,7 @@ struct SimulatorPartsTests {
     func eventQueue(seed: UInt64) {
         var random = RandomGenerator(seed: seed)
         var eventQueue = EventQueue<Int>()
+
         var times: [Int] = []
         for number in 0..<500 {
             let delay = random.roll(50)
@@ -66,20 +67,23 @@ struct SimulatorPartsTests {
             dropPerMille: 100, doublePerMille: 100, delay: 1...10, latePerMille: 100, lateDelay: 100...200)
         var network = Network(conditions: rough, random: RandomGenerator(seed: 3))
         var dropped = 0
-        var doubled = 0
+        var duplicated = 0
         var late = 0
-        var overtaken = 0
-        var latest = 0
+        var reordered = 0
+        var latestArrival = 0
+
         for number in 0..<10_000 {
             let delays = network.send(over: Link(from: 1, to: 2))
             if delays.isEmpty { dropped += 1 }
-            if delays.count == 2 { doubled += 1 }
+            if delays.count == 2 { duplicated += 1 }
             late += delays.filter { $0 >= 100 }.count
             guard delays.count == 1 else { continue }
-            if number + delays[0] < latest { overtaken += 1 }
-            latest = max(latest, number + delays[0])
+            if number + delays[0] < latestArrival { reordered += 1 }
+            latestArrival = max(latestArrival, number + delays[0])
         }
-        #expect((800...1200).contains(dropped) && (700...1200).contains(doubled))
-        #expect((700...1300).contains(late) && overtaken > 1000)
+
+        // Each fault has a 10% probability, so we expect about 1,000 of each.
+        #expect((800...1200).contains(dropped) && (700...1200).contains(duplicated))
+        #expect((700...1300).contains(late) && reordered > 1000)
     }
 }

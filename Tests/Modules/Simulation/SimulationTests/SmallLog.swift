@@ -35,13 +35,15 @@ struct SmallLog<D: Disk> {
     private let without: OmittedStep?
     private(set) var records: [ByteSlice] = []
     private static var directory: String { "log" }
+    /// The size of a record's length and checksum.
+    private static var headerSize: Int { 8 }
 
     /// Opens the log, or creates an empty one.
     init(_ disk: D, without: OmittedStep? = nil) throws(DiskError) {
         self.disk = disk
         self.without = without
-        let made = try disk.status(of: Self.directory) == nil
-        if made { try disk.createDirectories(Self.directory) }
+        let isNew = try disk.status(of: Self.directory) == nil
+        if isNew { try disk.createDirectories(Self.directory) }
         let names = try disk.list(Self.directory).filter { $0.hasSuffix(".log") }
         let name = names.last ?? "0.log"
         file = try disk.open(joinPath(Self.directory, name), .creatingIfMissing)
@@ -55,14 +57,14 @@ struct SmallLog<D: Disk> {
         var buffer = ByteBuffer()
         _ = try file.read(file.size(), at: 0, into: &buffer)
         let bytes = buffer.view
-        while bytes.count - end >= 8 {
+        while bytes.count - end >= Self.headerSize {
             let length = Int(bytes.littleEndian(at: end, as: UInt32.self))
-            guard length > 0, bytes.count - end - 8 >= length else { break }
-            let text = bytes[(end + 8)..<(end + 8 + length)]
-            let stored: UInt32 = bytes.littleEndian(at: end + 4)
-            guard without == .checksum || CRC32C.checksum(text) == stored else { break }
+            guard length > 0, bytes.count - end - Self.headerSize >= length else { break }
+            let text = bytes[(end + Self.headerSize)..<(end + Self.headerSize + length)]
+            let storedChecksum: UInt32 = bytes.littleEndian(at: end + 4)
+            guard without == .checksum || CRC32C.checksum(text) == storedChecksum else { break }
             records.append(ByteSlice(copying: text))
-            end += 8 + length
+            end += Self.headerSize + length
         }
         // A torn write may follow the last complete record. Remove it, so that it is never read as a record.
         try file.truncate(to: end)
@@ -97,6 +99,7 @@ struct SmallLog<D: Disk> {
         var buffer = ByteBuffer()
         for record in records { Self.frame(record, into: &buffer) }
         let old = file.path
+
         let name = "\(records.count + 1_000_000).log"
         let temporary = try disk.open(joinPath(Self.directory, "new"), .replacing)
         try temporary.write(buffer.view, at: 0)

@@ -30,58 +30,60 @@ struct SmallLogCrashTests {
     private func crashEverywhere(_ seed: UInt64, without: OmittedStep?, failingSync: Bool = false) -> Report {
         var random = RandomGenerator(seed: seed)
         var report = Report()
-        let promise = ExpectedRecords()
+        let written = ExpectedRecords()
         // Checksums protect against sectors that were partly written, so the disk may produce them here.
         var settings = SimulatedDisk.Settings()
         settings.sectorsAreAtomic = false
         let disk = SimulatedDisk(settings, random: random.fork("disk"))
-        var survivalRandom = random.fork("survival")
+        var crashRandom = random.fork("survival")
+
         disk.atCrashPoint = { [unowned disk] point in
-            for survival in CrashMode.all {
-                let left = disk.afterCrash(survival, random: &survivalRandom)
+            for mode in CrashMode.all {
+                let crashedDisk = disk.afterCrash(mode, random: &crashRandom)
                 report.recoveries += 1
-                if let loss = Self.findLoss(left, promise, without) {
-                    report.losses.append("\(loss), at \(point), survival \(survival)")
+                if let loss = Self.findLoss(crashedDisk, written, without) {
+                    report.losses.append("\(loss), at \(point), survival \(mode)")
                 }
             }
         }
         do {
             var log = try SmallLog(disk, without: without)
             if failingSync { disk.fail(DiskFault(.sync, after: 7)) }
+
             for number in 0..<40 {
                 let text = ByteSlice([UInt8](repeating: UInt8(33 + number), count: 1 + random.roll(1500)))
-                promise.pending = text
+                written.pending = text
                 try log.append(text)
-                promise.acknowledged.append(text)
-                promise.pending = nil
+                written.acknowledged.append(text)
+                written.pending = nil
                 if number % 13 == 12 { try log.moveToNewFile() }
             }
         } catch {
             // The log must stop after a failed sync. The last crash is checked below.
         }
         disk.atCrashPoint = nil
-        for survival in CrashMode.all {
-            let left = disk.afterCrash(survival, random: &survivalRandom)
+        for mode in CrashMode.all {
+            let crashedDisk = disk.afterCrash(mode, random: &crashRandom)
             report.recoveries += 1
-            if let loss = Self.findLoss(left, promise, without) {
-                report.losses.append("\(loss), at the end, \(survival)")
+            if let loss = Self.findLoss(crashedDisk, written, without) {
+                report.losses.append("\(loss), at the end, \(mode)")
             }
         }
         report.crashPoints = disk.crashPoints
         return report
     }
 
-    /// Returns an error in the log after a crash, or nil.
-    private static func findLoss(_ disk: SimulatedDisk, _ promise: ExpectedRecords, _ without: OmittedStep?) -> String?
+    /// Reopens the log after a crash. Describes any missing or unexpected record, or returns nil if all is well.
+    private static func findLoss(_ disk: SimulatedDisk, _ written: ExpectedRecords, _ without: OmittedStep?) -> String?
     {
         do {
             let log = try SmallLog(disk, without: without)
-            let expected = promise.acknowledged
+            let expected = written.acknowledged
             guard log.records.count >= expected.count, Array(log.records.prefix(expected.count)) == expected else {
                 return "\(log.records.count) records are left of \(expected.count)"
             }
             let extra = log.records.dropFirst(expected.count)
-            return extra.isEmpty || Array(extra) == [promise.pending] ? nil : "an unexpected record"
+            return extra.isEmpty || Array(extra) == [written.pending] ? nil : "an unexpected record"
         } catch {
             return "\(error)"
         }
@@ -102,6 +104,7 @@ struct SmallLogCrashTests {
     func failingSync(seed: UInt64) {
         let report = crashEverywhere(seed, without: nil, failingSync: true)
         #expect(report.losses.isEmpty, "\(report.losses.prefix(3))")
+
         #expect(report.crashPoints[.write] < 12, "the log continued after a failed sync")
     }
 

@@ -27,6 +27,7 @@ struct SnapshotStallTests {
         for round in 0..<30 {
             cluster.run(for: 25)
             cluster.put(at: 1, key: "k", value: "\(round)" + padding)
+
             if round >= 6 { cluster.start(3) }
         }
         return cluster.firstViolation

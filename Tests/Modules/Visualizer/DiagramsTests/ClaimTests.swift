@@ -20,14 +20,16 @@ import TraceModel
 struct ClaimTests {
     private static let seeds = UInt64(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 5
 
-    @Test("every statement of every picture of a random run is true", .needsOptimizer, arguments: 1...seeds)
+    @Test("every statement of every diagram of a random run is true", .needsOptimizer, arguments: 1...seeds)
     func random(seed: UInt64) throws {
         let run = ObservedRun(seed: seed)
         var counts: [String: Int] = [:]
-        for part in 0...2 {
-            let isWhole = part == 0
+
+        // Check the complete traces first, then two differently truncated copies.
+        for variant in 0...2 {
+            let isComplete = variant == 0
             let history = ScenarioCache.history(
-                isWhole ? run.records : run.cutTraces(seed: seed * 10 + UInt64(part)), isComplete: false)
+                isComplete ? run.records : run.truncatedTraces(seed: seed * 10 + UInt64(variant)), isComplete: false)
             let checker = ClaimChecker(run: run, history: history)
             for (kind, filter) in Self.choices(history, seed: seed) {
                 var request = DiagramRequest(history)
@@ -35,12 +37,14 @@ struct ClaimTests {
                 guard let diagram = try? kind.draw(request, width: 100) else { continue }
                 for claim in diagram.claims {
                     counts[ClaimChecker.name(of: claim), default: 0] += 1
+
                     // The values in an `#expect` would fill megabytes.
                     if checker.isTrue(claim) { continue }
-                    Issue.record("\(kind) of \(isWhole ? "complete" : "cut") traces \(part): \(claim)")
+                    Issue.record("\(kind) of \(isComplete ? "complete" : "cut") traces \(variant): \(claim)")
                 }
             }
         }
+
         #expect(counts["received", default: 0] > 50 && counts["committed", default: 0] > 0, "\(counts)")
         #expect(counts["voted", default: 0] > 0 && counts["confirmed", default: 0] > 0, "\(counts)")
     }
@@ -78,15 +82,15 @@ struct ClaimTests {
 
     @Test("in complete traces, almost every message is known to be received or lost")
     func decided() {
-        var fates: [DeliveryStatus: Int] = [:]
+        var statusCounts: [DeliveryStatus: Int] = [:]
         let run = ObservedRun(seed: 3)
         let history = ScenarioCache.history(run.records, isComplete: false)
         for event in 0..<history.count {
-            if let sent = history.message(sentAt: event) { fates[sent.delivery, default: 0] += 1 }
+            if let sent = history.message(sentAt: event) { statusCounts[sent.delivery, default: 0] += 1 }
         }
-        let all = fates.values.reduce(0, +)
-        #expect(all > 1000 && fates[.lost, default: 0] > 10, "\(fates)")
-        #expect(fates[.notRecorded, default: 0] < all / 5, "\(fates)")
+        let total = statusCounts.values.reduce(0, +)
+        #expect(total > 1000 && statusCounts[.lost, default: 0] > 10, "\(statusCounts)")
+        #expect(statusCounts[.notRecorded, default: 0] < total / 5, "\(statusCounts)")
     }
 
     @Test("the comparison notices a wrong statement of each kind")
@@ -117,15 +121,16 @@ struct ClaimChecker {
     let history: CausalHistory
 
     static func name(of claim: Claim) -> String {
-        if case .message(let fate, _) = claim { return "\(fate)" }
+        if case .message(let status, _) = claim { return "\(status)" }
         return String("\(claim)".prefix { $0 != "(" })
     }
 
     func isTrue(_ claim: Claim) -> Bool {
         switch claim {
-        case .message(let fate, let event): return isTrue(fate, history.record(at: event))
+        case .message(let status, let event): return isTrue(status, history.record(at: event))
         case .committed(let index, let term, let holders, let event):
-            let now = Int(ObservedRun.moment(history.record(at: event)))
+            let now = Int(ObservedRun.millisecond(history.record(at: event)))
+
             let isDurable = holders.allSatisfy {
                 run.durable[.init(member: $0, index: index, term: term)].map { $0 <= now + 1 } == true
             }
@@ -149,16 +154,16 @@ struct ClaimChecker {
         run.voters.intersection(members).count > run.voters.count / 2
     }
 
-    private func isTrue(_ fate: DeliveryStatus, _ sending: TraceRecord) -> Bool {
-        // Pictures mark what they infer about a member without a trace. Others received what it sent. What it has received
-        // follows from what it sent later, and can be wrong.
-        if history.isInferred(sending.member) { return fate == .received || fate == .notRecorded }
-        if case .raftMessageSent(let sent) = sending.event, history.isInferred(sent.message.to), fate == .received {
+    private func isTrue(_ status: DeliveryStatus, _ sending: TraceRecord) -> Bool {
+        // Diagrams mark their guesses about a member without a trace. We only know of its messages because others
+        // received them. What it received is inferred from what it sent later, so we allow that to be wrong.
+        if history.isInferred(sending.member) { return status == .received || status == .notRecorded }
+        if case .raftMessageSent(let sent) = sending.event, history.isInferred(sent.message.to), status == .received {
             return true
         }
         let name = run.names[TraceOrigin(member: sending.member, epoch: sending.epoch)]?[sending.sequence]
         let isReceived = name.map(run.received.contains) ?? false
-        return switch fate {
+        return switch status {
         case .received: isReceived
         case .lost: !isReceived
         case .neverSent, .merged: name == nil
@@ -168,7 +173,7 @@ struct ClaimChecker {
 
     /// The states of a member around an event of another one, whose clock can differ by 50 ms in the diagrams.
     private func samples(of member: MemberID, at event: Int) -> [ObservedRun.Sample] {
-        let now = Int(ObservedRun.moment(history.record(at: event)))
+        let now = Int(ObservedRun.millisecond(history.record(at: event)))
         return (now - 50...now + 50).compactMap { run.samples.indices.contains($0) ? run.samples[$0][member] : nil }
     }
 }

@@ -11,10 +11,11 @@ import TraceModel
 @Suite("Text overlaps", .serialized)
 struct CrowdingTests {
     @Test(
-        "labels in detailed pictures cover nothing", .needsOptimizer,
+        "labels in detailed diagrams cover nothing", .needsOptimizer,
         arguments: BuiltInScenario.all.map(\.name))
     func requests(name: String) throws {
         var drawn: [DiagramKind] = []
+
         defer {
             #expect(
                 drawn.contains(.timeline) && (drawn.count > 3 || name.contains("vote") || name.hasSuffix("election")))
@@ -23,9 +24,9 @@ struct CrowdingTests {
             // There is no such diagram if the scenario has no write or read.
             guard let diagram = try? ScenarioCache.diagram(name, kind) else { continue }
             drawn.append(kind)
-            let crowding = TextOverlaps(diagram.canvas.dot)
-            #expect(crowding.onArrows == [], "\(kind)")
-            #expect(crowding.onWords == [], "\(kind)")
+            let overlaps = TextOverlaps(diagram.canvas.dot)
+            #expect(overlaps.onArrows == [], "\(kind)")
+            #expect(overlaps.onWords == [], "\(kind)")
         }
     }
 
@@ -37,8 +38,8 @@ struct CrowdingTests {
             [try DiagramKind.election.draw(request, width: 80)]
             + [DiagramKind.write, .read].compactMap { try? $0.draw(request, width: 80) }
         for diagram in diagrams {
-            let crowding = TextOverlaps(diagram.canvas.dot)
-            #expect(crowding.onArrows == [] && crowding.onWords == [], "\(diagram.canvas.title)")
+            let overlaps = TextOverlaps(diagram.canvas.dot)
+            #expect(overlaps.onArrows == [] && overlaps.onWords == [], "\(diagram.canvas.title)")
         }
     }
 
@@ -49,14 +50,14 @@ struct CrowdingTests {
         let to = canvas.mark(.ring, at: Point(200, 120), Palette.entry, classes: "message append")
         canvas.arrow(from: from, to: to, Palette.append, classes: "message append")
         canvas.text("clear", at: Point(80, 90), classes: "note")
-        var crowding = TextOverlaps(canvas.dot)
-        #expect(crowding.arrows.count == 1 && crowding.words.count == 1)
-        #expect(crowding.onArrows == [] && crowding.onWords == [])
+        var overlaps = TextOverlaps(canvas.dot)
+        #expect(overlaps.arrows.count == 1 && overlaps.words.count == 1)
+        #expect(overlaps.onArrows == [] && overlaps.onWords == [])
 
         canvas.text("struck", at: Point(80, 109), classes: "message append")
         canvas.text("clean", at: Point(84, 91), classes: "note")
-        crowding = TextOverlaps(canvas.dot)
-        #expect(crowding.onArrows == ["struck"])
-        #expect(crowding.onWords == ["clear / clean"])
+        overlaps = TextOverlaps(canvas.dot)
+        #expect(overlaps.onArrows == ["struck"])
+        #expect(overlaps.onWords == ["clear / clean"])
     }
 }

@@ -41,9 +41,9 @@ enum ScenarioCache {
 
     static func diagram(_ name: String, _ kind: DiagramKind? = nil, width: Int = 100) throws -> Diagram {
         let scenario = try #require(BuiltInScenario.named(name))
-        let own = try #require(DiagramKind(rawValue: scenario.diagram))
+        let defaultKind = try #require(DiagramKind(rawValue: scenario.diagram))
         let request = DiagramRequest(history(try records(name)), title: scenario.title)
-        return try (kind ?? own).draw(request, width: width)
+        return try (kind ?? defaultKind).draw(request, width: width)
     }
 
     static func rendered(_ canvas: Canvas, _ format: DiagramFormat) throws -> ByteBuffer {
@@ -77,7 +77,7 @@ struct DemoDiagramsTests {
         }
     }
 
-    @Test("every picture matches its golden files, also when drawn twice", arguments: names)
+    @Test("every diagram matches its golden files, also when drawn twice", arguments: names)
     func goldens(name: String) throws {
         let diagram = try ScenarioCache.diagram(name)
         try expectGolden(diagram.canvas.dot, at: ScenarioCache.golden("\(name).dot"))
@@ -97,10 +97,10 @@ struct DemoDiagramsTests {
             })
         // The crash gets the number of the first lost event, as `playground` does it.
         let lost = records[..<crash].indices.filter { records[$0].member == records[crash].member }.suffix(40)
-        var rest = records
-        rest[crash].sequence = records[lost[lost.startIndex]].sequence
-        for index in lost.reversed() { rest.remove(at: index) }
-        let history = ScenarioCache.history(rest)
+        var remaining = records
+        remaining[crash].sequence = records[lost[lost.startIndex]].sequence
+        for index in lost.reversed() { remaining.remove(at: index) }
+        let history = ScenarioCache.history(remaining)
         for kind in [DiagramKind.election, .replication, .timeline] {
             let text = try kind.draw(DiagramRequest(history), width: 200).text.plain
             #expect(text.contains("\nThe trace of n1 ends early: it was killed"), "\(text.suffix(600))")
@@ -117,10 +117,11 @@ struct DemoDiagramsTests {
         let lines = text.split(separator: "\n")
         let crash = try #require(lines.firstIndex { $0.contains("n1 crashes") }, "\(text)")
         let restart = try #require(lines.lastIndex { $0.contains("n1 starts") }, "\(text)")
+
         #expect(lines[(crash + 1)..<restart].allSatisfy { $0.dropFirst(8).hasPrefix(":") }, "\(text)")
     }
 
-    @Test("a picture that begins in the middle of an election also counts the earlier votes")
+    @Test("a diagram that begins in the middle of an election also counts the earlier votes")
     func earlierVotes() throws {
         var request = DiagramRequest(ScenarioCache.history(try ScenarioCache.records("leader-dies")))
         let history = request.history
@@ -152,7 +153,7 @@ struct DemoDiagramsTests {
     }
 
     @Test(
-        "every picture of every scenario can be drawn in every width, and no line is too long", .needsOptimizer,
+        "every diagram of every scenario can be drawn in every width, and no line is too long", .needsOptimizer,
         arguments: names)
     func widths(name: String) throws {
         for kind in [DiagramKind.election, .replication, .timeline] {
@@ -177,6 +178,7 @@ struct DemoDiagramsTests {
         #expect(reader.role == "img")
         #expect(reader.titles.first == BuiltInScenario.named(name)?.title)
         #expect((reader.descriptions.first?.count ?? 0) > 60)
+
         #expect(!reader.titles.contains { $0.hasPrefix("n") && $0.count > 2 && Int($0.dropFirst()) != nil })
         #expect(reader.classes.contains { $0.contains("note") })
         #expect(!page.contains("<!--"))
@@ -224,12 +226,12 @@ struct DemoDiagramsTests {
     func gaps() throws {
         let records = try ScenarioCache.records("leader-dies")
         for kind in Set(records.map { "\(type(of: $0.event.payload).kind.name)" }).sorted() {
-            let rest = records.filter { "\(type(of: $0.event.payload).kind.name)" != kind }
-            let history = ScenarioCache.history(rest)
+            let remaining = records.filter { "\(type(of: $0.event.payload).kind.name)" != kind }
+            let history = ScenarioCache.history(remaining)
             // Missing events at the end of a boot cannot be noticed, because no later number follows.
             let isLastOnly = records.allSatisfy { record in
                 "\(type(of: record.event.payload).kind.name)" != kind
-                    || !rest.contains {
+                    || !remaining.contains {
                         $0.member == record.member && $0.epoch == record.epoch && $0.sequence > record.sequence
                     }
             }
@@ -255,10 +257,10 @@ struct DemoDiagramsTests {
         add(.timeoutDrawn(TimeoutDrawn(ticks: 7)))
         var request = DiagramRequest(ScenarioCache.history(records))
         request.filter.showsAll = true
-        let whole = try DiagramKind.timeline.draw(request, width: 100).canvas.dot
+        let original = try DiagramKind.timeline.draw(request, width: 100).canvas.dot
         for kind in Set(records.map(EventRemoval.kind)) {
             request.history = ScenarioCache.history(EventRemoval.without(kind, records))
-            #expect(try DiagramKind.timeline.draw(request, width: 100).canvas.dot != whole, "\(kind)")
+            #expect(try DiagramKind.timeline.draw(request, width: 100).canvas.dot != original, "\(kind)")
         }
     }
 
@@ -311,7 +313,7 @@ private final class SVGReader: NSObject, XMLParserDelegate {
     ) {
         text = ""
         if name == "svg" { role = attributes["role"] }
-        if let found = attributes["class"] { classes.insert(found) }
+        if let classList = attributes["class"] { classes.insert(classList) }
     }
 
     func parser(_ parser: XMLParser, foundCharacters string: String) { text += string }

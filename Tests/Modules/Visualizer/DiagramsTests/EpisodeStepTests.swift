@@ -20,7 +20,10 @@ struct EpisodeStepTests {
         return try kind.draw(request, width: 80)
     }
 
-    private func words(_ kind: DiagramKind, _ records: [TraceRecord], _ level: DiagramLevel = .plain) throws -> String {
+    /// Draws a diagram as text, and collapses its whitespace so that patterns can span lines.
+    private func diagramText(_ kind: DiagramKind, _ records: [TraceRecord], _ level: DiagramLevel = .plain) throws
+        -> String
+    {
         try diagram(kind, records, level).text.plain.split(whereSeparator: \.isWhitespace).joined(separator: " ")
     }
 
@@ -37,7 +40,7 @@ struct EpisodeStepTests {
             ("partition n1 | n2 n3; run 5; put n1 x=1; tick 5", "waiting for a majority"),
         ])
     func longestWait(commands: String, wait: String) throws {
-        let text = try words(.write, ScenarioCache.commands(commands))
+        let text = try diagramText(.write, ScenarioCache.commands(commands))
         #expect(
             text.contains("\(wait).") && text.split(separator: "░").dropFirst().first?.contains(wait) == true, "\(text)"
         )
@@ -45,7 +48,7 @@ struct EpisodeStepTests {
 
     @Test("every row of a ladder has its time, in order, and each term is introduced once")
     func times() throws {
-        let text = try words(.write, ScenarioCache.commands("put n2 x=1; tick 1"))
+        let text = try diagramText(.write, ScenarioCache.commands("put n2 x=1; tick 1"))
         let times = text.matches(of: /(\d+) ms [│●]/).count
         let steps = try #require(text.firstMatch(of: /(\d+) n2 replied/).flatMap { Int($0.1) })
         #expect(times >= steps && text.contains(/1 0 ms .* 3 2 ms .* 9 ms │<╌+ OK/), "\(text)")
@@ -55,17 +58,19 @@ struct EpisodeStepTests {
     @Test("clocks that are minutes apart change no step and no time")
     func offsetClocks() throws {
         let records = try ScenarioCache.commands("tick 2; put n2 x=1; tick 1")
-        #expect(try words(.write, records.withClocks(apart: 80)) == words(.write, records))
+        #expect(try diagramText(.write, records.withClocks(apart: 80)) == diagramText(.write, records))
     }
 
     @Test("a disk that recovers after the client gave up is shown after that")
     func gaveUp() throws {
         var records = try ScenarioCache.commands("crash n3; disk n2 hangs; put n1 x=1; tick 4; disk n2 normal; tick 1")
         let request = try #require(records.last { RequestReceived.payload(of: $0.event) != nil })
-        let halfway = try #require(
+
+        // Replace the leader's first event more than 100 ms after the request with a cancellation.
+        let cancellation = try #require(
             records.firstIndex { $0.member == request.member && $0.time!.wall > request.time!.wall + 100_000_000 })
-        records[halfway].event = .requestCancelled(RequestCancelled(request: request.sequence))
-        let text = try words(.write, records)
+        records[cancellation].event = .requestCancelled(RequestCancelled(request: request.sequence))
+        let text = try diagramText(.write, records)
         #expect(
             text.contains(
                 /got no reply in 1\d\d ms. It took effect anyway.*gave up waiting.*disk recovered.*committed it/),
@@ -74,7 +79,7 @@ struct EpisodeStepTests {
 
     @Test("a new leader's first commit is that of its own entry, whenever the next client writes")
     func firstCommit() throws {
-        let text = try words(.election, ScenarioCache.commands("transfer n1 -> n2; tick 9; put n2 x=1; tick 1"))
+        let text = try diagramText(.election, ScenarioCache.commands("transfer n1 -> n2; tick 9; put n2 x=1; tick 1"))
         #expect(text.contains("13 ms │ first commit"), "\(text)")
     }
 
@@ -82,32 +87,32 @@ struct EpisodeStepTests {
     func observedFault() throws {
         let records = try ScenarioCache.commands(
             "crash n3; tick 2; restart n3; tick 5; pause n1; tick 25; resume n1; tick 2")
-        let text = try words(.election, records.unlabeled)
+        let text = try diagramText(.election, records.unlabeled)
         #expect(text.hasPrefix("The leader n1 stalled. n") && !text.contains("n3 crashed"), "\(text)")
     }
 
     @Test("a member that catches up after a fault that nobody injected has a repair")
     func observedAbsence() throws {
         let records = try ScenarioCache.commands("partition n3 | n1 n2; tick 3; put n1 x=1; tick 9; heal; tick 3")
-        #expect(try words(.replication, records.unlabeled).hasPrefix("n3 was out of contact. It missed 1 write."))
+        #expect(try diagramText(.replication, records.unlabeled).hasPrefix("n3 was out of contact. It missed 1 write."))
     }
 
     @Test("a write that comes after a member's return doesn't count as missed")
     func nothingMissed() throws {
         let records = try ScenarioCache.commands("crash n3; tick 2; restart n3; tick 3; put n1 x=1; tick 1")
-        #expect(try words(.replication, records).hasPrefix("`put x 1` was copied to 3 of 3 members."))
+        #expect(try diagramText(.replication, records).hasPrefix("`put x 1` was copied to 3 of 3 members."))
     }
 
     @Test("a heartbeat that was repeated after a partition has a step of its own")
     func repeatedHeartbeat() throws {
-        let text = try words(
+        let text = try diagramText(
             .read, ScenarioCache.commands("partition n1 | n2 n3; run 5; read n1 x; tick 2; heal; tick 2"))
         #expect(text.contains(/asked them.*network healed.*n1 asked again.*confirmed n1/), "\(text)")
     }
 
     @Test("a forwarded read is followed to a leader that never gets its majority")
     func unconfirmedForwardedRead() throws {
-        let text = try words(
+        let text = try diagramText(
             .read, ScenarioCache.commands("partition n1 n2 | n3 n4 n5; run 5; read n2 x; tick 24", members: 5))
         #expect(text.contains(/waiting for a majority.*n1 asked them/), "\(text)")
     }
@@ -118,29 +123,29 @@ struct EpisodeStepTests {
         let puts = (1...8).map { "put n3 y=\($0)\nrun 20\n" }.joined()
         let start = "snapshots every 5\nmembers n1 n2 n3\nelect n1\nrun 20\npartition n1 | n2 n3\nput n1 x=1\n"
         _ = try Scenario(tracingTo: trace).run(start + "tick 25\n" + puts + "tick 3\nheal\ntick 5")
-        let text = try words(.replication, trace.records)
+        let text = try diagramText(.replication, trace.records)
         #expect(text.contains(/had to discard `put x`.*installed a snapshot/), "\(text)")
     }
 
     @Test("ignoring a pre-vote isn't a silence, but not answering the new leader is")
     func ignoredPreVote() throws {
-        let marks = { (commands: String) in
+        let impairments = { (commands: String) in
             RunSummary(ScenarioCache.history(try ScenarioCache.commands(commands).unlabeled)).phases.map {
                 $0.value.members.compactMapValues(\.impairment)
             }
         }
-        #expect(try Set(marks("tick 3; crash n1; run 10; campaign n2; tick 15")) == [[:]])
-        #expect(try marks("cut n1 -> n2; cut n1 -> n3; tick 30").last == [1: .silent])
+        #expect(try Set(impairments("tick 3; crash n1; run 10; campaign n2; tick 15")) == [[:]])
+        #expect(try impairments("cut n1 -> n2; cut n1 -> n3; tick 30").last == [1: .silent])
     }
 
     @Test("a repair shows the logs before and after, and in a lecture the rejection and the retry")
     func repair() throws {
         let records = try ScenarioCache.records("follower-repair")
-        let text = try words(.replication, records, .lecture)
+        let text = try diagramText(.replication, records, .lecture)
         #expect(
             text.contains(/Before.*n1 ⋯│term 2 ┃term 2 !.*After.*rejected.*accepted.*discarded its entries 6 to 8/),
             "\(text)")
-        #expect(try !words(.replication, records).contains("rejected"))
+        #expect(try !diagramText(.replication, records).contains("rejected"))
     }
 
     @Test(

@@ -33,7 +33,7 @@ struct LayoutTests {
     }
 
     @Test(
-        "long names, markup, quotes, other scripts and control characters do not break a picture", .needsOptimizer,
+        "long names, markup, quotes, other scripts and control characters do not break a diagram", .needsOptimizer,
         arguments: [
             String(repeating: "a-very-long-name-", count: 20), "<B>&amp;\"'</TABLE>", "\\N\\G\\l\\", "ключ 鍵 🗝",
             "\u{0}\u{1}\u{7F}\r\n\t",
@@ -54,7 +54,7 @@ struct LayoutTests {
 
     @Test("one request out of many is found without following them all, and an old one by its index", .needsOptimizer)
     func many() throws {
-        let node = RecordedNode(0x8e9e_05c5_2164_694d, name: "n1", clock: .init())
+        let node = RecordedNode(SampleHistories.firstMemberID, name: "n1", clock: .init())
         for number in 0..<20_000 { node.write(.put, [("x", "\(number)")]) }
         let history = CausalHistory.of([node])
         // Following them all would take longer than the test command allows.
@@ -75,11 +75,11 @@ struct LayoutTests {
                 && Typography.decimal(-3.5, 1) == "-3.5")
     }
 
-    @Test("a shortened key fits no other key of its picture, wherever they differ", arguments: [4, 9, 16, 24])
+    @Test("a shortened key fits no other key of its diagram, wherever they differ", arguments: [4, 9, 16, 24])
     func keyNames(limit: Int) {
         let texts = ["pods", "podsets", "services/specs"].flatMap { kind in
-            ["default", "team-1", "team-2"].flatMap { space in
-                ["web", "web-1-canary-release", "web-2-canary-release"].map { "\(kind)/\(space)/\($0)" }
+            ["default", "team-1", "team-2"].flatMap { namespace in
+                ["web", "web-1-canary-release", "web-2-canary-release"].map { "\(kind)/\(namespace)/\($0)" }
             }
         }
         let keys = texts.map { ByteSlice(utf8: "/registry/" + $0) }
@@ -87,13 +87,15 @@ struct LayoutTests {
         #expect(names.prefix == "/registry/")
         for (key, text) in zip(keys, texts) {
             let parts = names.name(key, limit: limit).split(separator: "…", omittingEmptySubsequences: false)
-            let fitting = texts.filter { other in
+
+            // A name is either complete, a prefix and suffix around one ellipsis, or a middle part between two.
+            let matchingKeys = texts.filter { other in
                 parts.count == 1
                     ? other == parts[0]
                     : parts.count == 2
                         ? other.hasPrefix(parts[0]) && other.hasSuffix(parts[1]) : other.contains(parts[1])
             }
-            #expect(fitting == [text], "\(parts)")
+            #expect(matchingKeys == [text], "\(parts)")
         }
         #expect(KeyNames().name(keys[0], limit: 20) == "/registry/pods/…/web")
     }
@@ -113,9 +115,9 @@ struct LayoutTests {
         #expect(late.text.plain.contains("Votes for n3 in term 3") && !late.text.plain.contains("Votes for n1"))
         filter = Filter()
         filter.members = ["n2", "3"]
-        let two = try DiagramKind.timeline.draw(DiagramRequest(history, filter: filter), width: 100)
-        #expect(two.canvas.dot.contains("lane-n2"))
-        #expect(!two.canvas.dot.contains("lane-n1") && two.text.plain.contains("unselected events"))
+        let twoMembers = try DiagramKind.timeline.draw(DiagramRequest(history, filter: filter), width: 100)
+        #expect(twoMembers.canvas.dot.contains("lane-n2"))
+        #expect(!twoMembers.canvas.dot.contains("lane-n1") && twoMembers.text.plain.contains("unselected events"))
         filter.members = ["n9"]
         #expect(throws: DiagramError.self) {
             try DiagramKind.election.draw(DiagramRequest(history, filter: filter), width: 100)
@@ -162,9 +164,9 @@ struct LayoutTests {
 
     @Test("a leader's crash is drawn above the election that follows, although no message orders the two")
     func preferences() throws {
-        let about = try ScenarioCache.diagram("leader-dies", .election).text.plain
-        let crash = try #require(about.range(of: "n1 crashed", options: .backwards))
-        let timeout = try #require(about.range(of: "n2 asked whether it could win"))
+        let election = try ScenarioCache.diagram("leader-dies", .election).text.plain
+        let crash = try #require(election.range(of: "n1 crashed", options: .backwards))
+        let timeout = try #require(election.range(of: "n2 asked whether it could win"))
         #expect(crash.lowerBound < timeout.lowerBound)
     }
 
@@ -263,6 +265,7 @@ struct LayoutTests {
             return record
         }
         var filter = Filter()
+
         filter.request = "133"
         let timeline = try text(.timeline, ScenarioCache.history(records), filter)
         #expect(timeline.contains("forwards request 133 to the leader"))
@@ -292,7 +295,7 @@ struct LayoutTests {
         #expect(!election.contains("Votes for n1 in term 2"))
     }
 
-    @Test("a key selects the first acknowledgement of its entry by each follower, and no rejection")
+    @Test("a key selects the first acknowledgment of its entry by each follower, and no rejection")
     func acknowledgements() throws {
         let history = ScenarioCache.history(try ScenarioCache.records("follower-repair"))
         var filter = Filter()
@@ -322,6 +325,7 @@ struct LayoutTests {
         #expect(throws: DiagramError("no election step matches the filter")) { try text(.election, history, filter) }
 
         filter = Filter()
+
         filter.request = "52"
         let write = try text(.timeline, history, filter)
         #expect(write.contains("proposes request 52 as entry 2/5") && write.contains("writes x at revision 2.0"))
@@ -336,7 +340,7 @@ struct LayoutTests {
         #expect(throws: DiagramError.self, "request 204 is about x") { try text(.timeline, history, filter) }
     }
 
-    @Test("a filter that does not apply to a picture is rejected, not ignored")
+    @Test("a filter that does not apply to a diagram is rejected, not ignored")
     func rejections() {
         var all = Filter()
         var terms = Filter()

@@ -35,8 +35,9 @@ struct NodeDiagramsTests {
         }
 
         /// The number of the request to draw, or nil if the diagram chooses the right one by itself.
-        private func chosen(in history: CausalHistory) -> String? {
-            let (methods, isLast): (Set<TraceMethod>, Bool)
+        private func requestNumber(in history: CausalHistory) -> String? {
+            let methods: Set<TraceMethod>
+            let isLast: Bool
             switch self {
             case .writeCompact:
                 methods = [.compact]
@@ -61,7 +62,7 @@ struct NodeDiagramsTests {
         func draw(_ history: CausalHistory? = nil, width: Int = 100) throws -> Diagram {
             let history = try history ?? sample()
             var request = DiagramRequest(history)
-            request.filter.request = chosen(in: history)
+            request.filter.request = requestNumber(in: history)
             return try diagram.draw(request, width: width)
         }
 
@@ -81,7 +82,7 @@ struct NodeDiagramsTests {
             case .readFollower: SampleHistories.followerRead()
             case .readUnconfirmed: SampleHistories.unconfirmed()
             case .readCancelled: SampleHistories.unconfirmed(isCancelled: true)
-            case .readRefused: SampleHistories.forgotten()
+            case .readRefused: SampleHistories.compactedRead()
             case .keysExpired: SampleHistories.expired()
             case .keysEarlier: SampleHistories.earlier()
             case .readOne, .keys, .keysOfRequest: SampleHistories.keys()
@@ -91,12 +92,12 @@ struct NodeDiagramsTests {
         }
     }
 
-    @Test("DOT and text of every picture match the golden files", arguments: Kind.allCases)
+    @Test("DOT and text of every diagram match the golden files", arguments: Kind.allCases)
     func goldens(kind: Kind) throws {
         let diagram = try kind.draw()
         try expectGolden(diagram.canvas.dot, at: ScenarioCache.golden("node-\(kind.rawValue).dot"))
         try expectGolden(diagram.text.plain, at: ScenarioCache.golden("node-\(kind.rawValue).txt"))
-        #expect(try kind.draw().canvas.dot == diagram.canvas.dot, "the same history, the same picture")
+        #expect(try kind.draw().canvas.dot == diagram.canvas.dot, "the same history, the same diagram")
     }
 
     @Test("no line of text is wider than the page", arguments: [40, 60, 80, 132])
@@ -111,12 +112,13 @@ struct NodeDiagramsTests {
     @Test("clocks that differ by hours or run backwards do not change a write's latency or its breakdown")
     func clocks() throws {
         let hour: Int64 = 3_600_000_000_000
-        let usual = try Kind.writeThree.draw(SampleHistories.threeNodes(skews: [0, 0, 0]))
+        let baseline = try Kind.writeThree.draw(SampleHistories.threeNodes(skews: [0, 0, 0]))
         for skews in [[0, hour, -2 * hour], [5 * hour, -hour, 1], [-hour, 7, 9 * hour]] {
             let other = try Kind.writeThree.draw(SampleHistories.threeNodes(skews: skews))
-            #expect(other.canvas.title == usual.canvas.title)
+            #expect(other.canvas.title == baseline.canvas.title)
             #expect(
-                other.text.plain.split(separator: "to scale").last == usual.text.plain.split(separator: "to scale").last
+                other.text.plain.split(separator: "to scale").last
+                    == baseline.text.plain.split(separator: "to scale").last
             )
         }
     }
@@ -130,14 +132,14 @@ struct NodeDiagramsTests {
             let path = try #require(history.requests([.put]).last.flatMap(history.writePath))
             let start = try #require(history.time(of: path.received))
             let end = try #require(path.flushed)
-            let whole = Int64(try #require(history.time(of: end)).monotonic) - Int64(start.monotonic)
-            let fall = Waterfall(path, in: history, request.names)
-            #expect(fall.total == whole)
-            #expect(whole == expected)
+            let latency = Int64(try #require(history.time(of: end)).monotonic) - Int64(start.monotonic)
+            let waterfall = Waterfall(path, in: history, request.names)
+            #expect(waterfall.total == latency)
+            #expect(latency == expected)
         }
     }
 
-    @Test("the PNG of every picture is not blank", .needsOptimizer, arguments: Kind.allCases)
+    @Test("the PNG of every diagram is not blank", .needsOptimizer, arguments: Kind.allCases)
     func pixels(kind: Kind) throws {
         let png = try ScenarioCache.rendered(try kind.draw().canvas, .png)
         let pixels = try Pixels(png: png.view)
@@ -157,7 +159,7 @@ struct NodeDiagramsTests {
         #expect(!dot.contains("committed index 7") && !dot.contains(">OK"))
     }
 
-    @Test("if a transaction and a put are applied together, each picture shows only its own changes")
+    @Test("if a transaction and a put are applied together, each diagram shows only its own changes")
     func together() throws {
         let node = RecordedNode(7, name: "n1", clock: .init())
         node.writeTogether(txn: [("x", "1")], put: [("y", "2")])
@@ -170,7 +172,7 @@ struct NodeDiagramsTests {
         #expect(!put.contains("comparisons") && !put.contains("2.0 x") && put.contains("3.0 y"), "\(put)")
     }
 
-    @Test("a key filter selects the acknowledgement of an entry, also if the member had acknowledged another one there")
+    @Test("a key filter selects the acknowledgment of an entry, also if the member had acknowledged another one there")
     func oldLeaderReturns() throws {
         let trace = ClusterTrace()
         _ = try Scenario(tracingTo: trace).run(
@@ -215,23 +217,23 @@ struct NodeDiagramsTests {
         for kind in [Kind.writeThree, .readUnconfirmed] {
             let sample = try kind.sample()
             let records = (0..<sample.count).map { sample.record(at: $0) }
-            let own = records.filter { $0.member == 0x8e9e_05c5_2164_694d }
-            #expect(own.count < records.count)
-            let dot = try kind.draw(ScenarioCache.history(own)).canvas.dot
+            let leaderRecords = records.filter { $0.member == SampleHistories.firstMemberID }
+            #expect(leaderRecords.count < records.count)
+            let dot = try kind.draw(ScenarioCache.history(leaderRecords)).canvas.dot
             #expect(!dot.contains("×"), "\(kind)")
         }
     }
 
-    @Test("text in pictures of writes and reads does not cover arrows or other text", arguments: Kind.allCases)
+    @Test("text in diagrams of writes and reads does not cover arrows or other text", arguments: Kind.allCases)
     func crowding(kind: Kind) throws {
         guard kind.diagram == .write || kind.diagram == .read else { return }
-        let crowding = TextOverlaps(try kind.draw().canvas.dot)
-        #expect(crowding.arrows.count >= 2 && crowding.words.count >= 3)
-        #expect(crowding.onArrows == [], "\(kind)")
-        #expect(crowding.onWords == [], "\(kind)")
+        let overlaps = TextOverlaps(try kind.draw().canvas.dot)
+        #expect(overlaps.arrows.count >= 2 && overlaps.words.count >= 3)
+        #expect(overlaps.onArrows == [], "\(kind)")
+        #expect(overlaps.onWords == [], "\(kind)")
     }
 
-    @Test("long names and binary keys do not break a picture, and markup in them is shown as text")
+    @Test("long names and binary keys do not break a diagram, and markup in them is shown as text")
     func strangeKeys() throws {
         let node = RecordedNode(7, name: "a <b>name</b> & that is much longer than any lane is wide", clock: .init())
         let key = "<b>\u{0}\u{1}\"\\key&" + String(repeating: "long", count: 40)
@@ -251,7 +253,7 @@ struct NodeDiagramsTests {
         }
     }
 
-    @Test("an empty trace has no picture, and the error explains why")
+    @Test("an empty trace has no diagram, and the error explains why")
     func nothing() throws {
         let empty = HistoryLoader().finish()
         #expect(throws: DiagramError.self) { try DiagramKind.write.draw(DiagramRequest(empty), width: 80) }
@@ -278,7 +280,7 @@ struct NodeDiagramsTests {
         #expect(throws: DiagramError.self) { try DiagramKind.mvcc.draw(request, width: 100) }
     }
 
-    @Test("keys and revisions that do not fit into the picture are counted")
+    @Test("keys and revisions that do not fit into the diagram are counted")
     func counts() throws {
         let node = RecordedNode(7, name: "n1", clock: .init())
         for number in 10...25 { node.write(.put, [("k\(number)", "1")]) }
@@ -292,7 +294,7 @@ struct NodeDiagramsTests {
     func hiddenKey() throws {
         let node = RecordedNode(7, name: "n1", clock: .init())
         node.write(.put, [("x", "1")])
-        for key in ["load/1", "y"] { node.read(key, isThere: false) }
+        for key in ["load/1", "y"] { node.read(key, keyExists: false) }
         var request = DiagramRequest(CausalHistory.of([node]))
         request.filter.hiddenKeys = ["load/"]
         let text = try DiagramKind.mvcc.draw(request, width: 200).text.plain
@@ -323,6 +325,7 @@ struct NodeDiagramsTests {
         let some = try DiagramKind.mvcc.draw(request, width: 100).text.plain
         #expect(some.contains(/revision +5 +║6\n/) && !some.contains("  7.0"))
         request.filter = Filter()
+
         request.filter.request = "133"
         let one = try DiagramKind.mvcc.draw(request, width: 100).text.plain
         #expect(one.contains(/revision +7\n/) && one.contains("\ny ") && !one.contains("\nz "))

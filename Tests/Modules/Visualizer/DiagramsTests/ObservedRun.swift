@@ -54,7 +54,8 @@ final class ObservedRun {
     /// The name of each message, by the event that sent it. Messages that were not sent have none.
     private(set) var names: [TraceOrigin: [EventSequence: MessageName]] = [:]
     private var random: RandomGenerator
-    private var known: [MemberID: (durable: LogIndex, committed: LogIndex)] = [:]
+    /// Each running member's log indexes in the previous sample.
+    private var previousIndexes: [MemberID: (durable: LogIndex, committed: LogIndex)] = [:]
 
     var records: [TraceRecord] { trace.records }
 
@@ -70,14 +71,17 @@ final class ObservedRun {
             latePerMille: random.pick([0, 20]), lateDelay: 100...400)
         let cluster = trace.cluster(settings, seed: random.next())
         voters = Set(cluster.ids)
-        let start = random.roll(1000...2500)
-        let addition = random.roll(1500...3500)
+
+        // With an even seed, a learner joins. Its process may start before the leader is asked to add it.
+        let learner: MemberID = 9
+        let learnerStartTime = random.roll(1000...2500)
+        let learnerAddTime = random.roll(1500...3500)
         var nextFault = 1500
         for now in 1...milliseconds {
             cluster.run(for: 1)
-            if seed % 2 == 0, now == start, now < addition { cluster.add(9) }
-            if seed % 2 == 0, now == addition, let leader = cluster.leader, !cluster.member(leader).isPaused {
-                cluster.changeMembership(at: leader, .addLearnerNode, 9)
+            if seed % 2 == 0, now == learnerStartTime, now < learnerAddTime { cluster.add(learner) }
+            if seed % 2 == 0, now == learnerAddTime, let leader = cluster.leader, !cluster.member(leader).isPaused {
+                cluster.changeMembership(at: leader, .addLearnerNode, learner)
             }
             observe(cluster)
             if random.roll(15) == 0 {
@@ -86,9 +90,10 @@ final class ObservedRun {
             if random.roll(25) == 0 { cluster.read(at: random.pick(cluster.ids), key: "k\(random.roll(9))") }
             guard now == nextFault else { continue }
             nextFault += random.roll(200...1500)
-            disturb(cluster)
+            injectFault(cluster)
         }
         precondition(cluster.firstViolation == nil, "\(cluster.firstViolation!)")
+
         for record in records {
             guard let name = record.message else { continue }
             if case .raftMessageReceived = record.event {
@@ -99,7 +104,8 @@ final class ObservedRun {
         }
     }
 
-    private func disturb(_ cluster: Cluster) {
+    /// Injects a random fault, favoring the leader as the victim, or ends earlier faults.
+    private func injectFault(_ cluster: Cluster) {
         let victim = random.roll(2) == 0 ? cluster.leader ?? random.pick(cluster.ids) : random.pick(cluster.ids)
         switch random.roll(8) {
         case 0, 1: if cluster.member(victim).isUp { cluster.crash(victim) }
@@ -126,12 +132,13 @@ final class ObservedRun {
                     $0.configuration.voters.incoming.members + $0.configuration.learners.members
                 } ?? [])
             guard let raft = member.raft else {
-                known[id] = nil
+                previousIndexes[id] = nil
                 continue
             }
             if raft.role == .leader { leaders[raft.term] = id }
             if raft.vote != .none { votes[Vote(member: id, term: raft.term)] = raft.vote }
-            let old = known[id] ?? (.zero, .zero)
+            let old = previousIndexes[id] ?? (.zero, .zero)
+
             // A repair may have replaced entries that were durable before.
             let first = min(old.durable, raft.log.durable).rawValue
             for index in (first > 20 ? first - 20 : 0)..<raft.log.durable.rawValue {
@@ -144,7 +151,7 @@ final class ObservedRun {
                 let logIndex = LogIndex(rawValue: index + 1)
                 if let term = raft.log.term(at: logIndex) { committed[logIndex] = term }
             }
-            known[id] = (raft.log.durable, raft.log.committed)
+            previousIndexes[id] = (raft.log.durable, raft.log.committed)
         }
         samples.append(sample)
     }
@@ -152,35 +159,39 @@ final class ObservedRun {
     // MARK: - Incomplete traces
 
     /// What a reader of the files could find at the end of the run.
-    func cutTraces(seed: UInt64) -> [TraceRecord] {
+    func truncatedTraces(seed: UInt64) -> [TraceRecord] {
         var random = RandomGenerator(seed: seed)
         let end = Int64(samples.count)
+
         var spans: [MemberID: ClosedRange<Int64>] = [:]
         for member in samples.last!.keys.sorted() {
             let begin = random.roll(3) == 0 ? Int64(random.roll(samples.count / 2)) : 0
             spans[member] = begin...(end - Int64(random.pick([0, random.roll(60), random.roll(500)])))
         }
+
         // A new run writes its first event at once.
         for record in records {
             guard case .memberStarted = record.event, let span = spans[record.member] else { continue }
-            let moment = Self.moment(record)
-            if moment > span.upperBound { spans[record.member] = span.lowerBound...moment }
+            let millisecond = Self.millisecond(record)
+            if millisecond > span.upperBound { spans[record.member] = span.lowerBound...millisecond }
         }
-        let crashes = records.compactMap { record -> (origin: TraceOrigin, moment: Int64)? in
+
+        // A crash also loses the events of its last few milliseconds.
+        let crashes = records.compactMap { record -> (origin: TraceOrigin, millisecond: Int64)? in
             guard case .faultInjected(let fault) = record.event, fault.fault.isCrash else { return nil }
-            return (TraceOrigin(member: record.member, epoch: record.epoch), Self.moment(record))
+            return (TraceOrigin(member: record.member, epoch: record.epoch), Self.millisecond(record))
         }
-        let ends = Dictionary(crashes.map { ($0.origin, $0.moment) }) { first, _ in first }
-        let unwritten = Int64(random.roll(40))
+        let crashTimes = Dictionary(crashes.map { ($0.origin, $0.millisecond) }) { first, _ in first }
+        let lostMilliseconds = Int64(random.roll(40))
         var last: [TraceOrigin: EventSequence] = [:]
         return records.compactMap { record in
             let origin = TraceOrigin(member: record.member, epoch: record.epoch)
-            let moment = Self.moment(record)
-            guard spans[record.member]!.contains(moment) else { return nil }
+            let millisecond = Self.millisecond(record)
+            guard spans[record.member]!.contains(millisecond) else { return nil }
             var record = record
             if case .faultInjected(let fault) = record.event, fault.fault.isCrash {
                 record.sequence = EventSequence(rawValue: (last[origin]?.rawValue ?? record.sequence.rawValue - 1) + 1)
-            } else if let end = ends[origin], moment > end - unwritten {
+            } else if let end = crashTimes[origin], millisecond > end - lostMilliseconds {
                 return nil
             }
             last[origin] = record.sequence
@@ -189,5 +200,5 @@ final class ObservedRun {
     }
 
     /// The millisecond of an event.
-    static func moment(_ record: TraceRecord) -> Int64 { (record.time?.wall ?? 0) / 1_000_000 }
+    static func millisecond(_ record: TraceRecord) -> Int64 { (record.time?.wall ?? 0) / 1_000_000 }
 }

@@ -12,8 +12,10 @@ struct OverlappingFaultsTests {
         try ScenarioCache.commands(commands, members: members)
     }
 
-    /// What a prompt would draw, as one line.
-    private func words(_ kind: DiagramKind, _ records: [TraceRecord], _ level: DiagramLevel = .plain) throws -> String {
+    /// Draws a diagram as the prompt would, and collapses its whitespace so that patterns can span lines.
+    private func diagramText(_ kind: DiagramKind, _ records: [TraceRecord], _ level: DiagramLevel = .plain) throws
+        -> String
+    {
         var request = DiagramRequest(ScenarioCache.history(records))
         request.level = level
         request.isAtPrompt = true
@@ -22,7 +24,7 @@ struct OverlappingFaultsTests {
 
     @Test("a write that takes effect in a later term shows the quorum that committed it")
     func laterQuorum() throws {
-        let diagram = try words(
+        let diagram = try diagramText(
             .write, records("crash n2; crash n3; put n1 x=1; tick 25; restart n2; elect n1; tick 5"))
         #expect(
             diagram.contains(
@@ -32,14 +34,14 @@ struct OverlappingFaultsTests {
 
     @Test("a member that returns in time for a read isn't drawn as paused when it replies")
     func resumedBeforeReply() throws {
-        let diagram = try words(.read, records("crash n3; pause n2; run 5; read n1 x; tick 3; resume n2; tick 3"))
+        let diagram = try diagramText(.read, records("crash n3; pause n2; run 5; read n1 x; tick 3; resume n2; tick 3"))
         #expect(diagram.contains(/paused.*am I leader.*runs again.*yes.*n2 resumed/), "\(diagram)")
     }
 
     @Test("a headline doesn't call a member the leader after it has stepped down, or claim that it lasted")
     func formerLeader() throws {
         let run = try records("crash n3; tick 20; crash n2; tick 30; crash n1; tick 3")
-        #expect(try words(.election, run).contains(/^n2 crashed. n1 crashed.*n3: down/))
+        #expect(try diagramText(.election, run).contains(/^n2 crashed. n1 crashed.*n3: down/))
         var request = DiagramRequest(ScenarioCache.history(run))
         let kind = try request.choose(episode: 2, as: .election)
         #expect(try kind.draw(request, width: 80).canvas.title == "n3 crashed. n1 stayed leader for the next 2 s.")
@@ -49,17 +51,18 @@ struct OverlappingFaultsTests {
     func lostEvents() throws {
         var records = try records("tick 3; put n1 x=1; run 20; crash n2; tick 3")
         let crash = try #require(records.firstIndex { FaultInjected.payload(of: $0.event) != nil })
+
         let lost = records[..<crash].indices.filter { records[$0].member == records[crash].member }.suffix(18)
         records[crash].sequence = records[lost[lost.startIndex]].sequence
         for index in lost.reversed() { records.remove(at: index) }
-        let diagram = try words(.write, records)
+        let diagram = try diagramText(.write, records)
         #expect(diagram.contains("n2: follower") && !diagram.contains("n2 crashed"))
     }
 
-    @Test("a paused leader steps down in the picture, although another fault began during its pause")
+    @Test("a paused leader steps down in the diagram, although another fault began during its pause")
     func followUp() throws {
         let run = try records("pause n1; tick 30; crash n5; tick 3; resume n1; tick 5", members: 5)
-        let diagram = try words(.election, run)
+        let diagram = try diagramText(.election, run)
         #expect(diagram.contains("n5 crashed") && diagram.contains("n1 stepped down"))
     }
 
@@ -67,24 +70,24 @@ struct OverlappingFaultsTests {
     func ends() throws {
         let run = try records(
             "partition n5 | n1 n2 n3 n4; run 20; crash n4; run 20; restart n4; run 200; heal; tick 3", members: 5)
-        #expect(try words(.election, run).contains(/40 ms .* 240 ms .*n4 restarted.*The network healed/))
+        #expect(try diagramText(.election, run).contains(/40 ms .* 240 ms .*n4 restarted.*The network healed/))
     }
 
     @Test("one repair is one step, also in the moment of a crash")
     func sameMoment() throws {
         let run = try records("partition n3 | n1 n2; tick 5; crash n1; heal; campaign n3; tick 30")
-        #expect(try words(.election, run).ranges(of: "network healed").count == 1)
+        #expect(try diagramText(.election, run).ranges(of: "network healed").count == 1)
     }
 
     @Test("a leader that survives a short partition is drawn as isolated during it")
     func shortPartition() throws {
-        let diagram = try words(.election, records("partition n1 | n2 n3; tick 3; heal; tick 3"))
+        let diagram = try diagramText(.election, records("partition n1 | n2 n3; tick 3; heal; tick 3"))
         #expect(diagram.contains(/n1 stayed leader.*LEADER, isolated.*300 ms LEADER, rejoins/))
     }
 
     @Test("the isolated member is called cut off, and not the majority")
     func isolated() throws {
-        let diagram = try words(.write, records("partition n1 | n2 n3; run 5; put n1 x=1; tick 5"))
+        let diagram = try diagramText(.write, records("partition n1 | n2 n3; run 5; put n1 x=1; tick 5"))
         #expect(
             diagram.contains("n2: follower n3: follower") && diagram.ranges(of: "isolated").count == 1)
     }
@@ -94,32 +97,33 @@ struct OverlappingFaultsTests {
         let run = try records(
             "partition n3 | n1 n2; run 5; put n1 x=1; tick 9; crash n3; tick 1; heal; tick 9; restart n3; tick 5")
         #expect(
-            try words(.replication, run).contains(/^n3 was isolated. It missed 1 write.*Before any repair, n3 was down/)
+            try diagramText(.replication, run).contains(
+                /^n3 was isolated. It missed 1 write.*Before any repair, n3 was down/)
         )
     }
 
-    @Test("a short lack of a majority appears with its length")
+    @Test("a brief quorum loss appears with its duration")
     func briefQuorumLoss() throws {
-        let diagram = try words(.election, records("crash n2; tick 20; crash n3; run 100; restart n3; tick 20"))
+        let diagram = try diagramText(.election, records("crash n2; tick 20; crash n3; run 100; restart n3; tick 20"))
         #expect(diagram.contains("Writes were unavailable for about 100 ms."))
     }
 
     @Test("a fault that an election has overcome appears as a state")
     func earlierFault() throws {
-        let diagram = try words(.election, records("crash n1; tick 30; crash n2; tick 30"))
+        let diagram = try diagramText(.election, records("crash n1; tick 30; crash n2; tick 30"))
         #expect(diagram.contains("n1: down") && !diagram.contains("n1 crashed"))
     }
 
     @Test("a forwarded write is followed to its entry, although no member applies it")
     func forwarded() throws {
         let run = try records("partition n1 n2 | n3 n4 n5; run 5; put n2 x=1; tick 30; heal; tick 10", members: 5)
-        let diagram = try words(.write, run)
+        let diagram = try diagramText(.write, run)
         #expect(diagram.contains("It was discarded.") && diagram.contains("a copy on 2 of 5 disks"))
     }
 
-    @Test("an old leader that is still paused is introduced in the picture of a later election")
+    @Test("an old leader that is still paused is introduced in the diagram of a later election")
     func oldRival() throws {
-        let diagram = try words(
+        let diagram = try diagramText(
             .election,
             records(
                 "pause n1; tick 30; " + (2...5).map { "crash n\($0); restart n\($0); " }.joined() + "tick 30",
@@ -129,7 +133,7 @@ struct OverlappingFaultsTests {
 
     @Test("a handover that does not reach the successor is reported as failed")
     func failedTransfer() throws {
-        let diagram = try words(.election, records("partition n3 | n1 n2; run 5; transfer n1 -> n3; tick 30"))
+        let diagram = try diagramText(.election, records("partition n3 | n1 n2; run 5; transfer n1 -> n3; tick 30"))
         #expect(diagram.contains(/started handing over to n3.*A handover failed/))
     }
 
@@ -137,12 +141,13 @@ struct OverlappingFaultsTests {
     func lostResume() throws {
         let run = try records("pause n2; tick 3; resume n2; tick 3; put n1 x=1; tick 3")
         #expect(
-            try words(.write, run.filter { FaultInjected.payload(of: $0.event)?.fault != .resume }).contains("`put x"))
+            try diagramText(.write, run.filter { FaultInjected.payload(of: $0.event)?.fault != .resume }).contains(
+                "`put x"))
     }
 
     @Test("no majority is stated for an episode in which the voters changed")
     func laterChange() throws {
-        let diagram = try words(.election, records("crash n4; tick 5; change n1 -n4; tick 5", members: 4))
+        let diagram = try diagramText(.election, records("crash n4; tick 5; change n1 -n4; tick 5", members: 4))
         #expect(diagram.contains("That left 3 voters") && !diagram.contains("need a majority"))
     }
 
@@ -151,14 +156,14 @@ struct OverlappingFaultsTests {
         var run = try records("change n1 -n4; run 30", members: 4)
         let change = run.lastIndex { $0.member == run[0].member && ConfigurationChanged.payload(of: $0.event) != nil }
         run.remove(at: try #require(change))
-        #expect(try words(.election, run).hasPrefix("n4 was removed."))
+        #expect(try diagramText(.election, run).hasPrefix("n4 was removed."))
     }
 
     @Test("an entry that is discarded comes with the reason why no other member had it")
     func conflict() throws {
         let run = try records("crash n2; crash n3; put n1 x=1; tick 25; restart n2; restart n3; elect n2; tick 5")
         #expect(
-            try words(.replication, run).contains(
+            try diagramText(.replication, run).contains(
                 "added entry 5 as leader of term 2. At that time, n2 was down. n3 was down."))
     }
 
@@ -166,7 +171,9 @@ struct OverlappingFaultsTests {
     func lastStraw() throws {
         let run = try records(
             "cut n1 -> n2; cut n2 -> n1; tick 3; change n1 -n5; tick 3; pause n3; tick 60", members: 5)
-        #expect(try words(.election, run).contains(/^The network lost the link n1-n2. n3 was paused\. n. was elected/))
+        #expect(
+            try diagramText(.election, run).contains(/^The network lost the link n1-n2. n3 was paused\. n. was elected/)
+        )
     }
 
     @Test("two cuts that together isolate the leader are described as one")
@@ -174,36 +181,37 @@ struct OverlappingFaultsTests {
         // The winner must be n2, which has waited since the first cut.
         let run = try records(
             "cut n1 -> n2; cut n2 -> n1; tick 25; cut n1 -> n3; cut n3 -> n1; lose 9 prevote n3 -> n2; tick 40")
-        let diagram = try words(.election, run)
+        let diagram = try diagramText(.election, run)
         #expect(diagram.hasPrefix("The network partitioned n1 (the leader) from n2 and n3. n2 was elected"))
     }
 
     @Test("a disk that begins to hang during a pause is not dated at the end of that pause")
     func faultDuringPause() throws {
         let run = try records("pause n2; tick 3; disk n2 hangs; tick 20; resume n2; tick 1; disk n2 normal; tick 3")
-        #expect(try words(.election, run).contains(/300 ms .*n2's disk started hanging.*n2 resumed/))
+        #expect(try diagramText(.election, run).contains(/300 ms .*n2's disk started hanging.*n2 resumed/))
     }
 
     @Test("a fault that ends while a write waits for it has a step")
     func endedFault() throws {
         let run = try records("crash n3; disk n1 hangs; put n1 x=1; tick 2; disk n1 normal; tick 3")
         #expect(
-            try words(.write, run).contains(
+            try diagramText(.write, run).contains(
                 /n2 saved it.*n1's disk recovered.*n1 saved it/))
     }
 
-    @Test("a member whose disk hangs does not seem to confirm a write")
+    @Test("a member whose disk hangs does not seem to acknowledge a write")
     func noReplyFromHangingDisk() throws {
         let run = try records("disk n3 hangs; put n1 x=1; tick 3; disk n3 normal; tick 3")
-        #expect(try words(.write, run, .lecture).ranges(of: " success ").count == 1)
-        #expect(try words(.replication, run, .lecture).contains("*: not yet known to be on this disk"))
+        #expect(try diagramText(.write, run, .lecture).ranges(of: " success ").count == 1)
+        #expect(try diagramText(.replication, run, .lecture).contains("*: not yet known to be on this disk"))
     }
 
     @Test("a time without a majority is drawn, although an election came before it and none after it")
     func laterQuorumLoss() throws {
         let run = try records("crash n1; tick 30; pause n2; pause n3; tick 5; resume n2; resume n3; tick 3")
         #expect(
-            try words(.election, run).contains(/^(The leader )?n2 was paused. (The leader )?n3 was paused.*n1: down/))
+            try diagramText(.election, run).contains(
+                /^(The leader )?n2 was paused. (The leader )?n3 was paused.*n1: down/))
     }
 
     @Test("two members that return together each have a repair of their own")
@@ -211,7 +219,7 @@ struct OverlappingFaultsTests {
         let run = try records(
             "crash n4; put n1 x=1; tick 1; crash n5; put n1 x=2; tick 1; restart n4; run 5; restart n5; tick 5",
             members: 5)
-        #expect(try words(.replication, run).hasPrefix("n5 was down. It missed 1 write."))
+        #expect(try diagramText(.replication, run).hasPrefix("n5 was down. It missed 1 write."))
         var request = DiagramRequest(ScenarioCache.history(run))
         try request.choose(subject: "n4", for: .replication)
         #expect(
@@ -222,29 +230,31 @@ struct OverlappingFaultsTests {
     @Test("a request that its sender has dropped is lost, although the traces end too early to show that")
     func droppedAtTheEnd() throws {
         let run = try records("partition n3 | n1 n2; run 5; campaign n3; run 1")
-        #expect(try words(.election, run).contains("×: it did not arrive") && !words(.election, run).contains("?:"))
+        #expect(
+            try diagramText(.election, run).contains("×: it did not arrive")
+                && !diagramText(.election, run).contains("?:"))
     }
 
     @Test("an election that waited for a majority lists both faults")
     func laterFault() throws {
         let run = try records("crash n2; tick 30; pause n1; tick 5; resume n1; restart n2; tick 40", members: 2)
         #expect(
-            try words(.election, run).contains(/^n2 crashed. n1 was paused. n. was elected.*n2 restarted/))
+            try diagramText(.election, run).contains(/^n2 crashed. n1 was paused. n. was elected.*n2 restarted/))
     }
 
     @Test("an entry that was only in the memory of a crashed member is explained")
     func maybeLost() throws {
         let run = try records("crash n3; disk n2 hangs; put n1 x=1; tick 1; crash n2; tick 1")
-        #expect(try words(.replication, run).contains(/n2, down [^,]*term 2\*.*not yet known to be on this disk/))
+        #expect(try diagramText(.replication, run).contains(/n2, down [^,]*term 2\*.*not yet known to be on this disk/))
     }
 
     @Test("a removal does not end a partition, and makes no member a leader")
     func removalInPartition() throws {
         let run = try records(
             "partition n1 n2 | n3 n4 n5; run 5; put n1 x=1; tick 40; change n3 -n5; tick 40", members: 5)
-        let logs = try words(.replication, run)
+        let logs = try diagramText(.replication, run)
         #expect(logs.contains(/kept `put x`, which the newer log of n[34] lacks/), "\(logs)")
-        let election = try words(.election, run)
+        let election = try diagramText(.election, run)
         #expect(
             election.contains(/║.* removed .*║/) && !election.contains("healed"))
     }
@@ -252,45 +262,47 @@ struct OverlappingFaultsTests {
     @Test("logs are compared without calling anybody the leader if there is none")
     func lastLeader() throws {
         let run = try records("partition n3 | n1 n2; run 5; put n1 x=1; tick 3; partition n1 | n2 | n3; tick 30")
-        let diagram = try words(.replication, run)
+        let diagram = try diagramText(.replication, run)
         #expect(diagram.hasPrefix("n3 was isolated. It missed 1 write.") && !diagram.contains(", leader"))
     }
 
     @Test("an entry that its isolated leader still has is not called discarded")
     func notDiscardedYet() throws {
         let run = try records("partition n1 | n2 n3; run 5; put n1 x=1; tick 40")
-        #expect(try words(.write, run).contains("It will never take effect."))
-        #expect(try !words(.write, run).contains("discarded") && !words(.election, run).contains("discarded"))
+        #expect(try diagramText(.write, run).contains("It will never take effect."))
+        #expect(
+            try !diagramText(.write, run).contains("discarded") && !diagramText(.election, run).contains("discarded"))
     }
 
     @Test("a word that fills its column is not broken")
     func longWord() throws {
         let run = try records("crash n3; put n1 abcdefghijk=1; tick 1; restart n3; tick 5")
-        #expect(try words(.replication, run, .lecture).contains("abcdefghijk"))
+        #expect(try diagramText(.replication, run, .lecture).contains("abcdefghijk"))
     }
 
     @Test("a member that has lost one link is not called cut off")
     func oneLink() throws {
         let run = try records("cut n1 -> n3; cut n3 -> n1; run 5; put n1 x=1; tick 3; heal; tick 3")
-        #expect(try words(.replication, run).hasPrefix("n3 had no link to n1. It missed 1 write."))
-        #expect(try words(.write, run).contains("n3: no link to") && !words(.write, run).contains("isolated"))
+        #expect(try diagramText(.replication, run).hasPrefix("n3 had no link to n1. It missed 1 write."))
+        #expect(
+            try diagramText(.write, run).contains("n3: no link to") && !diagramText(.write, run).contains("isolated"))
     }
 
     @Test("a member that was removed while it was down is no longer called down")
     func removedWhileDown() throws {
         let run = try records(
             "crash n4; tick 5; change n1 -n4; tick 5; put n1 x=1; tick 3; crash n1; tick 40", members: 4)
-        #expect(try !words(.election, run).contains("n4"))
-        let lasting = try words(
+        #expect(try !diagramText(.election, run).contains("n4"))
+        let lasting = try diagramText(
             .election, records("crash n4; tick 5; change n1 -n4; tick 5; put n1 x=1; tick 3", members: 4))
         #expect(lasting.ranges(of: "down").count == 1)
     }
 
-    @Test("the faults of a removed member do not appear in later pictures, and do not seem to end")
+    @Test("the faults of a removed member do not appear in later diagrams, and do not seem to end")
     func removedWhilePartitioned() throws {
         let run = try records(
             "partition n3 | n1 n2; tick 25; change n1 -n3; tick 3; crash n3; tick 3; "
                 + "disk n1 hangs; put n1 x=1; tick 3; disk n1 normal; tick 3")
-        #expect(try !words(.write, run).contains("n3") && !words(.election, run).contains("n3"))
+        #expect(try !diagramText(.write, run).contains("n3") && !diagramText(.election, run).contains("n3"))
     }
 }

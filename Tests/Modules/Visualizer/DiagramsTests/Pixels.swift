@@ -13,21 +13,37 @@ import Bytes
 
 /// Counts of pixels in a diagram.
 struct Pixels {
+    /// A pixel with a lower alpha, out of 255, counts as transparent.
+    private static let minAlpha: UInt8 = 32
+    /// A pixel counts as white if every channel is at least this bright.
+    private static let minWhiteLevel = 250
+    /// A pixel counts as gray if its channels differ by no more than this.
+    private static let maxGraySpread = 24
+
+    /// The chunk types "IHDR" and "IDAT", read as big-endian integers.
+    private static let headerChunk = 0x4948_4452
+    private static let dataChunk = 0x4944_4154
+    private static let signatureSize = 8
+    /// A chunk's length, type and checksum take four bytes each.
+    private static let chunkOverhead = 12
+
     var width = 0
     var height = 0
     /// Pixels that are not white.
     var ink = 0
-    /// Pixels that are neither black, grey nor white.
-    var coloured = 0
+    /// Pixels that are neither black, gray nor white.
+    var colored = 0
     /// Pixels that are not white, in eight stripes from top to bottom.
     var stripes = [Int](repeating: 0, count: 8)
 
     /// Explains why the diagram counts as blank, or nil if it does not.
     var blankness: String? {
-        let all = max(1, width * height)
+        let total = max(1, width * height)
         if width < 300 || height < 150 { return "\(width) x \(height) is too small for a drawing" }
-        if ink * 200 < all { return "\(ink) of \(all) pixels have ink" }
-        if coloured * 2000 < all { return "\(coloured) of \(all) pixels have colour" }
+
+        // Diagrams are mostly white, so the bar is low: 0.5% of the pixels must have ink, and 0.05% color.
+        if ink * 200 < total { return "\(ink) of \(total) pixels have ink" }
+        if colored * 2000 < total { return "\(colored) of \(total) pixels have color" }
         // The first and last stripes may be margins.
         if let empty = stripes[1...6].firstIndex(of: 0) { return "stripe \(empty) of 8 is white" }
         return nil
@@ -35,30 +51,38 @@ struct Pixels {
 
     /// Decodes a PNG with 8 bits per channel.
     init(png: ByteView) throws {
-        func number(_ at: Int) -> Int { Int(png.bigEndian(at: at, as: UInt32.self)) }
-        var offset = 8
-        var packed: [UInt8] = []
+        func readUInt32(_ at: Int) -> Int { Int(png.bigEndian(at: at, as: UInt32.self)) }
+
+        // Walk the chunks. Each one's data starts 8 bytes in, after its length and type.
+        var offset = Self.signatureSize
+        var compressed: [UInt8] = []
         var channels = 0
-        while offset + 12 <= png.count {
-            let size = number(offset)
-            let kind = number(offset + 4)
-            if kind == 0x4948_4452 {
-                width = number(offset + 8)
-                height = number(offset + 12)
+        while offset + Self.chunkOverhead <= png.count {
+            let size = readUInt32(offset)
+            let kind = readUInt32(offset + 4)
+            if kind == Self.headerChunk {
+                // The header holds the width, the height, the bit depth and the color type. Color types 0, 2, 4 and 6
+                // are gray, RGB, gray with alpha, and RGBA.
+                width = readUInt32(offset + 8)
+                height = readUInt32(offset + 12)
                 guard png[offset + 16] == 8 else { throw PixelError(reason: "\(png[offset + 16]) bits a channel") }
                 channels = [0: 1, 2: 3, 4: 2, 6: 4][png[offset + 17]] ?? 0
-            } else if kind == 0x4944_4154 {
-                for byte in offset + 8..<offset + 8 + size { packed.append(png[byte]) }
+            } else if kind == Self.dataChunk {
+                for byte in offset + 8..<offset + 8 + size { compressed.append(png[byte]) }
             }
-            offset += 12 + size
+            offset += Self.chunkOverhead + size
         }
-        guard channels >= 3 else { throw PixelError(reason: "no colours") }
-        var unpacking = Inflater(bytes: packed)
-        let rows = try unpacking.unpack(expecting: height * (1 + width * channels))
-        count(rows, channels)
+        guard channels >= 3 else { throw PixelError(reason: "the image isn't RGB or RGBA") }
+
+        // Each decompressed row is one filter byte followed by the pixels.
+        var inflater = Inflater(bytes: compressed)
+        let rows = try inflater.inflate(expecting: height * (1 + width * channels))
+        decodeRows(rows, channels)
     }
 
-    private mutating func count(_ bytes: [UInt8], _ channels: Int) {
+    /// Reconstructs each row and counts its pixels. PNG stores a byte as its difference from a prediction, which the
+    /// row's filter computes from the same channel of neighboring pixels (RFC 2083, section 6).
+    private mutating func decodeRows(_ bytes: [UInt8], _ channels: Int) {
         let stride = width * channels
         var above = [UInt8](repeating: 0, count: stride)
         var row = above
@@ -69,19 +93,21 @@ struct Pixels {
                 let left = x >= channels ? Int(row[x - channels]) : 0
                 let up = Int(above[x])
                 let corner = x >= channels ? Int(above[x - channels]) : 0
-                let guess: Int
+                let prediction: Int
                 switch filter {
-                case 1: guess = left
-                case 2: guess = up
-                case 3: guess = (left + up) / 2
+                case 1: prediction = left
+                case 2: prediction = up
+                case 3: prediction = (left + up) / 2
                 case 4:
-                    let a = abs(up - corner)
-                    let b = abs(left - corner)
-                    let c = abs(left + up - 2 * corner)
-                    guess = a <= b && a <= c ? left : b <= c ? up : corner
-                default: guess = 0
+                    // The Paeth filter picks the neighbor closest to left + up - corner.
+                    let leftError = abs(up - corner)
+                    let upError = abs(left - corner)
+                    let cornerError = abs(left + up - 2 * corner)
+                    prediction =
+                        leftError <= upError && leftError <= cornerError ? left : upError <= cornerError ? up : corner
+                default: prediction = 0
                 }
-                row[x] = bytes[start + 1 + x] &+ UInt8(truncatingIfNeeded: guess)
+                row[x] = bytes[start + 1 + x] &+ UInt8(truncatingIfNeeded: prediction)
             }
             count(row: row, y, channels)
             swap(&row, &above)
@@ -89,19 +115,19 @@ struct Pixels {
     }
 
     private mutating func count(row: [UInt8], _ y: Int, _ channels: Int) {
-        var found = 0
+        var rowInk = 0
         for x in stride(from: 0, to: row.count, by: channels) {
-            if channels == 4, row[x + 3] < 32 { continue }
+            if channels == 4, row[x + 3] < Self.minAlpha { continue }
             let red = Int(row[x])
             let green = Int(row[x + 1])
             let blue = Int(row[x + 2])
             let low = min(red, green, blue)
             let high = max(red, green, blue)
-            if low < 250 { found += 1 }
-            if high - low > 24 { coloured += 1 }
+            if low < Self.minWhiteLevel { rowInk += 1 }
+            if high - low > Self.maxGraySpread { colored += 1 }
         }
-        ink += found
-        stripes[y * 8 / height] += found
+        ink += rowInk
+        stripes[y * 8 / height] += rowInk
     }
 }
 
@@ -113,27 +139,28 @@ private struct Inflater {
     let bytes: [UInt8]
     private var offset = 2
     private var bits: UInt32 = 0
-    private var count = 0
+    private var bitCount = 0
     private var output: [UInt8] = []
 
     init(bytes: [UInt8]) { self.bytes = bytes }
 
-    private mutating func process(_ wanted: Int) throws -> Int {
-        while count < wanted {
+    /// Reads a `width`-bit integer, least significant bit first.
+    private mutating func readBits(_ width: Int) throws -> Int {
+        while bitCount < width {
             guard offset < bytes.count else { throw PixelError(reason: "the stream ends too early") }
-            bits |= UInt32(bytes[offset]) << UInt32(count)
+            bits |= UInt32(bytes[offset]) << UInt32(bitCount)
             offset += 1
-            count += 8
+            bitCount += 8
         }
         defer {
-            bits >>= UInt32(wanted)
-            count -= wanted
+            bits >>= UInt32(width)
+            bitCount -= width
         }
-        return Int(bits & ((1 << UInt32(wanted)) - 1))
+        return Int(bits & ((1 << UInt32(width)) - 1))
     }
 
-    /// A Huffman code: the number of codes of each length, and the symbols in order.
-    private struct Code {
+    /// A canonical Huffman code, which is fully determined by each symbol's code length (3.2.2).
+    private struct HuffmanCode {
         var counts = [Int](repeating: 0, count: 16)
         var symbols: [Int] = []
         init(_ lengths: [Int]) {
@@ -143,82 +170,100 @@ private struct Inflater {
         }
     }
 
-    private mutating func symbol(_ code: Code) throws -> Int {
-        var word = 0
+    /// Reads one Huffman-coded symbol.
+    private mutating func readSymbol(_ code: HuffmanCode) throws -> Int {
+        // Codewords of the same length are consecutive numbers starting at `first`, and their symbols start at `index`.
+        // Add one bit at a time until the codeword falls in the range for its length.
+        var codeword = 0
         var first = 0
         var index = 0
         for length in 1...15 {
-            word |= try process(1)
-            if word - code.counts[length] < first { return code.symbols[index + word - first] }
+            codeword |= try readBits(1)
+            if codeword - code.counts[length] < first { return code.symbols[index + codeword - first] }
             index += code.counts[length]
             first = (first + code.counts[length]) << 1
-            word <<= 1
+            codeword <<= 1
         }
-        throw PixelError(reason: "no word of the code")
+        throw PixelError(reason: "invalid Huffman code")
     }
 
-    mutating func unpack(expecting size: Int) throws -> [UInt8] {
+    /// Decompresses all blocks. Throws unless they yield exactly `size` bytes.
+    mutating func inflate(expecting size: Int) throws -> [UInt8] {
         output.reserveCapacity(size)
         var isLast = false
         while !isLast {
-            isLast = try process(1) == 1
-            switch try process(2) {
+            // A block starts with a last-block flag and a two-bit type.
+            isLast = try readBits(1) == 1
+            switch try readBits(2) {
             case 0:
                 bits = 0
-                count = 0
+                bitCount = 0
                 let length = Int(bytes[offset]) | Int(bytes[offset + 1]) << 8
                 output += bytes[offset + 4..<offset + 4 + length]
                 offset += 4 + length
             case 1:
                 let lengths = (0..<288).map { $0 < 144 ? 8 : $0 < 256 ? 9 : $0 < 280 ? 7 : 8 }
-                try block(Code(lengths), Code([Int](repeating: 5, count: 30)))
-            case 2: try describedBlock()
-            default: throw PixelError(reason: "no such block")
+                try decodeBlock(HuffmanCode(lengths), HuffmanCode([Int](repeating: 5, count: 30)))
+            case 2: try decodeDynamicBlock()
+            default: throw PixelError(reason: "invalid block type")
             }
         }
         guard output.count == size else { throw PixelError(reason: "\(output.count) bytes, not \(size)") }
         return output
     }
 
-    private mutating func describedBlock() throws {
-        let literals = try process(5) + 257
-        let distances = try process(5) + 1
-        let words = try process(4) + 4
+    /// Decodes a block that starts by defining its own Huffman codes (3.2.7).
+    private mutating func decodeDynamicBlock() throws {
+        // The header has the sizes of three alphabets, each stored as an offset from its minimum.
+        let literals = try readBits(5) + 257
+        let distances = try readBits(5) + 1
+        let codeLengthCount = try readBits(4) + 4
+
         var lengths = [Int](repeating: 0, count: 19)
-        for index in [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15].prefix(words) {
-            lengths[index] = try process(3)
+        for index in [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15].prefix(codeLengthCount) {
+            lengths[index] = try readBits(3)
         }
-        let code = Code(lengths)
-        var all: [Int] = []
-        while all.count < literals + distances {
-            switch try symbol(code) {
-            case 16: all += [Int](repeating: all.last ?? 0, count: try process(2) + 3)
-            case 17: all += [Int](repeating: 0, count: try process(3) + 3)
-            case 18: all += [Int](repeating: 0, count: try process(7) + 11)
-            case let length: all.append(length)
+        let code = HuffmanCode(lengths)
+
+        // Read the lengths of both main codes as one list. Symbol 16 repeats the previous length, and 17 and 18 are
+        // short and long runs of zeros.
+        var codeLengths: [Int] = []
+        while codeLengths.count < literals + distances {
+            switch try readSymbol(code) {
+            case 16: codeLengths += [Int](repeating: codeLengths.last ?? 0, count: try readBits(2) + 3)
+            case 17: codeLengths += [Int](repeating: 0, count: try readBits(3) + 3)
+            case 18: codeLengths += [Int](repeating: 0, count: try readBits(7) + 11)
+            case let length: codeLengths.append(length)
             }
         }
-        try block(Code(Array(all[..<literals])), Code(Array(all[literals...])))
+        try decodeBlock(HuffmanCode(Array(codeLengths[..<literals])), HuffmanCode(Array(codeLengths[literals...])))
     }
 
-    private mutating func block(_ literals: Code, _ distances: Code) throws {
+    /// Decodes a compressed block's data (3.2.5).
+    private mutating func decodeBlock(_ literals: HuffmanCode, _ distances: HuffmanCode) throws {
         while true {
-            let symbol = try symbol(literals)
+            // Symbols below 256 are literal bytes, 256 ends the block, and the rest start a match.
+            let symbol = try readSymbol(literals)
             if symbol == 256 { return }
             guard symbol > 256 else {
                 output.append(UInt8(symbol))
                 continue
             }
+
             // Lengths 3 to 10 have one symbol each. Then the ranges double after every four symbols. 258 has its own
             // symbol.
             let code = symbol - 257
-            let extra = code < 8 ? 0 : code == 28 ? 0 : code / 4 - 1
-            let base = code < 8 ? code + 3 : code == 28 ? 258 : ((4 + code % 4) << extra) + 3
-            let length = base + (try process(extra))
-            let far = try self.symbol(distances)
-            let more = far < 4 ? 0 : far / 2 - 1
-            let distance = (far < 4 ? far + 1 : ((2 + far % 2) << more) + 1) + (try process(more))
-            guard distance <= output.count else { throw PixelError(reason: "points before the beginning") }
+            let lengthBits = code < 8 || code == 28 ? 0 : code / 4 - 1
+            let baseLength = code < 8 ? code + 3 : code == 28 ? 258 : ((4 + code % 4) << lengthBits) + 3
+            let length = baseLength + (try readBits(lengthBits))
+
+            // Distances work the same way: 1 to 4 have a symbol each, then the ranges double every two symbols.
+            let distanceCode = try readSymbol(distances)
+            let distanceBits = distanceCode < 4 ? 0 : distanceCode / 2 - 1
+            let baseDistance = distanceCode < 4 ? distanceCode + 1 : ((2 + distanceCode % 2) << distanceBits) + 1
+            let distance = baseDistance + (try readBits(distanceBits))
+            guard distance <= output.count else { throw PixelError(reason: "a match starts before the output does") }
+
             for _ in 0..<length { output.append(output[output.count - distance]) }
         }
     }

@@ -17,7 +17,7 @@ struct PlainDiagramsTests {
 
     @Test("the scenarios match the golden files", arguments: [DiagramLevel.plain, .lecture])
     func scenarios(level: DiagramLevel) throws {
-        var all = ""
+        var output = ""
         let extras: [(String, DiagramKind?)] = [
             ("replication", .write), ("minority-leader", .write), ("replication", .mvcc),
         ]
@@ -25,10 +25,10 @@ struct PlainDiagramsTests {
             var request = DiagramRequest(ScenarioCache.history(try ScenarioCache.records(name)))
             request.level = level
             let diagram = try #require(kind).draw(request, width: 100)
-            #expect(Self.excesses(of: diagram) == [], "\(name)")
-            all += "==== \(name)\n\(diagram.text.plain)\n"
+            #expect(Self.exceededLimits(of: diagram) == [], "\(name)")
+            output += "==== \(name)\n\(diagram.text.plain)\n"
         }
-        try expectGolden(all, at: ScenarioCache.golden("\(level)-pictures.txt"))
+        try expectGolden(output, at: ScenarioCache.golden("\(level)-pictures.txt"))
     }
 
     @Test(
@@ -36,8 +36,8 @@ struct PlainDiagramsTests {
         [DiagramLevel.plain, .lecture])
     func random(seed: UInt64, level: DiagramLevel) throws {
         let run = ObservedRun(seed: seed)
-        var stated: Set<String> = []
-        for records in [run.records, run.cutTraces(seed: seed)] {
+        var claimKinds: Set<String> = []
+        for records in [run.records, run.truncatedTraces(seed: seed)] {
             var request = DiagramRequest(ScenarioCache.history(records, isComplete: false))
             request.level = level
             let checker = ClaimChecker(run: run, history: request.history)
@@ -58,15 +58,16 @@ struct PlainDiagramsTests {
             }
             for (kind, request) in choices {
                 guard let diagram = try? kind.draw(request, width: 80) else { continue }
-                let wrong =
-                    diagram.claims.filter { !checker.isTrue($0) }.map { "\($0)" } + Self.excesses(of: diagram)
+                let problems =
+                    diagram.claims.filter { !checker.isTrue($0) }.map { "\($0)" } + Self.exceededLimits(of: diagram)
                     + TextOverlaps(diagram.canvas.dot).onWords
-                if !wrong.isEmpty { Issue.record("\(wrong) in\n\(diagram.text.plain)") }
-                stated.formUnion(diagram.claims.map(ClaimChecker.name))
+                if !problems.isEmpty { Issue.record("\(problems) in\n\(diagram.text.plain)") }
+                claimKinds.formUnion(diagram.claims.map(ClaimChecker.name))
             }
         }
-        // These seeds show that the check is not empty. In other runs, the episodes may have no committed entry.
-        #expect(seed > 3 || stated.isSuperset(of: ["elected", "known"]), "\(stated)")
+
+        // Make sure there were claims to check. Beyond the default seeds, the episodes may have no committed entry.
+        #expect(seed > 3 || claimKinds.isSuperset(of: ["elected", "knownCommitted"]), "\(claimKinds)")
     }
 
     @Test("members that lack only a write which is then discarded have missed nothing")
@@ -79,8 +80,8 @@ struct PlainDiagramsTests {
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
         var request = DiagramRequest(ScenarioCache.history(trace.records))
         request.level = .plain
-        let answer = try DiagramKind.replication.draw(request, width: 80).canvas.title
-        #expect(answer == "n1 had to discard `put x` to match n2's log.")
+        let headline = try DiagramKind.replication.draw(request, width: 80).canvas.title
+        #expect(headline == "n1 had to discard `put x` to match n2's log.")
         #expect(RunSummary(request.history).episodes.count { $0.kind == .replication } == 1)
     }
 
@@ -110,8 +111,8 @@ struct PlainDiagramsTests {
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
         var request = DiagramRequest(ScenarioCache.history(trace.records))
         request.level = .plain
-        let answer = try DiagramKind.election.draw(request, width: 80).canvas.title
-        #expect(answer == "n1 crashed. The leader n2 crashed. No leader was elected.")
+        let headline = try DiagramKind.election.draw(request, width: 80).canvas.title
+        #expect(headline == "n1 crashed. The leader n2 crashed. No leader was elected.")
     }
 
     @Test("copies from a later term are not counted for a write that found no majority")
@@ -126,10 +127,11 @@ struct PlainDiagramsTests {
         #expect(diagram.text.plain.contains("a copy on 1 of 3 disks"))
     }
 
-    @Test("a detailed picture exceeds the limits")
-    func planted() throws { #expect(Self.excesses(of: try ScenarioCache.diagram("minority-leader")).count >= 3) }
+    @Test("a detailed diagram exceeds the limits")
+    func planted() throws { #expect(Self.exceededLimits(of: try ScenarioCache.diagram("minority-leader")).count >= 3) }
 
-    static func excesses(of diagram: Diagram) -> [String] {
+    /// Describes each dimension in which a diagram is too large for a terminal screen or a slide.
+    static func exceededLimits(of diagram: Diagram) -> [String] {
         let lines = diagram.text.plain.split(separator: "\n", omittingEmptySubsequences: false).dropLast()
         let size = extent(of: diagram.canvas.dot)
         let limits = [
@@ -149,10 +151,11 @@ struct PlainDiagramsTests {
             bottom = max(bottom, numbers[1] + 36 * numbers[3])
         }
         #expect(right > 0, "found no position in the DOT source")
+
         return (Int(2 * (right + 36)), Int(2 * (bottom + 36)))
     }
 
-    @Test("a term has the same colour in the pictures as on the stage, whose colours the replay uses")
+    @Test("a term has the same color in the diagrams as in the replay's style sheet")
     func colors() throws {
         let style = try String(
             contentsOf: checkout.appendingPathComponent("Visualizer/Page/ReplayPage/Views/Ring/Ring.css"),

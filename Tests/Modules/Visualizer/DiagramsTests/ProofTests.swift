@@ -25,17 +25,17 @@ struct ProofTests {
     typealias Kind = NodeDiagramsTests.Kind
 
     @Test(
-        "a picture changes if events listed for it are replaced, and only then", .needsOptimizer,
+        "a diagram changes if events listed for it are replaced, and only then", .needsOptimizer,
         arguments: Kind.allCases)
     func inPlace(kind: Kind) throws {
         let sample = try kind.sample()
         let records = (0..<sample.count).map { sample.record(at: $0) }
-        let whole = try kind.draw().canvas.dot
+        let original = try kind.draw().canvas.dot
         var changed: Set<String> = []
         for name in Set(records.map(EventRemoval.kind)) {
-            let rest = EventRemoval.without(name, records)
-            let dot = try? kind.draw(ScenarioCache.history(rest)).canvas.dot
-            if dot != whole { changed.insert(name) }
+            let remaining = EventRemoval.without(name, records)
+            let dot = try? kind.draw(ScenarioCache.history(remaining)).canvas.dot
+            if dot != original { changed.insert(name) }
         }
         let drawn = Self.drawnFrom[kind] ?? []
         #expect(
@@ -171,35 +171,35 @@ struct ProofTests {
         ([.mvcc], ["History/TraceModel/Episodes/KeyspaceHistory", "History/TraceModel/Members/Keyspace"]),
     ]
 
-    @Test("every kind of event that a picture's source mentions is covered by a test")
+    @Test("every kind of event that a diagram's source mentions is covered by a test")
     func complete() throws {
         for (diagrams, files) in Self.sources {
-            var named: Set<String> = []
+            var mentioned: Set<String> = []
             for file in files {
                 let source = try String(
                     contentsOf: Self.visualizer.appendingPathComponent("\(file).swift"), encoding: .utf8)
-                named.formUnion(Self.kinds(namedIn: withoutComments(source)))
+                mentioned.formUnion(Self.kinds(namedIn: withoutComments(source)))
             }
-            #expect(named.count >= 8, "\(files): this test reads nothing")
-            let proven = Kind.allCases.filter { diagrams.contains($0.diagram) }
+            #expect(mentioned.count >= 8, "\(files): this test reads nothing")
+            let covered = Kind.allCases.filter { diagrams.contains($0.diagram) }
                 .reduce(into: Set<String>()) { $0.formUnion(Self.drawnFrom[$1] ?? []) }
-            #expect(named.subtracting(proven).isEmpty, "\(files) name \(named.subtracting(proven).sorted())")
+            #expect(mentioned.subtracting(covered).isEmpty, "\(files) name \(mentioned.subtracting(covered).sorted())")
         }
     }
 
     @Test(
-        "pictures, replays and prompts search no events, and the pictures of steps read only episodes",
+        "diagrams, replays and prompts search no events, and the diagrams of steps read only episodes",
         arguments: ["Drawing/Diagrams", "Page/Replay", "Page/Prompts"])
     func oneAccount(path: String) throws {
         let directory = Self.visualizer.appendingPathComponent(path)
         for file in try FileManager.default.subpathsOfDirectory(atPath: directory.path) where file.hasSuffix(".swift") {
             let source = withoutComments(
                 try String(contentsOf: directory.appendingPathComponent(file), encoding: .utf8))
-            var readers = [".payload(", "EventKinds", ".displayOrder("]
+            var forbiddenAPIs = [".payload(", "EventKinds", ".displayOrder("]
             // A sentence needs the fields of the event that it is about.
-            if !file.hasPrefix("Formatters/") { readers += [".record(at:", ".cause(", "switch step.record"] }
-            if file.hasPrefix("Steps/") { readers += ["history.content(", "HistoryCursor"] }
-            #expect(readers.filter { source.contains($0) } == [], "\(file)")
+            if !file.hasPrefix("Formatters/") { forbiddenAPIs += [".record(at:", ".cause(", "switch step.record"] }
+            if file.hasPrefix("Steps/") { forbiddenAPIs += ["history.content(", "HistoryCursor"] }
+            #expect(forbiddenAPIs.filter { source.contains($0) } == [], "\(file)")
         }
     }
 
@@ -219,9 +219,9 @@ struct ProofTests {
     /// Finds kinds of events in source code, written as `case .writeIssued(`, `WriteIssued.kind` or `WriteIssued.self`.
     private static func kinds(namedIn source: String) -> Set<String> {
         var words: Set<String> = []
-        for found in source.matches(of: /\.([a-z][A-Za-z]+)/) { words.insert(String(found.1)) }
-        for found in source.matches(of: /([A-Z][A-Za-z]+)\.(?:kind|self)/) {
-            words.insert(found.1.prefix(1).lowercased() + found.1.dropFirst())
+        for match in source.matches(of: /\.([a-z][A-Za-z]+)/) { words.insert(String(match.1)) }
+        for match in source.matches(of: /([A-Z][A-Za-z]+)\.(?:kind|self)/) {
+            words.insert(match.1.prefix(1).lowercased() + match.1.dropFirst())
         }
         let all = Event.table.rows.map { "\($0.kind.name)" }
         return Set(
@@ -243,18 +243,18 @@ struct ProofTests {
     // MARK: - Gone
 
     @Test(
-        "without all events of one kind, every picture reports that events are missing", .needsOptimizer,
+        "without all events of one kind, every diagram reports that events are missing", .needsOptimizer,
         arguments: Kind.allCases)
     func gone(kind: Kind) throws {
         let sample = try kind.sample()
         let records = (0..<sample.count).map { sample.record(at: $0) }
         var reported = 0
         for name in Set(records.map(EventRemoval.kind)).sorted() {
-            let rest = records.filter { EventRemoval.kind($0) != name }
-            guard Self.isNoticed(rest) else { continue }
+            let remaining = records.filter { EventRemoval.kind($0) != name }
+            guard Self.hasSequenceGap(remaining) else { continue }
             reported += 1
             do {
-                let dot = try kind.draw(ScenarioCache.history(rest)).canvas.dot
+                let dot = try kind.draw(ScenarioCache.history(remaining)).canvas.dot
                 #expect(dot.contains("are missing"), "\(kind) without \(name)")
             } catch let error as DiagramError {
                 // A diagram of a request needs the request.
@@ -264,9 +264,9 @@ struct ProofTests {
         #expect(reported >= 3, "\(kind): \(reported) kinds")
     }
 
-    /// Whether the loss can be noticed. At the end of a boot it cannot, because no later number follows.
-    private static func isNoticed(_ rest: [TraceRecord]) -> Bool {
-        let boots = Dictionary(grouping: rest) { "\($0.member) \($0.epoch)" }
+    /// Whether the remaining records have a gap in their sequence numbers. A loss at the end of a boot leaves none.
+    private static func hasSequenceGap(_ remaining: [TraceRecord]) -> Bool {
+        let boots = Dictionary(grouping: remaining) { "\($0.member) \($0.epoch)" }
         return boots.values.contains { events in
             let last = events.map(\.sequence).max() ?? .none
             return events.count < Int(clamping: last.rawValue)
@@ -299,26 +299,29 @@ struct ProofTests {
 
     // MARK: - Torn
 
-    @Test("if scattered events are missing, the picture reports it", .needsOptimizer, arguments: Kind.allCases)
+    @Test("if scattered events are missing, the diagram reports it", .needsOptimizer, arguments: Kind.allCases)
     func losses(kind: Kind) throws {
         var rejections: [Int: String] = [:]
-        for phase in 0..<5 {
+        for removedOffset in 0..<5 {
             let sample = try kind.sample()
             let records = (0..<sample.count).map { sample.record(at: $0) }
-            let rest = records.enumerated().filter { $0.offset % 5 != phase }.map(\.element)
+            let remaining = records.enumerated().filter { $0.offset % 5 != removedOffset }.map(\.element)
             do {
-                let torn = try kind.draw(ScenarioCache.history(rest))
+                let torn = try kind.draw(ScenarioCache.history(remaining))
                 #expect(
-                    torn.canvas.dot.contains("are missing") || !Self.isNoticed(rest), "\(kind), \(phase)")
+                    torn.canvas.dot.contains("are missing") || !Self.hasSequenceGap(remaining),
+                    "\(kind), \(removedOffset)")
             } catch let error as DiagramError {
-                rejections[phase] = error.reason
+                rejections[removedOffset] = error.reason
             }
         }
         let expected = Self.rejected[kind] ?? [:]
         #expect(
             Set(rejections.keys) == Set(expected.keys),
             "\(kind): errors at \(rejections.sorted { $0.key < $1.key })")
-        for (phase, words) in expected { #expect(rejections[phase]?.hasPrefix(words) == true, "\(kind), \(phase)") }
+        for (removedOffset, words) in expected {
+            #expect(rejections[removedOffset]?.hasPrefix(words) == true, "\(kind), \(removedOffset)")
+        }
     }
 
     /// For each diagram, the offsets at which removing every fifth event also removes the only suitable request, and

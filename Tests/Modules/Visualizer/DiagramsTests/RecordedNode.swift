@@ -12,6 +12,12 @@ import TraceModel
 
 /// A member that only emits events.
 final class RecordedNode {
+    /// Arbitrary readings of the two clocks at the start of a test, in nanoseconds.
+    private static let monotonicStart: Int64 = 7_000_000
+    private static let wallStart: Int64 = 1_795_169_656_000_000_000
+    /// A proposal's ID is this plus its log index.
+    private static let proposalIDBase: UInt64 = 0x8e9e_0000_0000_0000
+
     let id: MemberID
     let memory: MemoryTraceSink
     let tracer: Tracer
@@ -20,7 +26,8 @@ final class RecordedNode {
     private(set) var revision: Int64 = 1
     private var ticket: UInt64 = 10
     private var compacted: Int64 = 0
-    private var batch: UInt64 = 0
+    /// The number of backend transactions committed so far.
+    private var transaction: UInt64 = 0
     /// The version, generation and creation revision of each key.
     private var keys: [String: (version: Int, generation: Int, create: Int64, exists: Bool)] = [:]
     /// The records in the store's file.
@@ -29,8 +36,6 @@ final class RecordedNode {
     /// A clock that the test moves, in microseconds since the start.
     final class Clock {
         var now: UInt64 = 0
-        /// The difference between this member's wall clock and the true time.
-        var skew: Int64 = 0
     }
 
     /// `keys` is the number of keys in the store's file at the start.
@@ -39,8 +44,8 @@ final class RecordedNode {
         self.clock = clock
         memory = MemoryTraceSink {
             TraceTime(
-                monotonic: clock.now &+ UInt64(bitPattern: 7_000_000 + skew / 1000),
-                wall: 1_795_169_656_000_000_000 + Int64(clock.now) + skew)
+                monotonic: clock.now &+ UInt64(bitPattern: RecordedNode.monotonicStart + skew / 1000),
+                wall: RecordedNode.wallStart + Int64(clock.now) + skew)
         }
         tracer = Tracer(to: TraceRecorder(TraceOrigin(member: id, epoch: BootEpoch(rawValue: 1)), sink: memory))
         tracer.emit(MemberStarted(name: name, cluster: 0xc1, version: "3.5.21"))
@@ -49,7 +54,7 @@ final class RecordedNode {
 
     func wait(_ microseconds: UInt64) { clock.now += microseconds * 1000 }
 
-    private func key(_ text: String) -> TraceBytes { TraceBytes(ByteSlice(utf8: text)) }
+    private func key(_ keyName: String) -> TraceBytes { TraceBytes(ByteSlice(utf8: keyName)) }
 
     // MARK: - Writes
 
@@ -58,11 +63,11 @@ final class RecordedNode {
 
     /// A complete write, from its arrival to its response. `disk` is the duration of the sync in microseconds.
     @discardableResult
-    func write(_ method: TraceMethod, _ changes: [Change], disk: UInt64 = 1400) -> EventSequence {
-        let name = propose(method, changes)
-        sync(disk)
-        apply(method, changes, name)
-        return name
+    func write(_ method: TraceMethod, _ changes: [Change], fsyncMicroseconds: UInt64 = 1400) -> EventSequence {
+        let request = propose(method, changes)
+        sync(fsyncMicroseconds)
+        apply(method, changes, request)
+        return request
     }
 
     private var proposed = EventSequence.none
@@ -71,11 +76,11 @@ final class RecordedNode {
     func propose(_ method: TraceMethod, _ changes: [Change], at requested: Int64 = 0) -> EventSequence {
         index += 1
         ticket += 1
-        let name = tracer.emit(
+        let request = tracer.emit(
             RequestReceived(
                 method: method, call: UInt64(index), key: changes.first.map { key($0.key) } ?? TraceBytes(),
                 revision: .init(rawValue: requested), sizeBytes: 25))
-        tracer.cause = name
+        tracer.cause = request
         wait(14)
         tracer.emit(
             EntriesAppended(
@@ -83,7 +88,8 @@ final class RecordedNode {
                 entries: [TraceEntry(term: 2, kind: .normal, sizeBytes: 30)]))
         proposed = tracer.emit(
             RequestProposed(
-                request: name, id: 0x8e9e_0000_0000_0000 + index, index: .init(rawValue: index), term: 2, sizeBytes: 30)
+                request: request, id: Self.proposalIDBase + index, index: .init(rawValue: index), term: 2, sizeBytes: 30
+            )
         )
         tracer.cause = .none
         wait(6)
@@ -91,17 +97,16 @@ final class RecordedNode {
             WriteIssued(
                 ticket: ticket, term: 2, vote: id, commit: .init(rawValue: index - 1), first: .init(rawValue: index),
                 last: .init(rawValue: index), snapshot: 0, mustSync: true))
-        return name
+        return request
     }
 
-    /// The log becomes durable. Unless `commits` is false, the entry is committed, because this member is the only
-    /// voter.
-    func sync(_ disk: UInt64, commits: Bool = true) {
-        wait(disk + 35)
+    /// Finishes the WAL's fsync. By default this also commits the entry, as in a single-member cluster.
+    func sync(_ fsyncMicroseconds: UInt64, commits: Bool = true) {
+        wait(fsyncMicroseconds + 35)
         tracer.cause = tracer.emit(
             LogSynced(
                 index: .init(rawValue: index), term: 2, sizeBytes: 96, ticket: ticket, records: 1,
-                nanoseconds: disk * 1000))
+                nanoseconds: fsyncMicroseconds * 1000))
         tracer.emit(WriteDurable(ticket: ticket, index: .init(rawValue: index)))
         if commits { commit() }
     }
@@ -113,7 +118,7 @@ final class RecordedNode {
     }
 
     /// The entry is applied, and the response is sent.
-    func apply(_ method: TraceMethod, _ changes: [Change], _ name: EventSequence) {
+    func apply(_ method: TraceMethod, _ changes: [Change], _ request: EventSequence) {
         if !changes.isEmpty { revision += 1 }
         if method == .txn {
             tracer.emit(
@@ -128,12 +133,12 @@ final class RecordedNode {
         }
         let applied = tracer.emit(
             EntryApplied(
-                index: .init(rawValue: index), term: 2, id: 0x8e9e_0000_0000_0000 + index, method: method,
+                index: .init(rawValue: index), term: 2, id: Self.proposalIDBase + index, method: method,
                 revision: .init(rawValue: revision)), because: proposed)
         tracer.emit(EntriesApplied(applied: .init(rawValue: index)))
         wait(2)
         tracer.emit(
-            RequestCompleted(request: name, revision: .init(rawValue: revision), code: 0, sizeBytes: 28),
+            RequestCompleted(request: request, revision: .init(rawValue: revision), code: 0, sizeBytes: 28),
             because: applied)
         for stream in 0..<watchers {
             tracer.emit(
@@ -148,32 +153,33 @@ final class RecordedNode {
 
     /// A transaction and a put that are committed and applied together.
     func writeTogether(txn: [Change], put: [Change]) {
-        let names = (propose(.txn, txn), propose(.put, put))
+        let requests = (propose(.txn, txn), propose(.put, put))
         sync(900, commits: false)
         tracer.emit(CommitAdvanced(commit: .init(rawValue: index), term: 2))
         tracer.emit(ApplyIssued(first: .init(rawValue: index - 1), last: .init(rawValue: index)))
+
         index -= 1
-        apply(.txn, txn, names.0)
+        apply(.txn, txn, requests.0)
         index += 1
-        apply(.put, put, names.1)
+        apply(.put, put, requests.1)
     }
 
     /// How many watchers receive each write.
     var watchers = 0
 
-    /// A write that is rejected before it is proposed.
-    func reject(_ text: String, _ why: String) {
-        let name = tracer.emit(RequestReceived(method: .put, call: 9, key: key(text), sizeBytes: 25))
+    /// Emits a put that is rejected with gRPC status 8 (resource exhausted) before it's proposed.
+    func reject(_ keyName: String, _ why: String) {
+        let request = tracer.emit(RequestReceived(method: .put, call: 9, key: key(keyName), sizeBytes: 25))
         wait(11)
-        tracer.emit(RequestRejected(request: name, code: 8, why: why), because: name)
+        tracer.emit(RequestRejected(request: request, code: 8, why: why), because: request)
         tracer.emit(ResponsesSent(responses: 1, sizeBytes: 70))
     }
 
     /// A client watches a key, starting at a revision.
-    func watch(_ text: String, from start: Int64) {
+    func watch(_ keyName: String, from start: Int64) {
         tracer.emit(
             WatcherCreated(
-                stream: 1, watcher: 0, key: key(text), rangeEnd: TraceBytes(), start: .init(rawValue: start),
+                stream: 1, watcher: 0, key: key(keyName), rangeEnd: TraceBytes(), start: .init(rawValue: start),
                 synced: false))
         tracer.emit(
             WatchEventsSent(
@@ -181,24 +187,26 @@ final class RecordedNode {
     }
 
     private func write(_ change: Change, _ sub: Int) {
-        var known = keys[change.key] ?? (0, 0, 0, false)
+        var state = keys[change.key] ?? (version: 0, generation: 0, create: 0, exists: false)
         var event = RevisionWritten()
         event.key = key(change.key)
         event.main = .init(rawValue: revision)
         event.sub = sub
         if let value = change.value {
-            if !known.exists { known = (0, known.generation + 1, revision, true) }
-            known.version += 1
+            // Creating a key, or recreating a deleted one, starts a new generation.
+            if !state.exists { state = (version: 0, generation: state.generation + 1, create: revision, exists: true) }
+            state.version += 1
+
             event.value = TraceBytes(ByteSlice(utf8: value).prefix(min(32, value.utf8.count)))
             event.valueBytes = value.utf8.count
-            event.version = known.version
-            event.create = .init(rawValue: known.create)
+            event.version = state.version
+            event.create = .init(rawValue: state.create)
         } else {
             event.change = .delete
-            known.exists = false
+            state.exists = false
         }
-        event.generation = known.generation
-        keys[change.key] = known
+        event.generation = state.generation
+        keys[change.key] = state
         records.append((change.key, revision, sub, change.value == nil))
         tracer.emit(event)
     }
@@ -206,33 +214,42 @@ final class RecordedNode {
     /// The backend writes its batch of pages and syncs it.
     func commitPages() {
         wait(80_000)
-        batch += 1
+        transaction += 1
         let issued = tracer.emit(
             PagesIssued(
-                transaction: batch, applied: .init(rawValue: index), pages: 5, sizeBytes: 24_576, why: .interval))
+                transaction: transaction, applied: .init(rawValue: index), pages: 5, sizeBytes: 24_576, why: .interval))
         wait(3_100)
-        tracer.emit(PagesDurable(transaction: batch, sizeBytes: 24_576, nanoseconds: 3_020_000), because: issued)
+        tracer.emit(PagesDurable(transaction: transaction, sizeBytes: 24_576, nanoseconds: 3_020_000), because: issued)
     }
 
-    func compact(_ at: Int64) {
-        let name = propose(.compact, [], at: at)
+    /// Emits a compaction request, followed by the work that removes the old records.
+    func compact(_ target: Int64) {
+        let request = propose(.compact, [], at: target)
         sync(900)
         let scheduled = tracer.emit(
             CompactionScheduled(
-                revision: .init(rawValue: at), before: .init(rawValue: compacted), current: .init(rawValue: revision)))
-        compacted = at
-        apply(.compact, [], name)
-        let newest = Dictionary(grouping: records.filter { $0.main <= at }, by: \.key).mapValues {
+                revision: .init(rawValue: target), before: .init(rawValue: compacted),
+                current: .init(rawValue: revision)))
+        compacted = target
+        apply(.compact, [], request)
+
+        // Of the records up to the target revision, each key keeps only its newest. Even that one is removed if it's a
+        // tombstone from before the target.
+        let newest = Dictionary(grouping: records.filter { $0.main <= target }, by: \.key).mapValues {
             $0.map(\.main).max() ?? 0
         }
-        let gone = records.filter { $0.main <= at && ($0.main < newest[$0.key] ?? 0 || ($0.isDelete && $0.main < at)) }
-        tracer.emit(CompactionIndexDone(revision: .init(rawValue: at), keys: keys.count, kept: 3), because: scheduled)
+        let removed = records.filter {
+            $0.main <= target && ($0.main < newest[$0.key] ?? 0 || ($0.isDelete && $0.main < target))
+        }
+        tracer.emit(
+            CompactionIndexDone(revision: .init(rawValue: target), keys: keys.count, kept: 3), because: scheduled)
         tracer.emit(
             CompactionStep(
-                revision: .init(rawValue: at), examined: records.count,
-                removed: gone.map { TraceRevision(main: .init(rawValue: $0.main), sub: $0.sub) }), because: scheduled)
-        tracer.emit(CompactionDone(revision: .init(rawValue: at), removed: gone.count), because: scheduled)
-        records.removeAll { record in gone.contains { $0.main == record.main && $0.sub == record.sub } }
+                revision: .init(rawValue: target), examined: records.count,
+                removed: removed.map { TraceRevision(main: .init(rawValue: $0.main), sub: $0.sub) }), because: scheduled
+        )
+        tracer.emit(CompactionDone(revision: .init(rawValue: target), removed: removed.count), because: scheduled)
+        records.removeAll { record in removed.contains { $0.main == record.main && $0.sub == record.sub } }
     }
 
     // MARK: - Reads
@@ -241,59 +258,60 @@ final class RecordedNode {
     /// applied, it waits for them.
     @discardableResult
     func read(
-        _ text: String, at requested: Int64 = 0, serializable: Bool = false, isThere: Bool = true, behind: UInt64 = 0
+        _ keyName: String, at requested: Int64 = 0, serializable: Bool = false, keyExists: Bool = true,
+        behind: UInt64 = 0
     ) -> EventSequence {
-        let name = tracer.emit(
+        let request = tracer.emit(
             RequestReceived(
-                method: .range, call: 0, key: key(text), revision: .init(rawValue: requested),
+                method: .range, call: 0, key: key(keyName), revision: .init(rawValue: requested),
                 serializable: serializable,
                 sizeBytes: 5))
-        tracer.cause = name
+        tracer.cause = request
         wait(2)
+
         if requested != 0, requested < compacted || requested > revision {
             let why =
                 requested < compacted
                 ? "etcdserver: mvcc: required revision has been compacted"
                 : "etcdserver: mvcc: required revision is a future revision"
-            tracer.emit(RequestRejected(request: name, code: 11, why: why))
+            tracer.emit(RequestRejected(request: request, code: 11, why: why))
             tracer.cause = .none
             tracer.emit(ResponsesSent(responses: 1, sizeBytes: 90))
-            return name
+            return request
         }
-        if !serializable { queue(name, behind: behind) }
-        let at = requested == 0 ? revision : requested
+        if !serializable { waitForReadIndex(request, behind: behind) }
+        let target = requested == 0 ? revision : requested
         wait(3)
         tracer.emit(
             RangeEvaluated(
-                key: key(text), rangeEnd: TraceBytes(), revision: .init(rawValue: at), found: isThere ? 1 : 0,
-                returned: isThere ? 1 : 0))
-        tracer.emit(RequestCompleted(request: name, revision: .init(rawValue: revision), code: 0, sizeBytes: 44))
+                key: key(keyName), rangeEnd: TraceBytes(), revision: .init(rawValue: target), found: keyExists ? 1 : 0,
+                returned: keyExists ? 1 : 0))
+        tracer.emit(RequestCompleted(request: request, revision: .init(rawValue: revision), code: 0, sizeBytes: 44))
         tracer.cause = .none
         wait(6)
         tracer.emit(ResponsesSent(responses: 1, sizeBytes: 90))
-        return name
+        return request
     }
 
-    private var reads: UInt64 = 0
+    /// The number of ReadIndex batches so far.
+    private var readBatch: UInt64 = 0
 
-    private func queue(_ name: EventSequence, behind: UInt64) {
-        reads += 1
-        let queued = tracer.emit(ReadQueued(request: name, batch: reads, applied: .init(rawValue: index - behind)))
+    /// Emits the ReadIndex steps of a linearizable read, and waits for the last `behind` entries to be applied.
+    private func waitForReadIndex(_ request: EventSequence, behind: UInt64) {
+        readBatch += 1
+        let queued = tracer.emit(
+            ReadQueued(request: request, batch: readBatch, applied: .init(rawValue: index - behind)))
         wait(5)
-        let requested = tracer.emit(ReadIndexRequested(batch: reads, reads: 3), because: [queued])
-        onReadIndexRequest?()
-        let known = tracer.emit(
-            ReadIndexKnown(batch: reads, index: .init(rawValue: index), applied: .init(rawValue: index - behind)),
+        let requested = tracer.emit(ReadIndexRequested(batch: readBatch, reads: 3), because: [queued])
+        let indexKnown = tracer.emit(
+            ReadIndexKnown(batch: readBatch, index: .init(rawValue: index), applied: .init(rawValue: index - behind)),
             because: requested)
-        tracer.cause = known
+        tracer.cause = indexKnown
         if behind > 0 {
             wait(800)
             tracer.emit(EntriesApplied(applied: .init(rawValue: index)))
         }
     }
-
-    /// Called between the request for a read index and the response, to exchange messages in a cluster.
-    var onReadIndexRequest: (() -> Void)?
 }
 
 extension CausalHistory {

@@ -14,11 +14,12 @@ extension SampleHistories {
     private struct Cluster {
         let clock = RecordedNode.Clock()
         let nodes: [RecordedNode]
-        private var sent: UInt64 = 0
+        /// The number of messages sent, which gives each a unique name.
+        private var messageCount: UInt64 = 0
 
         init() {
             let clock = clock
-            let ids: [MemberID] = [0x8e9e_05c5_2164_694d, 0x91bc_3c39_8fb3_c146, 0xfd42_2379_fda5_0e48]
+            let ids: [MemberID] = [SampleHistories.firstMemberID, 0x91bc_3c39_8fb3_c146, 0xfd42_2379_fda5_0e48]
             nodes = ids.enumerated().map { RecordedNode($1, name: "n\($0 + 1)", clock: clock) }
             for node in nodes {
                 let role = node === nodes[0] ? TraceRole.leader : .follower
@@ -29,14 +30,14 @@ extension SampleHistories {
         }
 
         /// Sends a message, which takes 0.2 ms or is lost.
-        mutating func send(_ from: Int, _ to: Int, isLost: Bool = false, _ change: (inout TraceMessage) -> Void) {
+        mutating func send(_ from: Int, _ to: Int, isLost: Bool = false, _ configure: (inout TraceMessage) -> Void) {
             var message = TraceMessage()
             message.from = nodes[from].id
             message.to = nodes[to].id
             message.term = 2
-            change(&message)
-            sent += 1
-            let name = MessageName(ConnectionID(rawValue: sent), 1)
+            configure(&message)
+            messageCount += 1
+            let name = MessageName(ConnectionID(rawValue: messageCount), 1)
             nodes[from].tracer.emit(RaftMessageSent(message: message, afterTicket: 0), message: name)
             nodes[from].wait(200)
             if !isLost { nodes[to].tracer.emit(RaftMessageReceived(message: message), message: name) }
@@ -52,14 +53,14 @@ extension SampleHistories {
         }
 
         /// The key is looked up and the response is sent.
-        func reply(_ node: Int, _ name: EventSequence, at revision: Revision) {
+        func reply(_ node: Int, _ request: EventSequence, at revision: Revision) {
             let tracer = nodes[node].tracer
             nodes[node].wait(60)
             tracer.emit(
                 RangeEvaluated(
                     key: TraceBytes(ByteSlice(utf8: "x")), rangeEnd: TraceBytes(), revision: revision, found: 1,
                     returned: 1))
-            tracer.emit(RequestCompleted(request: name, revision: revision, code: 0, sizeBytes: 44))
+            tracer.emit(RequestCompleted(request: request, revision: revision, code: 0, sizeBytes: 44))
             nodes[node].wait(40)
             tracer.emit(ResponsesSent(responses: 1, sizeBytes: 44))
         }
@@ -83,12 +84,15 @@ extension SampleHistories {
         var cluster = Cluster()
         cluster.write(1, "2", 11, index: 6)
         cluster.reply(1, cluster.read(1, serializable: true), at: 11)
-        let name = cluster.read(1)
+
+        // The serializable read above returned the old value. A linearizable one asks the leader for a read index.
+        let request = cluster.read(1)
         let leader = cluster.nodes[0].tracer
         let follower = cluster.nodes[1].tracer
-        follower.emit(ReadQueued(request: name, batch: 41, applied: 6))
-        follower.emit(ReadIndexRequested(batch: 41, reads: 1), because: name)
+        follower.emit(ReadQueued(request: request, batch: 41, applied: 6))
+        follower.emit(ReadIndexRequested(batch: 41, reads: 1), because: request)
         cluster.send(1, 0) { $0.type = .readIndex }
+
         leader.emit(ReadRoundStarted(round: 41, reads: 1, commit: 7))
         cluster.send(0, 2) {
             $0.type = .heartbeat
@@ -112,7 +116,9 @@ extension SampleHistories {
             $0.type = .readIndexResp
             $0.index = 7
         }
-        let known = follower.emit(ReadIndexKnown(batch: 41, index: 7, applied: 6))
+
+        // The follower can't reply until it has received and applied entry 7.
+        let indexKnown = follower.emit(ReadIndexKnown(batch: 41, index: 7, applied: 6))
         cluster.send(0, 1) {
             $0.type = .app
             $0.index = 6
@@ -121,19 +127,19 @@ extension SampleHistories {
         }
         cluster.nodes[1].wait(400)
         cluster.write(1, "3", 12, index: 7)
-        follower.cause = known
+        follower.cause = indexKnown
         follower.emit(EntriesApplied(applied: 7))
-        cluster.reply(1, name, at: 12)
+        cluster.reply(1, request, at: 12)
         return CausalHistory.of(cluster.nodes)
     }
 
     /// A leader that no longer receives responses gets a read, and must not answer it.
     static func unconfirmed(isCancelled: Bool = false) -> CausalHistory {
         var cluster = Cluster()
-        let name = cluster.read(0)
+        let request = cluster.read(0)
         let leader = cluster.nodes[0].tracer
-        leader.emit(ReadQueued(request: name, batch: 1, applied: 7))
-        leader.emit(ReadIndexRequested(batch: 1, reads: 1), because: name)
+        leader.emit(ReadQueued(request: request, batch: 1, applied: 7))
+        leader.emit(ReadIndexRequested(batch: 1, reads: 1), because: request)
         leader.emit(ReadRoundStarted(round: 5, reads: 1, commit: 7))
         cluster.send(0, 1) {
             $0.type = .heartbeat
@@ -147,9 +153,10 @@ extension SampleHistories {
             $0.type = .heartbeatResp
             $0.round = 5
         }
+
         cluster.nodes[0].wait(7_000_000)
-        if isCancelled { leader.emit(RequestCancelled(request: name), because: name) }
-        leader.emit(RequestRejected(request: name, code: 14, why: "etcdserver: request timed out"), because: name)
+        if isCancelled { leader.emit(RequestCancelled(request: request), because: request) }
+        leader.emit(RequestRejected(request: request, code: 14, why: "etcdserver: request timed out"), because: request)
         leader.emit(ResponsesSent(responses: 1, sizeBytes: 29))
         return CausalHistory.of(cluster.nodes)
     }

@@ -140,6 +140,7 @@ struct SymptomTests {
     func randomOutages(seed: Int) throws {
         let records = Self.randomRun(seed: UInt64(seed), putsEvery: 50)
         let replies = records.filter { RequestCompleted.payload(of: $0.event)?.code == 0 }.compactMap { $0.time?.wall }
+
         let measured = zip(replies, replies.dropFirst()).map { Double($1 - $0) / 1e9 }.filter { $0 > 0.25 }.reduce(0, +)
         for reported in [records.outageSeconds, records.unlabeled.outageSeconds] {
             #expect(abs(reported - measured) <= max(0.4, 0.2 * measured), "\((try? records.drawn()) ?? "")")
@@ -179,7 +180,7 @@ struct SymptomTests {
         run(for: 3000)
         for _ in 0..<2 {
             for _ in 0..<random.roll(1...3) {
-                disturb(cluster, &random)
+                injectFault(cluster, &random)
                 run(for: random.roll(1200...3000))
             }
             cluster.network.heal()
@@ -194,7 +195,8 @@ struct SymptomTests {
         return trace.records
     }
 
-    private static func disturb(_ cluster: Cluster, _ random: inout RandomGenerator) {
+    /// Injects a random fault, favoring the leader as the victim.
+    private static func injectFault(_ cluster: Cluster, _ random: inout RandomGenerator) {
         let victim = random.roll(2) == 0 ? cluster.leader ?? random.pick(cluster.ids) : random.pick(cluster.ids)
         let others = cluster.ids.filter { $0 != victim }
         switch random.roll(6) {

@@ -12,12 +12,13 @@ import Testing
 
 /// What the text in a diagram covers.
 struct TextOverlaps {
-    struct Shape {
+    /// A piece of text and the area that its letters cover.
+    struct Label {
         var area: Rectangle
         var words: String
     }
 
-    private(set) var words: [Shape] = []
+    private(set) var words: [Label] = []
     private(set) var arrows: [(from: Point, to: Point)] = []
 
     init(_ dot: String) {
@@ -32,9 +33,9 @@ struct TextOverlaps {
                 positions[Int(node.1)!] = center
                 // The box of a text is slightly larger than the letters.
                 let letters = Rectangle(center: center, width: width - 4, height: height - 3)
-                let isWord = line.contains("shape=plaintext")
-                if isWord, line.contains("class=\"note") || line.contains("class=\"message") {
-                    words.append(Shape(area: letters, words: Self.label(line)))
+                let isText = line.contains("shape=plaintext")
+                if isText, line.contains("class=\"note") || line.contains("class=\"message") {
+                    words.append(Label(area: letters, words: Self.label(line)))
                 }
             } else if let edge = line.firstMatch(of: /^ *n(\d+) -> n(\d+) .*class="message/),
                 let from = positions[Int(edge.1)!], let to = positions[Int(edge.2)!]
@@ -83,9 +84,11 @@ struct Rectangle: Hashable, Sendable {
 
     /// Whether a straight line passes through the rectangle.
     func isCrossed(from: Point, to: Point) -> Bool {
-        // Clip the line at each edge in turn (Liang-Barsky). If anything remains, it is inside.
-        var first = 0.0
-        var last = 1.0
+        // Clip the line at each edge in turn (Liang-Barsky). `entry` and `exit` bound the remaining part, as fractions
+        // of the line's length. A negative slope means the line enters through that edge, a positive one that it exits,
+        // and zero that it's parallel.
+        var entry = 0.0
+        var exit = 1.0
         let dx = to.x - from.x
         let dy = to.y - from.y
         for (slope, distance) in [
@@ -94,11 +97,11 @@ struct Rectangle: Hashable, Sendable {
             if slope == 0 {
                 if distance < 0 { return false }
             } else if slope < 0 {
-                first = max(first, distance / slope)
+                entry = max(entry, distance / slope)
             } else {
-                last = min(last, distance / slope)
+                exit = min(exit, distance / slope)
             }
         }
-        return first <= last
+        return entry <= exit
     }
 }

@@ -21,13 +21,13 @@ struct TimelineTests {
         return try DiagramKind.timeline.draw(request, width: 80)
     }
 
-    private static let story =
+    private static let twoFaultScript =
         "put n1 x=1; tick 9; crash n3; put n1 x=2; tick 9; restart n3; tick 200; partition n1 | n2 n3; run 5; "
         + "put n1 x=3; tick 90; heal; tick 9"
 
     @Test("a run with two faults matches the golden file")
     func golden() throws {
-        let diagram = try timeline(ScenarioCache.commands(Self.story))
+        let diagram = try timeline(ScenarioCache.commands(Self.twoFaultScript))
         try expectGolden(diagram.text.plain, at: ScenarioCache.golden("timeline.txt"))
         try expectGolden(diagram.canvas.dot, at: ScenarioCache.golden("timeline.dot"))
     }
@@ -38,7 +38,9 @@ struct TimelineTests {
     func lanes(seed: Int) throws {
         let run = ObservedRun(seed: UInt64(seed))
         let commits = Dictionary(grouping: run.records) { CommitAdvanced.payload(of: $0.event)?.commit ?? .zero }
+
         let firstCommits = commits.filter { $0.key > .zero }.values.compactMap { $0[0].time?.wall }
+
         var checked = 0
         for phase in RunSummary(ScenarioCache.history(run.records)).phases where phase.length > 4_000_000 {
             let now = Int((phase.start + phase.end) / 2_000_000)
@@ -57,12 +59,12 @@ struct TimelineTests {
                 !phase.value.isOutage || !firstCommits.contains { phase.start + 450_000_000 < $0 && $0 < phase.end })
         }
         #expect(checked > 10)
-        for records in [run.records, run.cutTraces(seed: UInt64(seed))] { try checkLayout(records) }
+        for records in [run.records, run.truncatedTraces(seed: UInt64(seed))] { try checkLayout(records) }
     }
 
     private func checkLayout(_ records: [TraceRecord]) throws {
         let diagram = try timeline(records)
-        #expect(PlainDiagramsTests.excesses(of: diagram) == [], "\(diagram.text.plain)")
+        #expect(PlainDiagramsTests.exceededLimits(of: diagram) == [], "\(diagram.text.plain)")
         #expect(TextOverlaps(diagram.canvas.dot).onWords == [])
     }
 
@@ -74,7 +76,7 @@ struct TimelineTests {
 
     @Test("an episode keeps its number as the run goes on, and that number opens it")
     func numbers() throws {
-        let records = try ScenarioCache.commands(Self.story)
+        let records = try ScenarioCache.commands(Self.twoFaultScript)
         let episodes = { (count: Int) in
             RunSummary(ScenarioCache.history(Array(records.prefix(count)))).episodes.map { "\($0.kind) \($0.start)" }
         }
@@ -96,6 +98,7 @@ struct TimelineTests {
     @Test("lost events are drawn as unknown, and a fault that ended among them doesn't go on")
     func lostHistory() throws {
         let records = try ScenarioCache.commands("tick 5; disk n2 slow 5; tick 10; disk n2 normal; tick 30")
+
         let kept = records.filter { $0.member != 2 || !(1_000_000_000...2_500_000_000).contains($0.time?.wall ?? 0) }
         let lane = RunSummary(ScenarioCache.history(kept)).phases.joined { $0.members[2] }.suffix(3).map(\.value)
         #expect(
@@ -118,7 +121,7 @@ struct TimelineTests {
 
     @Test("a time range leaves out the rest")
     func zoom() throws {
-        let records = try ScenarioCache.commands(Self.story)
+        let records = try ScenarioCache.commands(Self.twoFaultScript)
         let text = try timeline(records, time: "0.5-2.5s").text.plain
         #expect(text.contains("[3] n3 crashes") && !text.contains("put x 1") && !text.contains("isolated"))
         #expect(throws: DiagramError.self) { try timeline(records, time: "900-") }

@@ -11,7 +11,8 @@ private func render(_ graph: String, _ format: DiagramFormat) throws -> [UInt8] 
     return (0..<view.count).map { view[$0] }
 }
 
-private func problem(_ graph: String) -> String? {
+/// Returns the error from rendering `graph`, or nil if it renders.
+private func renderError(_ graph: String) -> String? {
     do {
         _ = try render(graph, .svg)
         return nil
@@ -23,15 +24,15 @@ private func problem(_ graph: String) -> String? {
     func formats() throws {
         let graph = "digraph { a -> b }"
         #expect(try String(decoding: render(graph, .svg), as: UTF8.self).contains("<svg"))
-        #expect(try render(graph, .png).prefix(4) == [0x89, 0x50, 0x4E, 0x47])
-        #expect(try render(graph, .pdf).prefix(4) == [0x25, 0x50, 0x44, 0x46])
+        #expect(try render(graph, .png).prefix(4) == [0x89, 0x50, 0x4E, 0x47], "the PNG signature")
+        #expect(try render(graph, .pdf).prefix(4) == [0x25, 0x50, 0x44, 0x46], "the PDF signature")
     }
 
-    @Test("rendering twice gives the same picture, even after an error")
+    @Test("rendering twice gives the same diagram, even after an error")
     func repeated() throws {
         let graph = #"digraph pair { graph [layout=nop]; a [pos="0,0"]; b [pos="90,0"]; a -> b }"#
         let first = try render(graph, .svg)
-        #expect(problem("digraph { a [label=<<B>>] }") != nil)
+        #expect(renderError("digraph { a [label=<<B>>] }") != nil)
         #expect(try render(graph, .svg) == first)
     }
 
@@ -51,7 +52,7 @@ private func problem(_ graph: String) -> String? {
             ("digraph { graph [layout=nop]; a [pos=\"0,0\"]; b }", "no position"),
         ])
     func warnings(graph: String, words: String) {
-        let messages = problem(graph)
+        let messages = renderError(graph)
         #expect(messages?.contains(words) == true, "\(graph): \(messages ?? "nothing")")
     }
 

@@ -40,14 +40,15 @@ struct DecodedAnimation {
         }
         outputs = printed.map { $0.compactMap { $0["text"] as? String }.joined(separator: "\n") }
         failures = printed.map { $0.contains { $0["isError"] as? Int == 1 } }
+
         let replay = try #require(animation["replay"] as? [[String: Any]])
         names = try #require((replay[0]["recordings"] as? [[String: Any]])?.first?["members"] as? [String])
         let texts = try #require(replay[1]["texts"] as? [String])
-        let all = try #require(replay[1]["tables"] as? [String: [String: Any]])
+        let encodedTables = try #require(replay[1]["tables"] as? [String: [String: Any]])
         for name in ["steps", "roles", "cuts", "entries", "headlines"] {
-            let columns = try #require(all[name]?["columns"] as? [String])
-            let textColumns = try #require(all[name]?["textColumns"] as? [String])
-            tables[name] = try #require(all[name]?["rows"] as? [[Any]]).map { row in
+            let columns = try #require(encodedTables[name]?["columns"] as? [String])
+            let textColumns = try #require(encodedTables[name]?["textColumns"] as? [String])
+            tables[name] = try #require(encodedTables[name]?["rows"] as? [[Any]]).map { row in
                 var fact = Fact()
                 for case (let column, let number as Int) in zip(columns, row) {
                     if textColumns.contains(column) { fact.texts[column] = texts[number] }
@@ -91,9 +92,12 @@ struct DecodedAnimation {
             let step = headlines[number]["from"]
             let words = headlines[number].texts["words"] ?? ""
             let event = steps[step].texts["event"]
-            let next = number + 1 < headlines.count ? steps[headlines[number + 1]["from"]]["time"] : Int.max
+
+            // Several steps can share a timestamp. Check the last step of the instant when the caption appears, and the
+            // last step before the next caption's instant.
+            let nextCaptionTime = number + 1 < headlines.count ? steps[headlines[number + 1]["from"]]["time"] : Int.max
             let first = steps[step...].prefix { $0["time"] == steps[step]["time"] }.endIndex - 1
-            let last = steps[step...].prefix { $0["time"] < next }.endIndex - 1
+            let last = steps[step...].prefix { $0["time"] < nextCaptionTime }.endIndex - 1
             return [first, last].filter { !agrees(words, about: event, at: $0) }.map {
                 "\(words), but \(roles(at: $0))"
             }
@@ -111,8 +115,8 @@ struct DecodedAnimation {
         if verb.contains("partitioned") {
             return subjects.allSatisfy { peers(cutFrom: $0, at: step) == Array(objects) }
         }
-        let said = ["crashes": "down", "stops": "down", "is paused": "paused", "becomes leader": "leader"]
-        if let expected = said.first(where: { verb.hasPrefix($0.key) }) { return role == expected.value }
+        let rolesByVerb = ["crashes": "down", "stops": "down", "is paused": "paused", "becomes leader": "leader"]
+        if let expected = rolesByVerb.first(where: { verb.hasPrefix($0.key) }) { return role == expected.value }
 
         // Any other caption only implies that its member is running. If its event can change a role or a link, we must
         // recognize the verb, or rewording a caption would silently disable the checks above.

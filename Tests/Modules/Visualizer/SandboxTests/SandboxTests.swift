@@ -50,13 +50,13 @@ struct SandboxTests {
 
     @Test("a flag only becomes data after `--`")
     func flagsAreNotData() throws {
-        let wrong = [
+        let invalidLines = [
             "put a 1 -x", "put a 1 —lease=1", "put a 1 -w json", "put a 1 --prev-kv=1", "put a 1 --lease",
             "txn then put a 1 --x",
         ]
         let animation = try DecodedAnimation(
-            wrong + ["put b -1", "put c -- --prev-kv", "--endpoints n2 put d 1", "get *"])
-        #expect(!animation.failures[1...wrong.count].contains(false))
+            invalidLines + ["put b -1", "put c -- --prev-kv", "--endpoints n2 put d 1", "get *"])
+        #expect(!animation.failures[1...invalidLines.count].contains(false))
         #expect(animation.outputs.last == "b\n-1\nc\n--prev-kv\nd\n1")
     }
 
@@ -137,8 +137,12 @@ struct SandboxTests {
             animation.roles(at: animation.lastStep) == [
                 "n1": "down", "n2": "follower", "n3": "follower", "n4": "leader",
             ])
-        let told = animation.sentences.compactMap { $0.split(separator: "configuration: ").dropFirst().first }
-        let changes = told.indices.filter { $0 == 0 || told[$0] != told[$0 - 1] }.map { told[$0] }
+
+        // Extract the configurations that the captions mention, and drop consecutive duplicates.
+        let configurations = animation.sentences.compactMap { $0.split(separator: "configuration: ").dropFirst().first }
+        let changes = configurations.indices.filter { $0 == 0 || configurations[$0] != configurations[$0 - 1] }.map {
+            configurations[$0]
+        }
         #expect(changes == ["voters n1 n2 n3, learners n4", "voters n1 n2 n3 n4", "voters n2 n3 n4"])
     }
 
@@ -218,13 +222,14 @@ struct SandboxTests {
     }
 
     @Test(
-        "random commands never crash the sandbox, and no sentence contradicts the picture", .needsOptimizer,
+        "random commands never crash the sandbox, and no sentence contradicts the diagram", .needsOptimizer,
         arguments: seeds)
     func randomSession(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
         let size = random.pick([1, 2, 3, 3, 3, 4, 5, 7])
         let setup = ["\(size)", "\(seed)", random.pick(["etcd", "etcd", "paper", "manual"])]
         let sandbox = Sandbox(try Setup(setup))
+
         let members = (1...size + 1).map { "n\($0)" } + ["leader", "follower"]
         var time = 0
         var script = setup.joined(separator: " ")
@@ -240,6 +245,7 @@ struct SandboxTests {
         sandbox.run(until: time)
         let animation = try DecodedAnimation(sandbox)
         #expect(animation.contradictions == [], "\(script)")
+
         for name in animation.roles(at: animation.lastStep).keys {
             #expect(Set(animation.crowns(of: name)).count == animation.crowns(of: name).count, "\(script)")
         }

@@ -88,6 +88,7 @@ private func order(_ history: CausalHistory) -> [String] {
     @Test("a member whose trace ends early has crashed, unless it was silent for a similar time before")
     func silence() {
         let started = Event.memberStarted(MemberStarted(name: "n", cluster: 1, version: ""))
+
         for (last, crashes) in [(6_000_000_000, 0), (1_000_000_000, 1)] as [(Int64, Int)] {
             let merged = history([
                 record(1, 1, wall: 0, started), record(1, 2, wall: last, tick), record(2, 1, wall: 0, started),
@@ -97,7 +98,7 @@ private func order(_ history: CausalHistory) -> [String] {
         }
     }
 
-    @Test("a promise leaves when its log write is durable, or immediately if it already is")
+    @Test("a message that waits for the WAL is sent when its write is durable, or immediately if it already is")
     func promises() {
         let durable = Event.writeDurable(WriteDurable(ticket: 5, index: 3))
         let waits = history([
@@ -200,6 +201,7 @@ private func order(_ history: CausalHistory) -> [String] {
             let merged = traced.history()
             #expect(merged.problems.count == 0, "\(merged.problems.list)")
             #expect(merged.count == traced.trace.records.count)
+
             var positions = [Int](repeating: 0, count: merged.count)
             for (position, event) in merged.order.enumerated() { positions[Int(event)] = position }
             for lane in merged.lanes {
@@ -216,18 +218,18 @@ private func order(_ history: CausalHistory) -> [String] {
             #expect(pairs > 100)
             #expect((0..<merged.count).contains(where: merged.isDuplicateReceive))
             // The simulation knows the true order of events. Replaying the merged order must end in the same states.
-            var merge: [MemberID: Replica] = [:]
-            var truth: [MemberID: Replica] = [:]
+            var replayed: [MemberID: Replica] = [:]
+            var expected: [MemberID: Replica] = [:]
             for event in merged.order {
                 let record = merged.record(at: Int(event))
-                merge[record.member, default: Replica(record.member)].apply(record.event)
+                replayed[record.member, default: Replica(record.member)].apply(record.event)
             }
             for record in traced.trace.records {
-                truth[record.member, default: Replica(record.member)].apply(record.event)
+                expected[record.member, default: Replica(record.member)].apply(record.event)
             }
-            #expect(merge == truth)
+            #expect(replayed == expected)
             for (id, member) in traced.cluster.members {
-                guard let raft = member.raft, let replica = merge[id] else { continue }
+                guard let raft = member.raft, let replica = replayed[id] else { continue }
                 #expect(replica.term == raft.term && replica.vote == raft.vote && replica.commit == raft.log.committed)
                 #expect(replica.last == raft.log.last.index && replica.first == raft.log.first)
                 #expect(replica.entries.map(\.term) == raft.log.entries.map(\.term))
@@ -268,31 +270,34 @@ private func order(_ history: CausalHistory) -> [String] {
         traced.write(full ? 2000 : 20, at: traced.elect())
         let lines = traced.trace.lines()
         let copies = full ? 1_000_000 / traced.trace.records.count + 1 : 1
+
         // Load the same run several times, each time as other members.
         let clock = ContinuousClock()
         var loader = HistoryLoader()
-        let reading = clock.measure {
+        let parseTime = clock.measure {
             for _ in 0..<copies { loader.load(lines.view, named: "bench") }
         }
-        let merged = traced.trace.records
-        var second = HistoryLoader()
+
+        // Time the merge separately. Each copy gets its own member and connection IDs, so it isn't a duplicate.
+        let records = traced.trace.records
+        var mergeLoader = HistoryLoader()
         for copy in 0..<UInt64(copies) {
-            for record in merged {
+            for record in records {
                 var record = record
                 record.member.rawValue += copy * 10
                 record.message?.connection.rawValue += copy * 1000
-                second.add(record)
+                mergeLoader.add(record)
             }
         }
-        let count = second.count
+        let count = mergeLoader.count
         let start = clock.now
-        let history = second.finish()
-        let finishing = clock.now - start
+        let history = mergeLoader.finish()
+        let mergeTime = clock.now - start
         #expect(history.count == count)
         #expect(loader.count == count)
         if full {
             print(
-                "trace model: \(count) events, \(lines.count * copies) bytes: read in \(reading), merged in \(finishing)"
+                "trace model: \(count) events, \(lines.count * copies) bytes: read in \(parseTime), merged in \(mergeTime)"
             )
         }
     }

@@ -65,32 +65,38 @@ struct RunReaderTests {
         traced.cluster.start(old)
         traced.cluster.network.heal()
         traced.write(300, at: traced.elect())
-        let (directory, whole) = try Self.files(of: traced)
+        let (directory, fullHistory) = try Self.files(of: traced)
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let reader = try reader(directory)
         let episode = try #require(try RunSummary(reader.overview()).episodes.last { $0.hasDiscardedEntries })
         let part = try reader.history(around: episode.start...episode.end, for: episode)
-        let cuts = (0..<whole.count).compactMap { whole.payload(EntriesTruncated.self, at: $0) }
-        let replaced = try #require(cuts.last).first
-        #expect(part.count < whole.count / 2)
+        let truncations = (0..<fullHistory.count).compactMap { fullHistory.payload(EntriesTruncated.self, at: $0) }
+        let replaced = try #require(truncations.last).first
+        #expect(part.count < fullHistory.count / 2)
         let truncation = try #require((0..<part.count).first { part.payload(EntriesTruncated.self, at: $0) != nil })
         #expect(part.payload(EntriesTruncated.self, at: truncation)?.first == replaced)
+
         let terms = part.state(at: part.cut(through: truncation - 1)).replicas.mapValues { $0.term(at: replaced) }
         #expect(terms.count == 3 && terms.allSatisfy { $1 != nil && ($1 == terms[old]!) == ($0 == old) }, "\(terms)")
     }
 
     @Test("an outline has the same phases, episodes and requests as the whole trace", .needsOptimizer)
     func outline() throws {
-        let (directory, whole) = try Self.files()
+        let (directory, fullHistory) = try Self.files()
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let outline = try reader(directory).overview()
-        #expect(outline.isExcerpt && outline.count < whole.count / 3, "\(outline.count) of \(whole.count)")
-        let short = RunSummary(outline)
-        let full = RunSummary(whole)
+        #expect(outline.isExcerpt && outline.count < fullHistory.count / 3, "\(outline.count) of \(fullHistory.count)")
+        let outlineSummary = RunSummary(outline)
+        let fullSummary = RunSummary(fullHistory)
         #expect(
-            short.phases.map(\.value) == full.phases.map(\.value) && short.phases.map(\.end) == full.phases.map(\.end))
-        #expect(short.episodes.map(\.start) == full.episodes.map(\.start) && full.episodes.count >= 4)
-        #expect(short.requests.load.map(\.end) == full.requests.load.map(\.end) && full.requests.load.count == 240)
+            outlineSummary.phases.map(\.value) == fullSummary.phases.map(\.value)
+                && outlineSummary.phases.map(\.end) == fullSummary.phases.map(\.end))
+        #expect(
+            outlineSummary.episodes.map(\.start) == fullSummary.episodes.map(\.start) && fullSummary.episodes.count >= 4
+        )
+        #expect(
+            outlineSummary.requests.load.map(\.end) == fullSummary.requests.load.map(\.end)
+                && fullSummary.requests.load.count == 240)
     }
 
     @Test("the live page's outline keeps an outage that nobody injected")
@@ -100,13 +106,13 @@ struct RunReaderTests {
         traced.cluster.run(for: 200)
         traced.cluster.network.partition([[leader], traced.cluster.ids.filter { $0 != leader }])
         traced.cluster.run(for: 3000)
-        let (directory, whole) = try Self.files(of: traced)
+        let (directory, fullHistory) = try Self.files(of: traced)
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let paths = try HistoryLoader.files(at: directory, on: FileSystem())
         let outline = try RunReader(paths, on: FileSystem(), budget: 0, isBounded: true).overview()
         let outages = RunSummary(outline).phases.outages.map(\.length)
-        #expect(whole.faults.isEmpty && outages.contains { $0 > 800_000_000 })
-        #expect(outages == RunSummary(whole).phases.outages.map(\.length))
+        #expect(fullHistory.faults.isEmpty && outages.contains { $0 > 800_000_000 })
+        #expect(outages == RunSummary(fullHistory).phases.outages.map(\.length))
     }
 
     @Test("following files as they grow gives the same outline, even if a read ends in the middle of a line")
@@ -116,15 +122,15 @@ struct RunReaderTests {
         let disk = FileSystem()
         let expected = try reader(directory).overview()
         let paths = try HistoryLoader.files(at: directory, on: disk).sorted()
-        var follower = try RunReader([], on: disk, budget: 0)
+        var tailingReader = try RunReader([], on: disk, budget: 0)
         for (number, path) in paths.enumerated() {
             let text = try disk.contents(of: path, limit: .max)
             for size in [0, 30, text.count / 3, text.count / 2, text.count] {
                 try disk.open(path, .replacing).write(text.view.prefix(size), at: 0)
-                try follower.update(Array(paths[...number]))
+                try tailingReader.update(Array(paths[...number]))
             }
         }
-        #expect(try follower.overview().sequences == expected.sequences)
+        #expect(try tailingReader.overview().sequences == expected.sequences)
     }
 
     @Test("a bounded outline forgets most of a burst, but no role, and its excerpt has the end of each log")
@@ -134,21 +140,21 @@ struct RunReaderTests {
         traced.cluster.run(for: 3000)
         traced.write(600, at: traced.elect())
         traced.cluster.run(for: 10_000)
-        let (directory, whole) = try Self.files(of: traced)
+        let (directory, fullHistory) = try Self.files(of: traced)
         defer { try? FileManager.default.removeItem(atPath: directory) }
         var reader = try RunReader(
             HistoryLoader.files(at: directory, on: FileSystem()), on: FileSystem(), budget: 0, isBounded: true)
         let outline = try reader.overview()
         #expect(outline.count < 1600)
-        #expect(RunSummary(outline).phases.map(\.value) == RunSummary(whole).phases.map(\.value))
-        #expect(RunSummary(outline).episodes.map(\.start) == RunSummary(whole).episodes.map(\.start))
+        #expect(RunSummary(outline).phases.map(\.value) == RunSummary(fullHistory).phases.map(\.value))
+        #expect(RunSummary(outline).episodes.map(\.start) == RunSummary(fullHistory).episodes.map(\.start))
 
-        func ends(_ history: CausalHistory) -> [MemberID: [LogIndex]] {
-            var chronicle = HistoryCursor(history)
-            while chronicle.next() != nil {}
-            return chronicle.replicas.mapValues { [$0.last, $0.durable, $0.commit] }
+        func logIndexes(_ history: CausalHistory) -> [MemberID: [LogIndex]] {
+            var cursor = HistoryCursor(history)
+            while cursor.next() != nil {}
+            return cursor.replicas.mapValues { [$0.last, $0.durable, $0.commit] }
         }
-        #expect(ends(try reader.excerpt(from: nil, bytes: 30_000)) == ends(whole))
+        #expect(logIndexes(try reader.excerpt(from: nil, bytes: 30_000)) == logIndexes(fullHistory))
     }
 
     @Test("an outline notices a deleted file", .needsOptimizer, arguments: ["-000001-000001", "-000001-000002"])

@@ -108,7 +108,8 @@ struct SpecificationChecker {
     }
 
     private(set) var nodes: [String: Node] = [:]
-    private(set) var names: [String: Int] = [:]
+    /// How many lines we've seen with each event name.
+    private(set) var eventCounts: [String: Int] = [:]
     private(set) var leaders: [Int: String] = [:]
     private var inFlight: [Message] = []
     private var line = 0
@@ -139,13 +140,13 @@ struct SpecificationChecker {
             event["log"]?.integer(Int.self) != nil, event["applied"]?.integer(Int.self) != nil,
             event["conf"]?.elements?.count == 2
         else { throw Violation(line: line, rule: "an event has name, nid, state, role, log, applied and conf") }
-        names[name, default: 0] += 1
+        eventCounts[name, default: 0] += 1
         var node = nodes[id] ?? Node()
         try perform(name, id, event, &node)
         nodes[id] = node
         previous[id] = event
-        let others = nodes.filter { $0.value.role == "StateLeader" && $0.value.term == node.term && $0.key != id }
-        try require(node.role != "StateLeader" || others.isEmpty, "two members lead term \(node.term)")
+        let rivalLeaders = nodes.filter { $0.value.role == "StateLeader" && $0.value.term == node.term && $0.key != id }
+        try require(node.role != "StateLeader" || rivalLeaders.isEmpty, "two members lead term \(node.term)")
     }
 
     private mutating func perform(_ name: String, _ id: String, _ event: JSONValue, _ node: inout Node) throws {
@@ -153,6 +154,7 @@ struct SpecificationChecker {
             return start(event, &node)
         }
         node.isStarting = false
+
         if name.hasPrefix("Send") || name.hasPrefix("Receive") {
             guard let line = event["msg"] else { throw Violation(line: line, rule: "\(name) has a message") }
             let message = try message(line)
@@ -219,15 +221,17 @@ struct SpecificationChecker {
         case "ChangeConf":
             try require(node.role == "StateLeader", "a leader appends a change")
             let members = try change(node.members, event["prop"]?["cc"]?["changes"]?.elements ?? [])
+
             node.log.append(Entry(term: node.term, members: node.pendingChange == 0 ? members : nil))
             if node.pendingChange == 0 { node.pendingChange = node.log.count }
         case "Commit":
             let commit = event["state"]!["commit"]!.integer(Int.self)!
             try require(node.role == "StateLeader", "a leader commits")
+
             let matches = node.members.voters.map { node.match[$0] ?? 0 }.sorted(by: >)
-            let agreed = matches.isEmpty ? 0 : matches[matches.count / 2]
-            let isOwn = agreed > 0 && node.log[agreed - 1].term == node.term
-            node.commit = isOwn ? max(node.commit, agreed) : node.commit
+            let quorumIndex = matches.isEmpty ? 0 : matches[matches.count / 2]
+            let isFromCurrentTerm = quorumIndex > 0 && node.log[quorumIndex - 1].term == node.term
+            node.commit = isFromCurrentTerm ? max(node.commit, quorumIndex) : node.commit
             try require(commit == node.commit, "a leader commits what a majority has acknowledged: \(node.match)")
             try check(event, node)
         case "ApplyConfChange":
@@ -283,13 +287,13 @@ struct SpecificationChecker {
     /// Checks that a line reports the state that follows from the lines before it.
     private func check(_ event: JSONValue, _ node: Node) throws {
         let state = event["state"]!
-        let halves = event["conf"]!.elements!.map { Set(($0.elements ?? []).compactMap(\.string)) }
+        let voterSets = event["conf"]!.elements!.map { Set(($0.elements ?? []).compactMap(\.string)) }
         try require(state["term"]!.integer(Int.self) == node.term, "the term is \(node.term)")
         try require(state["vote"]!.string == node.vote, "the vote is \(node.vote)")
         try require(state["commit"]!.integer(Int.self) == node.commit, "the commit index is \(node.commit)")
         try require(event["role"]!.string == node.role, "the role is \(node.role)")
         try require(event["log"]!.integer(Int.self) == node.log.count, "the log has \(node.log.count) entries")
-        try require(halves == [node.members.voters, []], "the voters are \(node.members.voters.sorted())")
+        try require(voterSets == [node.members.voters, []], "the voters are \(node.members.voters.sorted())")
     }
 
     private mutating func send(_ message: Message, _ name: String, _ id: String, _ node: inout Node) throws {
@@ -332,19 +336,21 @@ struct SpecificationChecker {
             throw Violation(line: self.line, rule: "\(line) was sent, and its sender was ready after that")
         }
         let message = inFlight.remove(at: index)
+
         if message.term > node.term {
             node.term = message.term
             node.vote = "0"
             node.role = "StateFollower"
         }
-        let isOld = message.term < node.term
+        let isStale = message.term < node.term
         var reply = Message(type: "\(message.type)Resp", from: id, to: message.from, term: node.term)
         switch message.type {
         case "MsgVote":
-            let isRecent = (message.logTerm, message.index) >= (node.lastTerm, node.log.count)
-            reply.reject = isOld || !isRecent || !["0", message.from].contains(node.vote)
+            // A member votes once per term, and only for a log at least as up to date as its own (paper, 5.4.1).
+            let isUpToDate = (message.logTerm, message.index) >= (node.lastTerm, node.log.count)
+            reply.reject = isStale || !isUpToDate || !["0", message.from].contains(node.vote)
             if !reply.reject { node.vote = message.from }
-        case "MsgApp" where isOld, "MsgHeartbeat" where isOld:
+        case "MsgApp" where isStale, "MsgHeartbeat" where isStale:
             reply.type = "MsgAppResp"
             reply.reject = true
         case "MsgApp", "MsgHeartbeat":
@@ -352,11 +358,14 @@ struct SpecificationChecker {
             node.role = "StateFollower"
             append(message, &node, &reply)
         case "MsgVoteResp":
-            if !isOld { node.responded.insert(message.from) }
-            if !isOld, !message.reject { node.granted.insert(message.from) }
+            if !isStale { node.responded.insert(message.from) }
+            if !isStale, !message.reject { node.granted.insert(message.from) }
             return
         default:
-            if !isOld, !message.reject { node.match[message.from] = max(node.match[message.from] ?? 0, message.index) }
+            // A response to an append or a heartbeat.
+            if !isStale, !message.reject {
+                node.match[message.from] = max(node.match[message.from] ?? 0, message.index)
+            }
             return
         }
         node.pending.append(reply)
@@ -366,17 +375,20 @@ struct SpecificationChecker {
     private func append(_ message: Message, _ node: inout Node, _ reply: inout Message) {
         let start = message.index
         let end = message.index + message.content.count
+
         guard start == 0 || start <= node.log.count && node.log[start - 1].term == message.logTerm else {
             reply.type = "MsgAppResp"
             reply.reject = true
             return
         }
+
         if start < node.commit {
             let isHeartbeat = message.type == "MsgHeartbeat"
             reply.index = isHeartbeat ? 0 : node.commit
             if isHeartbeat { node.commit = max(node.commit, message.commit) }
             return
         }
+
         for (offset, entry) in zip(start..<end, message.content) {
             if offset < node.log.count, node.log[offset].term != entry.term { node.log.removeSubrange(offset...) }
             if offset == node.log.count { node.log.append(entry) }

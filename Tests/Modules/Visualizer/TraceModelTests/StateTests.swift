@@ -25,6 +25,7 @@ struct StateTests {
             state.apply(history.record(at: event))
             let cut = history.cut(prefix: position + 1)
             #expect(history.isConsistent(cut))
+
             if position % 17 == 0 { #expect(history.state(at: cut) == state) }
             guard history.payload(RaftMessageReceived.self, at: event) != nil,
                 let sending = history.partner(of: event)
@@ -125,7 +126,7 @@ struct StateTests {
         space.apply(put("x", 6, generation: 2))
         #expect(space.records(of: "x").count == 4, "a record that is reported twice is stored once")
         space.apply(.storeRestored(StoreRestored(revision: 6, compacted: 5, keys: .min, revisions: 0)))
-        #expect(space.unknownKeys == 0, "a damaged trace stops nothing")
+        #expect(space.unknownKeys == 0, "a corrupt key count is tolerated")
         // A trace that begins later.
         var late = Keyspace()
         late.apply(.storeRestored(StoreRestored(revision: 50, compacted: 7, keys: 12, revisions: 40)))
@@ -137,9 +138,9 @@ struct StateTests {
         let traced = TracedCluster(seed: 3)
         traced.write(4, at: traced.elect())
         let lines = traced.trace.lines()
-        var quick = HistoryLoader()
-        quick.load(lines.view, named: "ours")
-        var strict = HistoryLoader()
+        var fastLoader = HistoryLoader()
+        fastLoader.load(lines.view, named: "ours")
+        var jsonLoader = HistoryLoader()
         let text = lines.view.lossyText
         var written = ""
         for line in text.split(separator: "\n") {
@@ -147,11 +148,11 @@ struct StateTests {
             written += line.replacing("\"epoch\":", with: "\"epoch\": ", maxReplacements: 1) + "\n"
         }
         let other = ByteSlice(utf8: written)
-        strict.load(other.view, named: "theirs")
-        let one = quick.finish()
-        let two = strict.finish()
-        #expect(one.count == traced.trace.records.count && one.problems.count == 0)
-        #expect(one.order == two.order && one.problems == two.problems)
-        for event in 0..<one.count { #expect(one.record(at: event) == two.record(at: event)) }
+        jsonLoader.load(other.view, named: "theirs")
+        let fastHistory = fastLoader.finish()
+        let jsonHistory = jsonLoader.finish()
+        #expect(fastHistory.count == traced.trace.records.count && fastHistory.problems.count == 0)
+        #expect(fastHistory.order == jsonHistory.order && fastHistory.problems == jsonHistory.problems)
+        for event in 0..<fastHistory.count { #expect(fastHistory.record(at: event) == jsonHistory.record(at: event)) }
     }
 }

@@ -16,14 +16,14 @@ import Trace
 import TraceModel
 
 func parse(_ view: ByteView) throws -> [JSONValue] {
-    var found: [JSONValue] = []
+    var values: [JSONValue] = []
     var rest = view
     while !rest.isEmpty {
         let end = rest.firstIndex(of: UInt8(ascii: "\n")) ?? rest.count
-        found.append(try JSONValue(parsing: rest.prefix(end)))
+        values.append(try JSONValue(parsing: rest.prefix(end)))
         rest = rest.dropFirst(min(end + 1, rest.count))
     }
-    return found
+    return values
 }
 
 /// Checks a complete export. Returns the checker, the lines, and the remarks about unsupported events.
@@ -48,8 +48,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
 @Suite struct TLAExportTests {
     @Test("an election: one candidate, a majority, one leader")
     func election() throws {
-        let (checker, _, remarks) = try follow(.election(), named: "election")
-        #expect(remarks.isEmpty)
+        let (checker, _, warnings) = try follow(.election(), named: "election")
+        #expect(warnings.isEmpty)
         #expect(checker.leaders.count >= 1)
         for name in [
             "InitState", "BecomeFollower", "ApplyConfChange", "BecomeCandidate", "BecomeLeader", "Replicate", "Commit",
@@ -57,36 +57,36 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
             "ReceiveRequestVoteResponse", "SendAppendEntriesRequest", "ReceiveAppendEntriesRequest",
             "SendAppendEntriesResponse", "ReceiveAppendEntriesResponse",
         ] {
-            #expect(checker.names[name, default: 0] > 0, "\(name)")
+            #expect(checker.eventCounts[name, default: 0] > 0, "\(name)")
         }
-        #expect(checker.names["InitState"] == 3)
-        #expect(checker.names["ApplyConfChange"] == 9)
+        #expect(checker.eventCounts["InitState"] == 3)
+        #expect(checker.eventCounts["ApplyConfChange"] == 9)
     }
 
     @Test("replication with lost messages: all logs end up like the leader's")
     func replication() throws {
         let traced = TracedCluster.replicationUnderLoss()
-        let (checker, _, remarks) = try follow(traced, named: "replication")
-        #expect(remarks.isEmpty)
+        let (checker, _, warnings) = try follow(traced, named: "replication")
+        #expect(warnings.isEmpty)
         #expect(traced.cluster.counts[.lost] > 0)
         #expect(traced.history().lostMessages.count >= traced.cluster.counts[.lost])
         #expect(Set(checker.nodes.values.map(\.log.count)).count == 1)
-        #expect(checker.names["Replicate", default: 0] >= 13)
+        #expect(checker.eventCounts["Replicate", default: 0] >= 13)
     }
 
     @Test("a restart recovers the state of the last Ready")
     func restart() throws {
-        let (checker, _, remarks) = try follow(.restart(), named: "restart")
-        #expect(remarks.isEmpty, "\(remarks)")
-        #expect(checker.names["InitState"] == 4)
+        let (checker, _, warnings) = try follow(.restart(), named: "restart")
+        #expect(warnings.isEmpty, "\(warnings)")
+        #expect(checker.eventCounts["InitState"] == 4)
         #expect(Set(checker.nodes.values.map(\.log.count)).count == 1)
     }
 
     @Test("single membership changes: a fourth member joins, another leaves")
     func single() throws {
-        let (checker, lines, remarks) = try follow(.singleChange(), named: "single-change")
-        #expect(remarks.isEmpty, "\(remarks)")
-        #expect(checker.names["ChangeConf"] == 2)
+        let (checker, lines, warnings) = try follow(.singleChange(), named: "single-change")
+        #expect(warnings.isEmpty, "\(warnings)")
+        #expect(checker.eventCounts["ChangeConf"] == 2)
         let actions = lines.compactMap { $0["event"]?["prop"]?["cc"]?["changes"]?.elements?.first?["action"]?.string }
         #expect(actions == ["AddNewServer", "RemoveServer"])
         #expect(checker.nodes["4"]?.members.voters.contains("4") == true)
@@ -109,7 +109,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         #expect(export.warnings.isEmpty, "\(export.warnings)")
         let lines = try parse(export.text)
         let checker = try SpecificationChecker.follow(lines)
-        #expect(checker.names["ChangeConf"] == 1 && checker.nodes["4"]?.log.isEmpty == true)
+        #expect(checker.eventCounts["ChangeConf"] == 1 && checker.nodes["4"]?.log.isEmpty == true)
         #expect(throws: SpecificationChecker.Violation.self) { try SpecificationChecker.follow(lines.dropLast()) }
     }
 
@@ -126,8 +126,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         traced.cluster.start(slow)
         traced.cluster.run(for: 600)
         traced.write(2, at: leader)
-        let (checker, _, remarks) = try follow(traced, named: "late-changes")
-        #expect(remarks.isEmpty, "\(remarks)")
+        let (checker, _, warnings) = try follow(traced, named: "late-changes")
+        #expect(warnings.isEmpty, "\(warnings)")
         #expect(checker.nodes.values.allSatisfy { $0.members.voters.count == 4 })
     }
 
@@ -136,16 +136,17 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         let records = try TracedCluster.records(of: "leader-dies")
         let leader = try #require(
             records.first { if case .roleChanged(let changed) = $0.event { changed.role == .leader } else { false } })
+
         let boot = records.indices.filter { (records[$0].member, records[$0].epoch) == (leader.member, leader.epoch) }
-        var remarks: [Int: [String]] = [:]
+        var warnings: [Int: [String]] = [:]
         for count in [0, 1, 3, 10, 30, 100] {
             let lost = Set(boot.suffix(count))
             let export = TLAExport(
                 TracedCluster.history(of: records.indices.filter { !lost.contains($0) }.map { records[$0] }))
-            remarks[count] = export.warnings
+            warnings[count] = export.warnings
             if export.warnings.isEmpty { _ = try SpecificationChecker.follow(try parse(export.text)) }
         }
-        #expect(remarks[3] == [] && remarks[100]?.contains { $0.contains("is killed") } == true, "\(remarks)")
+        #expect(warnings[3] == [] && warnings[100]?.contains { $0.contains("is killed") } == true, "\(warnings)")
     }
 
     @Test("the only member of a cluster is killed: the missing end of its trace follows from its next boot")
@@ -163,7 +164,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         let export = TLAExport(TracedCluster.history(of: Array(records[..<firstWrite] + records[secondBoot...])))
         #expect(export.warnings.isEmpty, "\(export.warnings)")
         let checker = try SpecificationChecker.follow(try parse(export.text))
-        #expect(checker.names["Replicate", default: 0] >= 5 && checker.names["InitState"] == 2)
+        #expect(checker.eventCounts["Replicate", default: 0] >= 5 && checker.eventCounts["InitState"] == 2)
     }
 
     @Test("a joint change keeps the outgoing voters until it ends, and is reported as unsupported")
@@ -179,8 +180,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     @Test("a snapshot is written as the append of the entries that it stands for")
     func snapshot() throws {
         let traced = TracedCluster.snapshot()
-        let (checker, _, remarks) = try follow(traced, named: "snapshot")
-        #expect(remarks.isEmpty, "\(remarks)")
+        let (checker, _, warnings) = try follow(traced, named: "snapshot")
+        #expect(warnings.isEmpty, "\(warnings)")
         #expect(traced.cluster.counts[.restores] > 0)
         #expect(Set(checker.nodes.values.map(\.log.count)).count == 1)
     }
@@ -223,18 +224,18 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         message.term = 9
         message.reject = true
         records[try #require(indices.first)].event = .raftMessageReceived(RaftMessageReceived(message: message))
-        let remarks = TLAExport(TracedCluster.history(of: records)).warnings
-        #expect(remarks.count == 1 && remarks[0].hasPrefix("member 1 learned term 9 from a message"), "\(remarks)")
+        let warnings = TLAExport(TracedCluster.history(of: records)).warnings
+        #expect(warnings.count == 1 && warnings[0].hasPrefix("member 1 learned term 9 from a message"), "\(warnings)")
     }
 
     @Test(
-        "random runs with lost messages, crashes and elections pass the checker unless a remark was made",
+        "random runs with lost messages, crashes and elections pass the checker unless a warning was made",
         .needsOptimizer)
     func seeds() throws {
         let environment = ProcessInfo.processInfo.environment
         let first = Int(environment["ETCD_TEST_FIRST_SEED"] ?? "") ?? 1
         let count = Int(environment["ETCD_TEST_SEEDS"] ?? "") ?? 20
-        var followed = 0
+        var checkedSeeds = 0
         var lines = 0
         for seed in first..<(first + count) {
             let traced = TracedCluster(seed: UInt64(seed)) {
@@ -260,7 +261,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
             guard export.warnings.isEmpty else { continue }
             do {
                 _ = try SpecificationChecker.follow(try parse(export.text))
-                followed += 1
+                checkedSeeds += 1
                 lines += export.lineCount
             } catch let violation as SpecificationChecker.Violation {
                 let before = export.text.lossyText.split(separator: "\n").prefix(violation.line).suffix(20)
@@ -268,8 +269,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
                     "ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)\n\(before.joined(separator: "\n"))")
             }
         }
-        print("tla: \(followed) of \(count) seeds followed to the end, \(lines) lines")
-        #expect(followed * 2 >= count)
+        print("tla: \(checkedSeeds) of \(count) seeds followed to the end, \(lines) lines")
+        #expect(checkedSeeds * 2 >= count)
     }
 
     @Test("the same run gives the same file, byte for byte")
@@ -297,6 +298,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
             "pre-candidate": "prevote", "steps down twice": "prevote", "snapshot": "snapshot",
             "part of a snapshot": "snapshot", "forgotten commit": "leader-dies",
         ]
+
         var history = try scenarios[flaw].map(TracedCluster.history(of:)) ?? TracedCluster.restart().history()
         if flaw == "reply without rejection" { history = TracedCluster.history(of: try TracedCluster.disturbance()) }
         if flaw == "ignored request" {
@@ -312,6 +314,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         var rows = text.split(separator: "\n").map(String.init)
         func first(_ part: String) throws -> Int { try #require(rows.firstIndex { $0.contains(part) }) }
         func last(_ part: String) throws -> Int { try #require(rows.lastIndex { $0.contains(part) }) }
+
         switch flaw {
         case "no vote": rows.removeAll { $0.contains("ReceiveRequestVoteResponse") }
         case "no acknowledgement": rows.removeAll { $0.contains("ReceiveAppendEntriesResponse") }

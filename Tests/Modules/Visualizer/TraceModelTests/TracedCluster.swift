@@ -18,14 +18,15 @@ struct TracedCluster {
     let cluster: Cluster
     let trace = ClusterTrace()
 
-    init(seed: UInt64 = 1, snapshotEvery: Int? = nil, _ shape: (inout Cluster.Settings) -> Void = { _ in }) {
+    /// `snapshotEvery` is a number of entries. By default it's too large for any test to reach.
+    init(seed: UInt64 = 1, snapshotEvery: Int? = nil, _ configure: (inout Cluster.Settings) -> Void = { _ in }) {
         var settings = Cluster.Settings()
         settings.announces = false
         settings.member.raft.preVote = false
         settings.member.raft.checkQuorum = false
         settings.member.snapshotCount = snapshotEvery ?? 100_000
         settings.member.keptEntries = 0
-        shape(&settings)
+        configure(&settings)
         cluster = trace.cluster(settings, seed: seed)
     }
 

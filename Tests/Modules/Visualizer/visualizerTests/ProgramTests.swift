@@ -60,7 +60,7 @@ struct ProgramTests {
         }
     }
 
-    @Test("a trace that was written and read again gives the same picture, also from a directory")
+    @Test("a trace that was written and read again gives the same diagram, also from a directory")
     func writtenAndRead() throws {
         try withFile("all.ndjson") { file in
             #expect(try visualizer("demo", "leader-dies", "--format", "ndjson", "--output", file).status == 0)
@@ -87,10 +87,10 @@ struct ProgramTests {
         try withFile("trace.ndjson") { file in
             for (name, code) in [("replication", 0), ("joint-consensus", 3), ("leader-dies", 0)] as [(String, Int32)] {
                 #expect(try visualizer("demo", name, "--format", "ndjson", "-o", file).status == 0)
-                let repeated = try visualizer("demo", name, "--format", "tla")
+                let fromScenario = try visualizer("demo", name, "--format", "tla")
                 let read = try visualizer("export", "--from", file, "--format", "tla")
-                #expect(read.status == code && repeated.status == code, "\(name): \(read.errors)")
-                #expect(read.output == repeated.output)
+                #expect(read.status == code && fromScenario.status == code, "\(name): \(read.errors)")
+                #expect(read.output == fromScenario.output)
                 #expect(code == 3 ? read.output.isEmpty : read.text.contains("InitState"))
                 #expect(code == 0 || read.errors.contains("the public specification does not model"))
                 // After a failure, the output file must not exist, because it could be mistaken for a result.
@@ -106,12 +106,14 @@ struct ProgramTests {
     func severalSources() throws {
         try withFile("all.ndjson") { file in
             #expect(try visualizer("demo", "leader-dies", "--format", "ndjson", "-o", file).status == 0)
-            let whole = try String(contentsOfFile: file, encoding: .utf8)
+            let fullTrace = try String(contentsOfFile: file, encoding: .utf8)
             let directory = URL(fileURLWithPath: file).deletingLastPathComponent()
             var parts: [String] = []
             for member in 1...3 {
                 // Each member has its own directory with two files, except the second one, which has a single file.
-                let lines = whole.split(separator: "\n").filter { $0.contains("\"member\":\"\(member)\",\"epoch\"") }
+                let lines = fullTrace.split(separator: "\n").filter {
+                    $0.contains("\"member\":\"\(member)\",\"epoch\"")
+                }
                 #expect(lines.count > 40)
                 let part = directory.appendingPathComponent("machine-\(member)")
                 try FileManager.default.createDirectory(at: part, withIntermediateDirectories: true)
@@ -139,19 +141,23 @@ struct ProgramTests {
             #expect(try drawn.output == visualizer("demo", "leader-dies", "--format", "dot").output)
 
             // If one member's traces are missing, the rest is still a history, and the missing messages are reported.
-            let two = try visualizer("export", "--from", parts[0], parts[2], "--format", "ndjson")
+            let twoMembers = try visualizer("export", "--from", parts[0], parts[2], "--format", "ndjson")
             #expect(
-                two.status == 0 && two.text.split(separator: "\n").count < expected.text.split(separator: "\n").count)
-            let gone = try visualizer("export", "--from", parts[0], directory.path + "/machine-9", "--format", "ndjson")
-            #expect(gone.status == 1 && gone.output.isEmpty && gone.errors.contains("machine-9"))
+                twoMembers.status == 0
+                    && twoMembers.text.split(separator: "\n").count < expected.text.split(separator: "\n").count)
+            let missingSource = try visualizer(
+                "export", "--from", parts[0], directory.path + "/machine-9", "--format", "ndjson")
+            #expect(
+                missingSource.status == 1 && missingSource.output.isEmpty && missingSource.errors.contains("machine-9"))
         }
     }
 
-    @Test("every picture can select keys and requests; if nothing matches, the code is 1 with a reason")
+    @Test("every diagram can select keys and requests; if nothing matches, the code is 1 with a reason")
     func keys() throws {
         for kind in ["election", "replication", "timeline", "write"] {
             let chosen = try visualizer("demo", "leader-dies", "--diagram", kind, "--keys", "x")
             #expect(chosen.status == 0 && !chosen.text.isEmpty, "\(kind): \(chosen.errors)")
+
             let numbered = try visualizer("demo", "leader-dies", "--diagram", kind, "--request", "42")
             #expect(kind == "timeline" ? !chosen.text.contains("put y") : chosen.output == numbered.output)
             let none = try visualizer("demo", "leader-dies", "--diagram", kind, "--keys", "never")
@@ -189,8 +195,8 @@ struct ProgramTests {
             let empty = try visualizer("election", "--from", file)
             #expect(empty.status == 1 && empty.errors.contains("--trace-dir") && empty.errors.contains("line 1"))
         }
-        let stranger = try visualizer("demo", "election", "--members", "n7")
-        #expect(stranger.status == 1 && stranger.errors.contains("n1 n2 n3"))
+        let unknownMember = try visualizer("demo", "election", "--members", "n7")
+        #expect(unknownMember.status == 1 && unknownMember.errors.contains("n1 n2 n3"))
         #expect(try visualizer("--help").text.contains("demo SCENARIO"))
     }
 }
