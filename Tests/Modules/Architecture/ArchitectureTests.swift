@@ -9,6 +9,7 @@ import Testing
 
 @Suite("Architecture")
 struct ArchitectureTests {
+    /// Loaded once for all tests, since it requires running SwiftPM.
     private static let targets = Result { try Checkout.targets() }
 
     private func report(_ problems: [String], at location: SourceLocation = #_sourceLocation) {
@@ -60,6 +61,7 @@ struct ArchitectureTests {
     @Test("the server cannot reach the module that decodes values, not even through other modules")
     func valuesAreBytes() throws {
         let table = ModuleTable(try Self.targets.get())
+        /// Returns a module and its transitive dependencies.
         func reached(from name: String) -> Set<String> {
             var seen: Set<String> = []
             var waiting: [String] = [name]

@@ -14,9 +14,11 @@
 //
 // READ NEXT  RulesTests.swift: examples for all rules.
 
+/// An index of the names that comments may refer to.
 struct CommentNames {
     private static let fileEndings: Set<Substring> = ["swift", "proto", "sh", "py", "md", "c", "h"]
 
+    /// Every file's path, with a leading slash so that suffixes match whole components.
     private let paths: [String]
     /// All words outside of comments, and the names of directories.
     private var words: Set<Substring>
@@ -27,7 +29,7 @@ struct CommentNames {
         words = Set(paths.flatMap { $0.split(separator: "/").dropLast() })
         for file in files {
             for (line, comment) in zip(file.lines, file.comments) {
-                // A comment extends to the end of its line.
+                // `comment` is blank up to where the comment starts, so its leading spaces measure the code before it.
                 let text = line.prefix(comment.prefix { $0 == " " }.count)
                 for word in text.split(whereSeparator: { !Self.isPartOfWord($0) }) {
                     words.insert(word)
@@ -53,6 +55,7 @@ struct CommentNames {
                 continue
             }
 
+            // File and test names are checked anywhere in a comment, but identifiers only between backticks.
             var names = text.split { !(Self.isPartOfWord($0) || "./+<>".contains($0)) }.filter(isMissingFile)
             let parts = text.split(separator: "`", omittingEmptySubsequences: false)
             for (partIndex, part) in parts.enumerated() {
@@ -78,10 +81,12 @@ struct CommentNames {
         return !path.contains("<") && !path.contains("..") && !paths.contains { $0.hasSuffix("/" + path) }
     }
 
+    /// Whether backticked text names a benchmark, identifier or flag that doesn't exist.
     private func isMissing(_ quoted: Substring) -> Bool {
         if quoted.hasPrefix("bench: ") { return !benchmarks.contains { $0.hasPrefix(quoted) } }
         guard quoted.allSatisfy({ Self.isPartOfWord($0) || ".:()".contains($0) }) else { return false }
 
+        // Look up each component without a flag's leading dashes. Numbers and the "_" label aren't names.
         return quoted.split { ".:()".contains($0) }.map { $0.drop { $0 == "-" } }
             .contains { $0.first?.isNumber == false && $0 != "_" && !words.contains($0) }
     }

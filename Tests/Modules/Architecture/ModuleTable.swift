@@ -9,6 +9,7 @@ import Foundation
 import TestSupport
 import Testing
 
+/// A Swift module and the modules that it may import.
 struct Module: Hashable {
     let name: String
     let directory: String
@@ -32,7 +33,7 @@ struct ModuleTable {
         "Tests/Processes/WholeServer/SimulatedKernel/",
     ]
 
-    /// Of the Swift modules in `Sources` and `Visualizer`.
+    /// Builds the table from the Swift targets in `Sources` and `Visualizer`.
     init(_ targets: [PackageTarget]) {
         let shipped = targets.filter { !$0.isC && !$0.path.hasPrefix("Tests/") }
         modules = Dictionary(
@@ -43,6 +44,7 @@ struct ModuleTable {
 
     func module(of path: String) -> Module? { modules.values.first { path.hasPrefix($0.directory + "/") } }
 
+    /// Whether the file at `path` is in a module that must not use clocks, randomness, threads or I/O.
     func isPure(_ path: String) -> Bool {
         guard let module = module(of: path) else { return false }
         return module.directory.hasPrefix("Sources/") && Self.pureLayers.contains(module.layer)
@@ -61,7 +63,7 @@ struct PackageTarget: Hashable {
     let name: String
     let kind: String
     let path: String
-    /// Those that the table names, without the indirect ones that the end of Package.swift adds.
+    /// The direct dependencies, without the indirect ones that the end of Package.swift adds.
     let dependencies: Set<String>
     /// The names of its compiler settings, with their values if they have any.
     let settings: Set<String>
@@ -78,7 +80,7 @@ enum Checkout {
 
     static func topLevel() throws -> [String] { try FileManager.default.contentsOfDirectory(atPath: checkout.path) }
 
-    /// All files in a directory and its subfolders, sorted, relative to the root directory. Skips names that begin with
+    /// All files in a directory tree, sorted, relative to the root directory. Skips names that begin with
     /// a dot.
     static func files(below directory: String, endings: Set<String>) -> [String] {
         let base = checkout.appendingPathComponent(directory)
@@ -113,6 +115,7 @@ enum Checkout {
                 (dependency["byName"] as? [Any])?.first as? String
             }
 
+            // SwiftPM encodes a setting as an enum: {"kind": {NAME: {"_0": VALUE}}}.
             let settings = (target["settings"] as? [[String: Any]] ?? []).compactMap { setting -> String? in
                 guard let kind = setting["kind"] as? [String: Any], let name = kind.keys.first else { return nil }
                 let value = (kind[name] as? [String: Any])?["_0"]

@@ -11,6 +11,7 @@ enum PackageRules {
         "swiftLanguageMode 6", "strictMemorySafety", "treatAllWarnings error", "enableUpcomingFeature ExistentialAny",
         "enableUpcomingFeature InternalImportsByDefault", "enableUpcomingFeature MemberImportVisibility",
     ]
+    /// The layers' directories from lowest to highest, which is the order that Package.swift must list them in.
     static let layers =
         [
             "Base", "Wire", "Consensus", "Storage", "StateMachine", "Member", "Simulation", "Recovery", "System", "Net",
@@ -26,6 +27,8 @@ enum PackageRules {
         var earlier: Set<String> = []
         var lastLayer = 0
         for target in targets {
+            // Layers must be in order, and a target can only depend on targets listed before it. Together, these keep a
+            // lower layer from importing a higher one. A path outside every layer gets -1, which always fails.
             let layer = layers.firstIndex(where: target.path.hasPrefix) ?? -1
             if layer < lastLayer {
                 problems.append("\(target.name) is in \(target.path), which is out of order or no layer")
@@ -36,6 +39,7 @@ enum PackageRules {
             }
             earlier.insert(target.name)
 
+            // A C library has exactly one Swift wrapper. Shipped modules and test suites need the strict settings.
             if target.isC {
                 let wrappers = targets.filter { $0.dependencies.contains(target.name) }.map(\.name)
                 if wrappers.count != 1 { problems.append("\(target.name) needs one wrapper, and has \(wrappers)") }
@@ -46,6 +50,7 @@ enum PackageRules {
             }
         }
 
+        // The page has a table row per module, with its name in backticks followed by a description.
         let described = Set(page.matches(of: /\| `(\w+)` \| [^`]/).map { String($0.1) })
         let differing = described.symmetricDifference(ModuleTable(targets).modules.keys)
         return problems + differing.sorted().map { "only one of Package.swift and modules.md has the module \($0)" }

@@ -6,7 +6,7 @@
 //     A1  imports      a module imports only its dependencies in Package.swift; only its wrapper imports a C library
 //     A2  purity       no clock, randomness, thread, lock, async or output in a pure module
 //     A3  memory       `unsafe` and `@unchecked Sendable` only in certain modules, with a comment about their safety
-//     A4  head         each file begins with its name and its purpose
+//     A4  header        each file begins with its name and its purpose
 //     A5  rule names   a rule such as `Raft-D1` is defined once, and a message that names a rule names an existing one
 //     A6  length       at most 700 lines, not counting comments; generated files and Package.swift are exempt
 //     A7  words        no unfinished work, and no path that exists only on one machine
@@ -59,6 +59,7 @@ enum Rules {
     static func importedModule(_ line: String) -> (module: String, testable: Bool)? {
         guard line.has("import") else { return nil }
 
+        // Skip attributes and access modifiers.
         var words = line.split(separator: " ").map(String.init)
         var testable = false
         while let word = words.first,
@@ -69,6 +70,7 @@ enum Rules {
         }
         guard words.first == "import", words.count > 1 else { return nil }
 
+        // A scoped import has a keyword before the module, as in "import struct Files.File".
         let kinds: Set = ["struct", "class", "enum", "protocol", "typealias", "func", "let", "var", "actor"]
         let path = kinds.contains(words[1]) && words.count > 2 ? words[2] : words[1]
         return (String(path.split(separator: ".")[0]), testable)
@@ -189,7 +191,7 @@ enum Rules {
 
     /// Checks that the header starts with the file's name, followed by a summary of more than a few characters.
     static func header(_ file: SourceText) -> [Violation] {
-        // The head follows the version line in Package.swift, and the `#!` line in a script.
+        // The header follows the version line in Package.swift, and the `#!` line in a script.
         var first = file.name == "Package.swift" ? 2 : 0
         let commentMarker = file.name.hasSuffix(".sh") ? "#" : "//"
         if file.lines.first?.hasPrefix("#!") == true { first = 1 }
@@ -252,6 +254,8 @@ enum Rules {
         guard text.hasPrefix("//") else { return nil }
         let words = text.drop { $0 == "/" }.split(separator: " ", omittingEmptySubsequences: false)
 
+        // A definition has at least two spaces before the name and exactly two after it. Splitting at every space turns
+        // each extra one into an empty word.
         guard let index = words.firstIndex(where: { $0.contains("-") && isRuleName($0) }), index > 1,
             words[index - 1].isEmpty, index + 2 < words.count, words[index + 1].isEmpty, !words[index + 2].isEmpty
         else { return nil }
@@ -302,6 +306,7 @@ enum Rules {
     /// Properties that return a new value with its own memory each time.
     private static let allocatingProperties = [".slice", ".json", ".snapshotData", ".peersJSON", ".id.key", ".exact"]
 
+    /// Finds views of temporary values: an allocating property, a call's result or a parenthesized expression.
     static func owners(_ file: SourceText) -> [Violation] {
         file.code.enumerated().flatMap { index, line -> [Violation] in
             guard line.has(".view") else { return [] }
@@ -324,6 +329,7 @@ enum Rules {
                 if end >= 0, text[end] == "?" || text[end] == "!" { end -= 1 }
                 guard end >= 0, text[end] == ")" else { return nil }
 
+                // Walk back to the matching parenthesis. The word before it is the function being called.
                 var depth = 0
                 var start = end
                 while start > 0 {
@@ -359,12 +365,13 @@ enum Rules {
         "/V2Server/", "/ServerSettings/InitialCluster",
     ]
 
-    /// The text of a file does not show types, so this rule goes by the names of variables. It allows a comparison with
-    /// a literal, which is a word of a protocol.
+    /// Finds names and URLs that are compared as strings, which treats different Unicode spellings as equal. We can't
+    /// see types here, so we go by variable names. Comparing with a literal is allowed.
     static func identities(_ file: SourceText) -> [Violation] {
         guard file.path.hasPrefix("Sources/"), identityPaths.contains(where: { file.path.has($0) }) else { return [] }
         let comparison = #/(\.name|Names|url|urls|URLs)( [=!]= (?!nil)[\w$]|\.contains\((?!where)[\w$]|\.sorted\(\))/#
         return file.code.enumerated().compactMap { index, line in
+            // A cheap filter before the slow regex. "ame" matches both "name" and "Names".
             let mayCompare = line.has("ame") || line.has("url") || line.has("URL")
             guard line.has("[String: ") || mayCompare && line.contains(comparison) else { return nil }
             return violation("A11", file, index, "a String is equal to one that only looks the same: use `exact`")
@@ -386,6 +393,7 @@ enum Rules {
 
     /// Finds tuples that are built only to be taken apart again. Destructuring a function's result is fine.
     static func assignments(_ file: SourceText) -> [Violation] {
+        // Matches a parenthesized list at the start of a statement that is assigned another one.
         let packed = #/(^|[{;]|\b(case .*:|default:|let|var|in)) *\([^=]*,[^=]*\) = +(try )?(await )?\(/#
         return file.code.enumerated().compactMap { index, line in
             guard line.has(") =") else { return nil }

@@ -57,7 +57,7 @@ struct SourceText {
 }
 
 extension String {
-    /// Like `contains`, which builds a table for each search. For short lines, that takes most of the time.
+    /// A faster `contains` for short lines, where building a search table would take most of the time.
     func has(_ part: String) -> Bool {
         utf8.indices.contains { utf8[$0] == part.utf8.first && utf8[$0...].starts(with: part.utf8) }
     }
@@ -77,6 +77,7 @@ private struct Blanker {
         text.dropFirst(position).starts(with: pattern.unicodeScalars)
     }
 
+    /// Copies characters to the code, and blanks them in `comments`.
     private mutating func keep(_ count: Int = 1) {
         for scalar in text[position..<min(position + count, text.count)] {
             output.append(scalar)
@@ -150,10 +151,12 @@ private struct Blanker {
             if text[position] != "\\", text[position] != "\"" {
                 blank()
             } else if isAt("\\" + hashes + "(") {
+                // An interpolation, which is code up to its closing parenthesis.
                 keep(2 + hashes.count)
                 scanCode(untilParenthesis: true)
                 if position < text.count { keep() }
             } else if isAt("\\" + hashes) {
+                // Skip the escaped character too, so that an escaped quote doesn't end the string.
                 blank(2 + hashes.count)
             } else if isAt(quote + hashes) {
                 keep(quote.count + hashes.count)

@@ -1,10 +1,11 @@
 // InstalledEtcd.swift: locates the Go etcd binaries that the tests compare ours with.
 //
 // `Tests/run.sh all` installs them, and a test fails if its programs are missing. To compare with another version,
-// change the first of the two here, and the directory in Tests/Processes/harness/servers.py.
+// change `reference`, and the directory in Tests/Processes/harness/servers.py.
 
 internal import Foundation
 
+/// One installed release of Go etcd.
 package struct InstalledEtcd: Hashable, Sendable, CustomStringConvertible {
     package let version: String
     private let directory: String
@@ -23,7 +24,7 @@ package struct InstalledEtcd: Hashable, Sendable, CustomStringConvertible {
     package var etcdutl: String { directory + "/etcdutl" }
     package var description: String { "etcd \(version)" }
 
-    /// Removes the space after each comma between two values. Debian's JSON gateway writes it, unlike that of etcd itself.
+    /// Removes spaces after commas, except inside strings. Debian's JSON gateway writes them, but upstream's doesn't.
     package static func withoutSpaces(_ json: [UInt8]) -> [UInt8] {
         var result: [UInt8] = []
         var isInString = false

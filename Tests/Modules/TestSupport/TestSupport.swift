@@ -9,8 +9,8 @@ package import Foundation
 package import Testing
 
 extension Trait where Self == ConditionTrait {
-    /// It needs etcd, protoc, openssl or another program that the build does not need. `Tests/run.sh all` installs them,
-    /// and a program that is missing then is a failure.
+    /// The test needs a third-party tool such as etcd, protoc or openssl. It only runs in `Tests/run.sh all`, which
+    /// installs them and treats a missing one as a failure.
     package static var needsOtherPrograms: Self {
         .enabled(if: ProcessInfo.processInfo.environment["ETCD_OTHER_PROGRAMS"] != nil, "runs in `Tests/run.sh all`")
     }
@@ -23,9 +23,10 @@ extension Trait where Self == ConditionTrait {
 /// The repository's root directory.
 package let checkout = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../..").standardized
 
+/// Whether this is a release build.
 package let isOptimized = !_isDebugAssertConfiguration()
 
-/// Whether benchmarks run at full size and print their times, which ETCD_BENCH=1 asks for. The quick build refuses.
+/// Whether benchmarks run at full size and print their times. ETCD_BENCH=1 enables this, but fails in a debug build.
 package var benchmarksAreFull: Bool {
     guard ProcessInfo.processInfo.environment["ETCD_BENCH"] != nil else { return false }
     if !isOptimized { Issue.record("a benchmark needs the optimizer: use `swift test -c release`") }

@@ -4,6 +4,7 @@
 
 import RandomGenerator
 
+/// One way to corrupt a member's WAL, snapshot files or database.
 enum Corruption: CaseIterable {
     case logBit, logSector, logTruncated, logFileMissing, noLog, snapshotFiles
     case databaseBit, databaseSector, zeroedPage, misplacedPage, stalePage, metaPages, databaseTruncated
@@ -13,15 +14,18 @@ enum Corruption: CaseIterable {
     /// Whether this can leave a database page that is wrong but well-formed.
     var canBeUndetectable: Bool { [.databaseBit, .databaseSector, .stalePage, .misplacedPage].contains(self) }
 
+    /// Corrupts `files` at a random position. `old` holds earlier versions of the database, oldest first.
     func apply(to files: inout MemberFiles, old: [[UInt8]], _ random: inout RandomGenerator) {
         if isInLog {
             let logs = files.keys.filter { $0.hasSuffix(".wal") }.sorted()
             guard let newest = logs.last else { return }
 
+            // Hit the newest segment at least half the time.
             let name = random.pick([newest, random.pick(logs)])
             for name in self == .noLog ? logs : [name] { files[name] = corruptedLog(files[name] ?? [], &random) }
         } else if self == .snapshotFiles {
             for name in files.keys.sorted() where name.hasSuffix(".snap") {
+                // Delete the file, empty it, or replace it with garbage.
                 files[name] = random.pick([nil, [], [1, 2, 3]])
             }
         } else if let database = files["db"], database.count >= 4 * Self.pageSize {
@@ -32,6 +36,7 @@ enum Corruption: CaseIterable {
     private static let pageSize = 4096
     private static let sectorSize = 512
 
+    /// Returns a corrupt copy of a WAL segment, or nil to delete it. The zero padding at its end is never the target.
     private func corruptedLog(_ file: [UInt8], _ random: inout RandomGenerator) -> [UInt8]? {
         guard let last = file.lastIndex(where: { $0 != 0 }) else { return file }
         var file = file
@@ -70,9 +75,11 @@ enum Corruption: CaseIterable {
         case .databaseSector: file.zero(from: offset / Self.sectorSize * Self.sectorSize, count: Self.sectorSize)
         case .zeroedPage: file.zero(from: start, count: Self.pageSize)
         case .misplacedPage:
+            // A misdirected write: another page lands here, and may be missing from its own position.
             overwrite(with: page(other, of: file))
             if other != target, random.once(in: 2) { file.zero(from: other * Self.pageSize, count: Self.pageSize) }
         case .stalePage:
+            // A lost write: the page reverts to its most recent different contents.
             let versions = old.map { page(target, of: $0) }.filter { $0 != page(target, of: file) }
             overwrite(with: versions.last ?? [])
         case .metaPages: file.zero(from: 0, count: 2 * Self.pageSize)
@@ -86,6 +93,7 @@ enum Corruption: CaseIterable {
 }
 
 extension [UInt8] {
+    /// Zeroes `length` bytes, stopping at the end of the array.
     mutating func zero(from start: Int, count length: Int) {
         for offset in start..<Swift.min(count, start + length) { self[offset] = 0 }
     }

@@ -33,7 +33,7 @@ final class KnownHistory {
     private(set) var oldDatabases: [[[UInt8]]] = []
     /// No compaction was later than this.
     private(set) var compacted: Int64 = 1
-    /// A revision that each member had.
+    /// A revision that every member had reached when its files were copied.
     private(set) var settled: Int64 = 1
 
     private let cluster: Cluster
@@ -43,6 +43,7 @@ final class KnownHistory {
 
     var revision: Int64 { Int64(states.count) }
 
+    /// Sends `requests` random requests to a cluster of `size` members, with occasional idle periods and faults.
     init(seed: UInt64, size: Int, requests: Int = 220) throws {
         var settings = Cluster.Settings()
         settings.size = size
@@ -69,7 +70,7 @@ final class KnownHistory {
         cancelWatch = nil
     }
 
-    /// Keeps the log files that a member deletes.
+    /// Updates our copy of each member's files, keeping its previous database and any WAL segments it has purged.
     private func copyFiles() throws {
         for (index, id) in cluster.ids.enumerated() {
             if let old = members[index]["db"] { oldDatabases[index].append(old) }
@@ -103,6 +104,7 @@ final class KnownHistory {
         settle()
     }
 
+    /// Waits for a leader, then resumes watching all keys from the first revision we haven't seen.
     private func settle() {
         var attempts = 0
         repeat {
@@ -120,6 +122,7 @@ final class KnownHistory {
         cluster.run(for: 700)
     }
 
+    /// Applies a watch event to `states`. A transaction's events all share one revision.
     private func record(_ event: EtcdAPI.Event) {
         guard let keyValue = event.kv else { return }
         if keyValue.modRevision.rawValue > revision { states.append(states[states.count - 1]) }
@@ -129,6 +132,7 @@ final class KnownHistory {
 
     // MARK: Requests
 
+    /// Sends a request and waits up to 200 ms for the reply. Returns whether it succeeded.
     @discardableResult
     private func send(_ method: Member.Method, _ request: some WireMessage, to id: MemberID) -> Bool {
         var succeeded: Bool?
@@ -171,7 +175,7 @@ final class KnownHistory {
     /// Returns one of 90 keys, favoring the first 12 so that they're overwritten often.
     private func randomKey() -> ByteSlice { ByteSlice(utf8: "/key/\(10 + random.roll(random.pick([12, 90])))") }
 
-    /// Some values span several pages, and some are written again and again.
+    /// Builds a put of random lowercase letters. A few values span several pages, and a few are identical.
     private func put(_ key: ByteSlice, lease: LeaseID = .none) -> PutRequest {
         let length = random.once(in: 25) ? random.roll(5000...11000) : random.roll(10...700)
         let letters = (0..<10).map { _ in UInt8(random.roll(97...122)) }
@@ -184,7 +188,7 @@ final class KnownHistory {
         RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
     }
 
-    /// As Kubernetes does it. One in eight has an old revision, and fails.
+    /// Builds a compare-and-swap, as Kubernetes does. One in eight is based on an old state, so it may fail.
     private func update(of key: ByteSlice) -> TxnRequest {
         let expectedRevision = states[max(0, states.count - (random.once(in: 8) ? 30 : 1))][key]?.modRevision ?? .zero
         let write =

@@ -13,15 +13,17 @@ import Salvage
 import TestSupport
 import Testing
 
-/// Corrupt files from one history.
+/// The input for one salvage: the files of some of a history's members, corrupted as the seed dictates.
 private struct Trial: CustomStringConvertible {
     /// Where the index starts in a WAL or snapshot file's name: after 16 hex digits and a dash.
     private static let indexOffset = 17
 
     var members: [MemberFiles] = []
     var backup: [UInt8]?
+    /// The revision to stop at, or nil to recover as much as possible.
     var limit: Int64?
     var corruptions: [Corruption] = []
+    /// Whether to delete the oldest WAL segments, as a long-running member would have.
     let isPurged: Bool
 
     init(of history: KnownHistory, seed: UInt64, isIntact: Bool = false) {
@@ -55,7 +57,7 @@ private struct Trial: CustomStringConvertible {
         "\(corruptions) in \(members.count) directories, purged: \(isPurged), backup: \(backup != nil), until: \(limit ?? 0)"
     }
 
-    /// Why not everything can come back.
+    /// Which files are corrupt, for grouping the results.
     var cause: String {
         let hasDatabaseCorruption = corruptions.contains { !$0.isInLog && $0 != .snapshotFiles }
         guard corruptions.contains(where: \.isInLog) else {
@@ -74,7 +76,8 @@ extension SalvageFindings {
     }
 }
 
-/// How many keys the reports name, in all trials together.
+/// Measures how precise the warnings are across all trials. A key is "named" if there's evidence against it, and
+/// "unchecked" if it has any other warning.
 private final class KeyCounts: CustomStringConvertible {
     private var wrong = 0
     private var unchecked = 0
@@ -114,6 +117,8 @@ struct SalvageTests {
         for seed in first..<first + min(Self.setting("ETCD_TEST_SEEDS", or: 6), 400) {
             let history = try KnownHistory(seed: seed, size: seed % 3 == 0 ? 3 : 1)
 
+            // A trial's seed is 1000 times its history's seed plus its own number, which starts at 100 for the intact
+            // ones. That one value is enough to reproduce a corrupt trial in the regression test below.
             for number in 0..<UInt64(4) {
                 let trial = Trial(of: history, seed: 1000 * seed + 100 + number, isIntact: true)
                 _ = try run(trial, of: history, named: "seed \(seed), intact: \(trial)")
@@ -132,6 +137,7 @@ struct SalvageTests {
         #expect(counts["\(Verdict.lossless)", default: 0] > total / 5, "warning about everything is not enough")
     }
 
+    /// Salvages and checks one trial. Returns a label for the campaign's statistics.
     private func run(_ trial: Trial, of history: KnownHistory, named name: String) throws -> String {
         let outcome: Outcome
         do {
@@ -150,6 +156,7 @@ struct SalvageTests {
         keyCounts.add(checker)
         if case .wrong(let reason) = verdict { Issue.record("\(name): \(reason)") }
 
+        // A single member with a complete, intact WAL must be recovered losslessly.
         if trial.cause == "database" || trial.corruptions.isEmpty, history.members.count == 1 {
             // The exception: a tombstone stores its revision only once, so a bit flip can make it look newer than the
             // WAL.
@@ -174,7 +181,7 @@ struct SalvageTests {
             601_023,
             // An old root leads to a newer version of its last leaf.
             1_235_015,
-            // The way back leads to a borrowed row of a key that was deleted and created again.
+            // Rewinding leads to a borrowed row of a key that was deleted and created again.
             1_353_026,
             // The first grant of a lease in the log is a second one, which has failed.
             2_198_038,

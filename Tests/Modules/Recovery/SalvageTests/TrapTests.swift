@@ -36,13 +36,14 @@ private struct WALBuilder {
         return bytes.count - frame.count..<bytes.count
     }
 
-    /// Returns where the record is.
+    /// Appends an entry, and returns its record's byte range.
     @discardableResult
     mutating func entry(_ index: UInt64, term: Term = 2, _ command: InternalRaftRequest.Command) -> Range<Int> {
         let data = InternalRaftRequest(command: command).encoded()
         return add(.entry, Entry(term: term, index: LogIndex(rawValue: index), data: data).encoded())
     }
 
+    /// Appends a membership change.
     mutating func change(_ index: UInt64, _ type: ConfChangeType, _ member: MemberID) {
         var change = ConfChange()
         change.type = type
@@ -53,6 +54,7 @@ private struct WALBuilder {
             Entry(type: .confChange, term: 2, index: LogIndex(rawValue: index), data: change.encoded()).encoded())
     }
 
+    /// Appends a hard state with this commit index, and returns its record's byte range.
     @discardableResult
     mutating func commit(_ index: UInt64, term: Term = 2) -> Range<Int> {
         add(.state, HardState(term: term, vote: 1, commit: LogIndex(rawValue: index)).encoded())
@@ -76,7 +78,7 @@ private func alarm(_ action: AlarmRequest.AlarmAction) -> InternalRaftRequest.Co
     .alarm(AlarmRequest(action: action, memberID: 1, alarm: .nospace))
 }
 
-/// They fill several leaves.
+/// Twenty keys that are long enough to fill several leaf pages.
 private var longKeys: [ByteSlice] { (1...20).map { ByteSlice([UInt8](repeating: $0, count: 500)) } }
 
 /// A database after an entry of term 2. Its rows begin with revision 2, and each creates a key with the value "1".
@@ -184,6 +186,7 @@ struct TrapTests {
         for index in 1...3 as ClosedRange<UInt64> { inner.entry(index, put("invented", "1")) }
         inner.commit(3)
 
+        // Records are 8-byte aligned, so try the inner WAL at every alignment.
         for shift in 0..<8 {
             var log = WALBuilder()
             log.entry(1, put("a", "1"))
@@ -298,7 +301,9 @@ struct TrapTests {
         var value = [UInt8](repeating: 7, count: 1500)
         let start = try #require(written(value).bytes.firstRange(of: value)).lowerBound
 
-        // The polynomial of the CRC, with only its last bit after the sector.
+        // XORing the CRC's polynomial into data leaves its checksum unchanged. We put those 33 bits at the end of an
+        // otherwise empty sector, with the last bit just outside it. Zeroing the sector then has the same effect on the
+        // checksum as flipping that one bit.
         value.zero(from: 512 - start, count: 508)
         value.replaceSubrange(1020 - start..<1025 - start, with: [0xF1, 0x76, 0xEC, 0x05, 0x01])
         var log = written(value)
@@ -311,9 +316,13 @@ struct TrapTests {
     func overlappingElements() throws {
         var file = try database(at: 1, ["a"], members: ["1": ByteSlice([UInt8](repeating: 7, count: 200_000))])
 
+        // Find the large value's leaf by its overflow page count, at byte 12 of the page header. Then set its element
+        // count, at byte 10, to 255.
         let leaf = try #require(stride(from: 8192, to: file.count, by: 4096).first { file[$0 + 12] > 40 })
         file[leaf + 10] = 255
         for number in 0..<255 {
+            // Each 16-byte element holds flags, a relative key offset, a key size and a value size. These all point at
+            // the same bytes.
             let fields = [0, 5000 - 16 * number, 1 + number, 100_000]
             let bytes = fields.flatMap { field in (0..<4).map { UInt8(truncatingIfNeeded: field >> (8 * $0)) } }
             file.replaceSubrange(leaf + 16 + 16 * number..<leaf + 32 + 16 * number, with: bytes)
@@ -368,7 +377,7 @@ struct TrapTests {
             for name in files.keys.sorted() {
                 guard var bytes = files[name] else { continue }
                 for _ in 0..<random.roll(12) {
-                    // The numbers that lead somewhere are at the beginning of a page.
+                    // Favor the start of a page, which holds its counts, offsets and page IDs.
                     let offset =
                         random.roll(bytes.count / 4096) * 4096 + random.roll(random.pick([16, 200, 1000, 4088]))
                     let value: UInt8 = random.pick([0, 1, 2, 0x7F, 0xFF, UInt8(random.roll(256))])

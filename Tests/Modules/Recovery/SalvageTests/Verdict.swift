@@ -1,4 +1,7 @@
-// Verdict.swift: salvages some files, and compares the new database and the findings with the truth.
+// Verdict.swift: runs salvage and grades the result against what the cluster really stored.
+//
+// Salvage can't always recover everything, but it has to report what it lost. So we compare each key with the known
+// history, and accept a difference only if the findings cover it or the injected corruption could be undetectable.
 
 import Backend
 import BoltFile
@@ -13,7 +16,7 @@ import RandomGenerator
 import Salvage
 import Simulation
 
-/// The new database of a salvage, and its findings.
+/// The contents of a salvaged database, and what salvage reported about it.
 struct Outcome {
     /// How far salvage raises the revision of the new database.
     private static let revisionBump: Int64 = 1_000_000
@@ -25,7 +28,8 @@ struct Outcome {
     /// The new database's revision, including the revision bump.
     var bumpedRevision = Revision.zero
 
-    /// The views in `findings` are not valid afterwards.
+    /// Salvages the members' files and an optional backup, stopping at `revision` if given. The values in `findings`
+    /// point into buffers that are freed on return, so don't read them.
     init(of members: [MemberFiles], backup: [UInt8]? = nil, until revision: Int64? = nil) throws {
         let disk = SimulatedDisk(random: RandomGenerator(seed: 1))
         var owners: [ByteSlice] = []
@@ -35,6 +39,8 @@ struct Outcome {
             return try DatabaseFile.open("/db\(databaseCount)", on: disk, reserving: 8 << 20).get()
         }
 
+        // Each member is one source. The backup comes last, and is the only one marked as verified. Sources only borrow
+        // their bytes, so `owners` keeps those alive.
         let sources = (members + (backup.map { [["backup": $0]] } ?? [])).enumerated().map { number, files in
             var source = SalvageSource("source \(number)")
             source.isVerified = number == members.count
@@ -46,6 +52,7 @@ struct Outcome {
         }
         defer { withExtendedLifetime(owners) {} }
 
+        // Write the result to a fresh database and read it back, so we check what an operator would get.
         let salvaged = try Salvage(sources, .init(makeDatabase: makeDatabase)).run(
             until: revision.map(Revision.init(rawValue:)))
         let database = try makeDatabase()
@@ -55,6 +62,7 @@ struct Outcome {
         try read(database, raisedTo: bumpedRevision)
     }
 
+    /// Checks that the store opens at the bumped revision, and loads its keys, leases and roles.
     private mutating func read(_ database: DatabaseFile<SimulatedDisk>, raisedTo revision: Revision) throws {
         let backend = try database.backend()
         let store = try Store(restoring: backend, seed: 0)
@@ -78,6 +86,7 @@ struct Outcome {
     }
 }
 
+/// How well a salvage went, ordered from best to worst. Only `wrong` is always a test failure.
 enum Verdict: Comparable, Hashable {
     /// Everything was recovered, and the findings report no loss.
     case lossless
@@ -91,12 +100,15 @@ enum Verdict: Comparable, Hashable {
     case undetectableTailLoss
     /// A database page is corrupt but well-formed, and has no checksum that would reveal it.
     case undetectableCorruption
+    /// A difference that salvage should have reported, with an explanation.
     case wrong(String)
 }
 
+/// Grades an `Outcome` against the history that its files came from.
 struct OutcomeChecker {
     let history: KnownHistory
     let outcome: Outcome
+    /// The injected corruptions, which determine the unreported differences that we tolerate.
     var corruptions: [Corruption] = []
 
     private var findings: SalvageFindings { outcome.findings }
@@ -117,6 +129,8 @@ struct OutcomeChecker {
         return differences.min { $0.count < $1.count } ?? []
     }
 
+    /// The real revisions that the result may correspond to: the one it claims, or any candidate if it warns that
+    /// revisions were renumbered. Unless the WAL may have lost its tail, it must reach `history.settled`.
     private var allowedRevisions: [Int64] {
         let claimed = findings.revision.rawValue
         let mayEndEarly = findings.logTail != .intact || corruptions.contains(where: \.isInLog)
@@ -124,6 +138,7 @@ struct OutcomeChecker {
         return candidates.filter { $0 == claimed || findings.renumberedAfter != nil }
     }
 
+    /// Compares the result with the real store at `revision`, and returns the worst verdict for any part of it.
     private func verdict(at revision: Int64) -> Verdict {
         let expected = history.states[Int(revision) - 1]
         let warningsByKey = Dictionary(
@@ -173,12 +188,13 @@ struct OutcomeChecker {
                 return .differencesReported
             }
 
-            // An older version of a leaf can lack rows, where a compaction has left no way to count them.
+            // A stale leaf page can lack rows. Compaction leaves gaps in the revisions too, so up to the compacted
+            // revision salvage can't tell that any are missing.
             if corruptions.contains(.stalePage), written <= history.compacted, !findings.unverified.isEmpty {
                 return .undetectableCorruption
             }
 
-            // A flipped bit in its name makes it another key.
+            // A bit flip in the key's name makes the same write show up under a different key.
             let isRenamed = outcome.keys.values.contains {
                 $0.modRevision == expected?.modRevision && $0.value == expected?.value
             }

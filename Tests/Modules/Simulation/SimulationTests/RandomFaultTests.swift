@@ -31,7 +31,8 @@ struct RandomFaultTests {
         (.leases, 2000), (.renewals, 8000), (.expirations, 1000), (.locks, 1000),
     ]
 
-    /// Runs the seeds in two tasks.
+    /// Runs the even and odd seeds in parallel. Returns the total event counts, and the violations sorted by seed. With
+    /// `stopsAtFirst`, each of the two tasks stops at its first violation.
     static func run(
         _ seeds: Range<UInt64>, stopsAtFirst: Bool = false, _ makeRun: @escaping @Sendable (UInt64) -> RandomRun
     ) async -> (counts: Counts<ClusterEvent>, violations: [(seed: UInt64, violation: RuleViolation)]) {
@@ -70,9 +71,10 @@ struct RandomFaultTests {
             Issue.record("ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)")
         }
 
+        // Check that the runs exercised everything, unless there are too few for the counts to be meaningful.
         guard Self.seeds >= 30 else { return }
         for (kind, count) in Self.minimums {
-            // With few runs, the number of rare events varies more, so require less.
+            // Rare events vary more in a small sample, so below 1,000 runs we only require a third of the rate.
             let minimum = Self.seeds >= 1000 ? count * Int(Self.seeds) / 1000 : count * Int(Self.seeds) / 3000
             #expect(totals[kind] >= minimum, "\(kind.rawValue)")
         }
@@ -128,6 +130,7 @@ struct RandomFaultTests {
         }
     }
 
+    /// Expects one of the first 1,000 seeds to expose a planted bug, by violating `rule` if one is given.
     private func expectCaught(
         _ name: String, by rule: RuleViolation.Rule? = nil, _ makeRun: @escaping @Sendable (UInt64) -> RandomRun
     ) async {

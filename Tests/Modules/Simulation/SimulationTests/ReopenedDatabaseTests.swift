@@ -1,7 +1,7 @@
 // ReopenedDatabaseTests.swift: checks that a restart syncs the database file before it relies on its content.
 //
 // Without this sync, the database can be lost, but only if a kill and a power failure happen at certain moments. Random
-// runs rarely hit them (DatabaseFile.swift explains the damage):
+// runs rarely hit them (DatabaseFile.swift explains the corruption):
 //
 //     batch T       grow  pages  sync  meta  KILL  (sync)      the next process finds meta T only in the page cache
 //     batch T + 1   grow  pages  POWER FAILURE     (sync)      pages that only meta T - 1 uses were overwritten

@@ -20,6 +20,7 @@ struct SimulatedDiskTests {
         return (disk, file)
     }
 
+    /// Writes `count` copies of `letter`.
     private func write(_ file: SimulatedFile, _ letter: Character, _ count: Int, at offset: Int) throws {
         let bytes = ByteSlice([UInt8](repeating: letter.asciiValue ?? 0, count: count))
         try withExtendedLifetime(bytes) { try file.write(bytes.view, at: offset) }
@@ -252,6 +253,7 @@ struct SimulatedDiskTests {
         try disk.remove("a")
         #expect(throws: DiskError.self) { try disk.open("b", .writing).preallocate(9001) }
 
+        // A removed file keeps its space while it's still open.
         file = nil
         try disk.syncDirectory("/")
         try disk.open("b", .writing).preallocate(10_000)

@@ -30,6 +30,7 @@ struct SimulatorPartsTests {
         var random = RandomGenerator(seed: seed)
         var eventQueue = EventQueue<Int>()
 
+        // Record when each event is due. Popping some along the way advances the clock, and marks them with -1.
         var times: [Int] = []
         for number in 0..<500 {
             let delay = random.roll(50)
@@ -72,6 +73,7 @@ struct SimulatorPartsTests {
         var reordered = 0
         var latestArrival = 0
 
+        // Send one message per millisecond. Each returned delay is one delivered copy, so none means it was dropped.
         for number in 0..<10_000 {
             let delays = network.send(over: Link(from: 1, to: 2))
             if delays.isEmpty { dropped += 1 }

@@ -5,7 +5,7 @@
 //     +--------+----------+------------ ... ------+
 //
 // This is not our write-ahead log. Each step that protects its data can be left out. The test then has to find lost or
-// damaged records. If it does not, the simulated disk fails to simulate the fault.
+// corrupt records. If it does not, the simulated disk fails to simulate the fault.
 //
 // READ NEXT  SmallLogCrashTests.swift
 
@@ -22,16 +22,19 @@ enum OmittedStep: String, CaseIterable {
     case syncBeforeRename
     /// Without it, the old file is removed before the new one has its final name.
     case renameBeforeRemove
-    /// Without it, damaged records are accepted.
+    /// Without it, corrupt records are accepted.
     case checksum
     /// Without it, the log syncs again after a failed sync, and trusts the second one.
     case stopAfterFailedSync
 }
 
+/// An append-only log that is crash-safe unless it's told to omit a step.
 struct SmallLog<D: Disk> {
     private let disk: D
     private var file: D.File
+    /// The file offset just past the last record.
     private var end: Int
+    /// The step to omit, or nil for a correct log.
     private let without: OmittedStep?
     private(set) var records: [ByteSlice] = []
     private static var directory: String { "log" }
@@ -100,6 +103,7 @@ struct SmallLog<D: Disk> {
         for record in records { Self.frame(record, into: &buffer) }
         let old = file.path
 
+        // Adding a million gives the names equal lengths, so the newest file sorts last.
         let name = "\(records.count + 1_000_000).log"
         let temporary = try disk.open(joinPath(Self.directory, "new"), .replacing)
         try temporary.write(buffer.view, at: 0)

@@ -37,6 +37,7 @@ struct SmallLogCrashTests {
         let disk = SimulatedDisk(settings, random: random.fork("disk"))
         var crashRandom = random.fork("survival")
 
+        // At each crash point, try recovering from a copy of the disk in every crash mode. The run itself continues.
         disk.atCrashPoint = { [unowned disk] point in
             for mode in CrashMode.all {
                 let crashedDisk = disk.afterCrash(mode, random: &crashRandom)
@@ -50,6 +51,7 @@ struct SmallLogCrashTests {
             var log = try SmallLog(disk, without: without)
             if failingSync { disk.fail(DiskFault(.sync, after: 7)) }
 
+            // Each record repeats its own printable character, and most span several sectors.
             for number in 0..<40 {
                 let text = ByteSlice([UInt8](repeating: UInt8(33 + number), count: 1 + random.roll(1500)))
                 written.pending = text
@@ -105,6 +107,7 @@ struct SmallLogCrashTests {
         let report = crashEverywhere(seed, without: nil, failingSync: true)
         #expect(report.losses.isEmpty, "\(report.losses.prefix(3))")
 
+        // The eighth append's fsync fails, so the log must stop well short of its 40 writes.
         #expect(report.crashPoints[.write] < 12, "the log continued after a failed sync")
     }
 

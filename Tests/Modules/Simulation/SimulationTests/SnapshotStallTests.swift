@@ -28,6 +28,7 @@ struct SnapshotStallTests {
             cluster.run(for: 25)
             cluster.put(at: 1, key: "k", value: "\(round)" + padding)
 
+            // Keep the follower down until the leader has compacted the entries it needs.
             if round >= 6 { cluster.start(3) }
         }
         return cluster.firstViolation

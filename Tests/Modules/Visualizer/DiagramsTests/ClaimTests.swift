@@ -38,18 +38,19 @@ struct ClaimTests {
                 for claim in diagram.claims {
                     counts[ClaimChecker.name(of: claim), default: 0] += 1
 
-                    // The values in an `#expect` would fill megabytes.
+                    // We avoid `#expect`, which would print megabytes of the checker's state on failure.
                     if checker.isTrue(claim) { continue }
                     Issue.record("\(kind) of \(isComplete ? "complete" : "cut") traces \(variant): \(claim)")
                 }
             }
         }
 
+        // Make sure the test didn't pass just because the diagrams made no claims.
         #expect(counts["received", default: 0] > 50 && counts["committed", default: 0] > 0, "\(counts)")
         #expect(counts["voted", default: 0] > 0 && counts["confirmed", default: 0] > 0, "\(counts)")
     }
 
-    /// Pictures of the whole run, of parts of it, and of single requests.
+    /// Diagrams of the whole run, of parts of it, and of single requests.
     private static func choices(_ history: CausalHistory, seed: UInt64) -> [(DiagramKind, Filter)] {
         var random = RandomGenerator(seed: seed)
         var choices = DiagramKind.allCases.filter { $0 != .election }.map { ($0, Filter()) }
@@ -120,17 +121,20 @@ struct ClaimChecker {
     let run: ObservedRun
     let history: CausalHistory
 
+    /// A label for counting claims: the delivery status for a message, and otherwise the enum case's name.
     static func name(of claim: Claim) -> String {
         if case .message(let status, _) = claim { return "\(status)" }
         return String("\(claim)".prefix { $0 != "(" })
     }
 
+    /// Whether the claim is consistent with what the simulator observed.
     func isTrue(_ claim: Claim) -> Bool {
         switch claim {
         case .message(let status, let event): return isTrue(status, history.record(at: event))
         case .committed(let index, let term, let holders, let event):
             let now = Int(ObservedRun.millisecond(history.record(at: event)))
 
+            // Members are sampled once per millisecond, so we may have seen the fsync a millisecond late.
             let isDurable = holders.allSatisfy {
                 run.durable[.init(member: $0, index: index, term: term)].map { $0 <= now + 1 } == true
             }

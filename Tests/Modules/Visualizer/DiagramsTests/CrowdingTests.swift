@@ -16,6 +16,7 @@ struct CrowdingTests {
     func requests(name: String) throws {
         var drawn: [DiagramKind] = []
 
+        // Make sure that errors didn't skip most diagrams. Scenarios about elections may have no requests to draw.
         defer {
             #expect(
                 drawn.contains(.timeline) && (drawn.count > 3 || name.contains("vote") || name.hasSuffix("election")))

@@ -15,7 +15,7 @@ import Testing
 import Trace
 import TraceModel
 
-/// Runs each scenario once for all tests.
+/// Runs scenarios and turns their traces into histories and diagrams. Each call runs its scenario afresh.
 enum ScenarioCache {
     static func records(_ name: String, seed: UInt64 = 1) throws -> [TraceRecord] {
         let scenario = try #require(BuiltInScenario.named(name))
@@ -39,6 +39,7 @@ enum ScenarioCache {
         return loader.finish()
     }
 
+    /// Draws a built-in scenario, by default as the kind of diagram that it was written for.
     static func diagram(_ name: String, _ kind: DiagramKind? = nil, width: Int = 100) throws -> Diagram {
         let scenario = try #require(BuiltInScenario.named(name))
         let defaultKind = try #require(DiagramKind(rawValue: scenario.diagram))
@@ -118,6 +119,7 @@ struct DemoDiagramsTests {
         let crash = try #require(lines.firstIndex { $0.contains("n1 crashes") }, "\(text)")
         let restart = try #require(lines.lastIndex { $0.contains("n1 starts") }, "\(text)")
 
+        // n1's lane starts after the first 8 columns, and is drawn with ":" while it's down.
         #expect(lines[(crash + 1)..<restart].allSatisfy { $0.dropFirst(8).hasPrefix(":") }, "\(text)")
     }
 
@@ -179,6 +181,7 @@ struct DemoDiagramsTests {
         #expect(reader.titles.first == BuiltInScenario.named(name)?.title)
         #expect((reader.descriptions.first?.count ?? 0) > 60)
 
+        // Graphviz's node IDs, such as n42, must not be left behind as titles.
         #expect(!reader.titles.contains { $0.hasPrefix("n") && $0.count > 2 && Int($0.dropFirst()) != nil })
         #expect(reader.classes.contains { $0.contains("note") })
         #expect(!page.contains("<!--"))
@@ -188,7 +191,7 @@ struct DemoDiagramsTests {
     @Test("the PNG of every scenario is not blank", .needsOptimizer, arguments: names)
     func pixels(name: String) throws {
         for kind in [DiagramKind.election, .replication, .timeline] + (name == "read-index" ? [.read, .write] : []) {
-            // No leader is elected, so the logs have only the grey entries of term 1.
+            // No leader is elected, so the logs have only the gray entries of term 1.
             if name == "vote-survives-crash", kind == .replication { continue }
             let canvas = try ScenarioCache.diagram(name, kind).canvas
             let png = try ScenarioCache.rendered(canvas, .png)

@@ -47,6 +47,7 @@ struct LayoutTests {
             let parser = XMLParser(data: Data(page.utf8))
             #expect(parser.parse(), "\(kind): \(String(describing: parser.parserError))")
             for line in diagram.text.plain.split(separator: "\n") {
+                // Neither ASCII control characters nor a right-to-left override may reach the terminal.
                 #expect(!line.unicodeScalars.contains { $0.value < 32 || $0.value == 127 || $0.value == 0x202E })
             }
         }
@@ -266,6 +267,7 @@ struct LayoutTests {
         }
         var filter = Filter()
 
+        // In the recorded trace, request 133 writes y at revision 7.
         filter.request = "133"
         let timeline = try text(.timeline, ScenarioCache.history(records), filter)
         #expect(timeline.contains("forwards request 133 to the leader"))
@@ -326,6 +328,7 @@ struct LayoutTests {
 
         filter = Filter()
 
+        // In the recorded trace, request 52 writes x and request 204 reads it.
         filter.request = "52"
         let write = try text(.timeline, history, filter)
         #expect(write.contains("proposes request 52 as entry 2/5") && write.contains("writes x at revision 2.0"))

@@ -15,6 +15,7 @@ import TraceModel
 
 @Suite("Pictures of a node")
 struct NodeDiagramsTests {
+    /// A test case: a sample history and the diagram to draw from it.
     enum Kind: String, CaseIterable, Sendable {
         case writeOne, writeThree, writeWatched, writeRefused, writeTxn, writeCompact, writeSlowDisk, writeOverwritten
         case readOne, readSerializable, readBehind, readThree, readFollower, readUnconfirmed, readRefused, readLost
@@ -326,6 +327,7 @@ struct NodeDiagramsTests {
         #expect(some.contains(/revision +5 +║6\n/) && !some.contains("  7.0"))
         request.filter = Filter()
 
+        // In the recorded trace, request 133 writes y at revision 7.
         request.filter.request = "133"
         let one = try DiagramKind.mvcc.draw(request, width: 100).text.plain
         #expect(one.contains(/revision +7\n/) && one.contains("\ny ") && !one.contains("\nz "))

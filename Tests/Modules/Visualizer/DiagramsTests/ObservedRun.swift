@@ -4,7 +4,7 @@
 // millisecond, the state of all members is stored. These are the members themselves and not their traces, so the
 // diagrams can be compared with them (ClaimTests.swift).
 //
-// `cutTraces` makes the traces as incomplete as those of a busy server: the newest events are not written yet, the
+// `truncatedTraces` returns traces as incomplete as a busy server's: the newest events are not written yet, the
 // oldest were deleted, and a member that was killed took its last ones with it.
 
 import Foundation
@@ -40,14 +40,16 @@ final class ObservedRun {
     }
 
     private let trace = ClusterTrace()
-    /// The members that join later remain learners.
+    /// The initial members. One that joins later remains a learner.
     let voters: Set<MemberID>
+    /// Every member's state, with one element per millisecond.
     private(set) var samples: [[MemberID: Sample]] = []
     /// The terms of all committed entries.
     private(set) var committed: [LogIndex: Term] = [:]
     /// The millisecond after which an entry was on a member's disk.
     private(set) var durable: [MemberEntry: Int] = [:]
     private(set) var leaders: [Term: MemberID] = [:]
+    /// The candidate that each member voted for in each term.
     private(set) var votes: [Vote: MemberID] = [:]
     /// The messages that arrived.
     private(set) var received: Set<MessageName> = []
@@ -59,7 +61,7 @@ final class ObservedRun {
 
     var records: [TraceRecord] { trace.records }
 
-    /// Runs a cluster for some simulated seconds.
+    /// Runs a cluster under random load and faults for this much simulated time.
     init(seed: UInt64, milliseconds: Int = 5000) {
         random = RandomGenerator(seed: seed)
         var settings = Cluster.Settings()
@@ -94,6 +96,7 @@ final class ObservedRun {
         }
         precondition(cluster.firstViolation == nil, "\(cluster.firstViolation!)")
 
+        // The complete trace tells us which messages were really sent and received.
         for record in records {
             guard let name = record.message else { continue }
             if case .raftMessageReceived = record.event {
@@ -122,6 +125,7 @@ final class ObservedRun {
         }
     }
 
+    /// Samples every member, and records new leaders, votes, and durable and committed entries.
     private func observe(_ cluster: Cluster) {
         var sample: [MemberID: Sample] = [:]
         for id in cluster.ids {
@@ -139,7 +143,8 @@ final class ObservedRun {
             if raft.vote != .none { votes[Vote(member: id, term: raft.term)] = raft.vote }
             let old = previousIndexes[id] ?? (.zero, .zero)
 
-            // A repair may have replaced entries that were durable before.
+            // Record when each entry first became durable. We rescan the last 20 old entries too, since a new leader
+            // may have overwritten some.
             let first = min(old.durable, raft.log.durable).rawValue
             for index in (first > 20 ? first - 20 : 0)..<raft.log.durable.rawValue {
                 let logIndex = LogIndex(rawValue: index + 1)
@@ -163,13 +168,15 @@ final class ObservedRun {
         var random = RandomGenerator(seed: seed)
         let end = Int64(samples.count)
 
+        // Choose the milliseconds that each member's trace covers. One in three has lost its beginning, and most lack
+        // up to half a second at the end.
         var spans: [MemberID: ClosedRange<Int64>] = [:]
         for member in samples.last!.keys.sorted() {
             let begin = random.roll(3) == 0 ? Int64(random.roll(samples.count / 2)) : 0
             spans[member] = begin...(end - Int64(random.pick([0, random.roll(60), random.roll(500)])))
         }
 
-        // A new run writes its first event at once.
+        // A restarted member writes its first event immediately, so the trace reaches at least that far.
         for record in records {
             guard case .memberStarted = record.event, let span = spans[record.member] else { continue }
             let millisecond = Self.millisecond(record)
@@ -190,6 +197,7 @@ final class ObservedRun {
             guard spans[record.member]!.contains(millisecond) else { return nil }
             var record = record
             if case .faultInjected(let fault) = record.event, fault.fault.isCrash {
+                // Renumber the crash to follow the last surviving event, so no gap reveals the loss.
                 record.sequence = EventSequence(rawValue: (last[origin]?.rawValue ?? record.sequence.rawValue - 1) + 1)
             } else if let end = crashTimes[origin], millisecond > end - lostMilliseconds {
                 return nil

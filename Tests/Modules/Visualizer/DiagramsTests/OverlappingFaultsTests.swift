@@ -52,6 +52,7 @@ struct OverlappingFaultsTests {
         var records = try records("tick 3; put n1 x=1; run 20; crash n2; tick 3")
         let crash = try #require(records.firstIndex { FaultInjected.payload(of: $0.event) != nil })
 
+        // Drop n2's last events before the crash, and renumber the crash so that it leaves no gap.
         let lost = records[..<crash].indices.filter { records[$0].member == records[crash].member }.suffix(18)
         records[crash].sequence = records[lost[lost.startIndex]].sequence
         for index in lost.reversed() { records.remove(at: index) }

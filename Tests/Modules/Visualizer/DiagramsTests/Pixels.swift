@@ -6,7 +6,7 @@
 //     IDAT     the contents of all these chunks form one zlib stream                  (RFC 1950, 1951)
 //     row      the number of a filter, then differences to the row above and the pixel to the left
 //
-// A diagram is not blank if its top, middle and bottom contain non-white pixels and some of them are coloured. Black
+// A diagram is not blank if its top, middle and bottom contain non-white pixels and some of them are colored. Black
 // text alone could be a headline without a drawing.
 
 import Bytes
@@ -114,6 +114,7 @@ struct Pixels {
         }
     }
 
+    /// Adds the pixels of row `y` to the totals.
     private mutating func count(row: [UInt8], _ y: Int, _ channels: Int) {
         var rowInk = 0
         for x in stride(from: 0, to: row.count, by: channels) {
@@ -134,10 +135,13 @@ struct Pixels {
 /// Explains why a file could not be decoded.
 struct PixelError: Error { var reason: String }
 
-/// Decodes a zlib stream with stored blocks and blocks with dynamic Huffman codes.
+/// Decompresses a zlib stream, without verifying its checksum. The stream is a series of DEFLATE blocks, which encode
+/// literal bytes and matches: instructions to repeat earlier output. Section numbers refer to RFC 1951.
 private struct Inflater {
     let bytes: [UInt8]
+    /// The next byte to read. We skip the two-byte zlib header.
     private var offset = 2
+    /// Holds `bitCount` bits that we've loaded but not consumed yet.
     private var bits: UInt32 = 0
     private var bitCount = 0
     private var output: [UInt8] = []
@@ -161,7 +165,9 @@ private struct Inflater {
 
     /// A canonical Huffman code, which is fully determined by each symbol's code length (3.2.2).
     private struct HuffmanCode {
+        /// The number of codewords of each length, up to the maximum of 15 bits.
         var counts = [Int](repeating: 0, count: 16)
+        /// The symbols in codeword order. A symbol with length zero is unused.
         var symbols: [Int] = []
         init(_ lengths: [Int]) {
             for length in lengths { counts[length] += 1 }
@@ -196,12 +202,14 @@ private struct Inflater {
             isLast = try readBits(1) == 1
             switch try readBits(2) {
             case 0:
+                // Uncompressed (3.2.4). At the next byte boundary come a 16-bit length, its complement and the data.
                 bits = 0
                 bitCount = 0
                 let length = Int(bytes[offset]) | Int(bytes[offset + 1]) << 8
                 output += bytes[offset + 4..<offset + 4 + length]
                 offset += 4 + length
             case 1:
+                // Compressed with the fixed code lengths listed in 3.2.6.
                 let lengths = (0..<288).map { $0 < 144 ? 8 : $0 < 256 ? 9 : $0 < 280 ? 7 : 8 }
                 try decodeBlock(HuffmanCode(lengths), HuffmanCode([Int](repeating: 5, count: 30)))
             case 2: try decodeDynamicBlock()
@@ -219,6 +227,7 @@ private struct Inflater {
         let distances = try readBits(5) + 1
         let codeLengthCount = try readBits(4) + 4
 
+        // The code lengths are themselves Huffman-coded. That code's lengths come first, in this fixed order.
         var lengths = [Int](repeating: 0, count: 19)
         for index in [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15].prefix(codeLengthCount) {
             lengths[index] = try readBits(3)
@@ -250,8 +259,8 @@ private struct Inflater {
                 continue
             }
 
-            // Lengths 3 to 10 have one symbol each. Then the ranges double after every four symbols. 258 has its own
-            // symbol.
+            // The symbol selects a range of match lengths, and extra bits select one within it. Lengths 3 to 10 have a
+            // symbol each, then the ranges double every four symbols. The last symbol means exactly 258.
             let code = symbol - 257
             let lengthBits = code < 8 || code == 28 ? 0 : code / 4 - 1
             let baseLength = code < 8 ? code + 3 : code == 28 ? 258 : ((4 + code % 4) << lengthBits) + 3
@@ -264,6 +273,7 @@ private struct Inflater {
             let distance = baseDistance + (try readBits(distanceBits))
             guard distance <= output.count else { throw PixelError(reason: "a match starts before the output does") }
 
+            // Copy byte by byte, since a match can overlap the output it produces.
             for _ in 0..<length { output.append(output[output.count - distance]) }
         }
     }

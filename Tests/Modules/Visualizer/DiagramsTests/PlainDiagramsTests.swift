@@ -1,4 +1,4 @@
-// PlainDiagramsTests.swift: the diagrams of the first two levels are true, and fit one screen and one slide.
+// PlainDiagramsTests.swift: the diagrams at the plain and lecture levels are true, and fit one screen and one slide.
 //
 // All episodes of random simulated runs are drawn, and compared with what the simulator knows, as in ClaimTests.swift.
 // test_true_pictures.py does the same for real playgrounds, and measures the rendered slides.
@@ -141,17 +141,20 @@ struct PlainDiagramsTests {
         return limits.filter { $0.1 > $0.2 }.map { "\($0.1) \($0.0)" }
     }
 
-    /// In pixels, with the border.
+    /// Estimates the rendered size in pixels from the DOT source.
     private static func extent(of dot: String) -> (width: Int, height: Int) {
         var right = 0.0
         var bottom = 0.0
         for line in dot.split(separator: "\n") where line.contains("pos=") {
+            // After the node's ID come its center (x, y) in points and its width and height in inches. At 72 points per
+            // inch, each edge is 36 times the size away from the center.
             let numbers = line.split { !$0.isNumber && $0 != "." }.dropFirst().prefix(4).compactMap { Double($0) }
             right = max(right, numbers[0] + 36 * numbers[2])
             bottom = max(bottom, numbers[1] + 36 * numbers[3])
         }
         #expect(right > 0, "found no position in the DOT source")
 
+        // Add a quarter inch (18 points) of padding on both sides, and count two pixels per point.
         return (Int(2 * (right + 36)), Int(2 * (bottom + 36)))
     }
 

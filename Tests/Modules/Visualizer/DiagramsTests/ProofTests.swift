@@ -216,7 +216,8 @@ struct ProofTests {
         #expect(try String(contentsOf: url, encoding: .utf8).contains(declaration))
     }
 
-    /// Finds kinds of events in source code, written as `case .writeIssued(`, `WriteIssued.kind` or `WriteIssued.self`.
+    /// Finds the event kinds that source code mentions, as in `case .writeIssued(`, `WriteIssued.kind` or
+    /// `WriteIssued.self`. We collect everything of that shape, and match it against the camel-cased event names.
     private static func kinds(namedIn source: String) -> Set<String> {
         var words: Set<String> = []
         for match in source.matches(of: /\.([a-z][A-Za-z]+)/) { words.insert(String(match.1)) }

@@ -3,6 +3,9 @@
 // The diagrams of a write, a read and the keys need events with exact times. This fake has no log, store or sockets.
 // It emits the events of a real member in the same order and with the same causes, and each step takes as long as the
 // test wants. The traces of real members are drawn in test_cluster_pictures.py and in the simulator's scenarios.
+//
+// Everything happens in term 2. The byte sizes and the short waits between steps are made up, but the golden files
+// depend on them.
 
 import Bytes
 import Identifiers
@@ -19,11 +22,14 @@ final class RecordedNode {
     private static let proposalIDBase: UInt64 = 0x8e9e_0000_0000_0000
 
     let id: MemberID
+    /// Collects the emitted events.
     let memory: MemoryTraceSink
     let tracer: Tracer
     private let clock: Clock
+    /// The index of the last Raft log entry.
     private(set) var index: UInt64 = 4
     private(set) var revision: Int64 = 1
+    /// Identifies the latest WAL write.
     private var ticket: UInt64 = 10
     private var compacted: Int64 = 0
     /// The number of backend transactions committed so far.
@@ -33,12 +39,14 @@ final class RecordedNode {
     /// The records in the store's file.
     private var records: [(key: String, main: Int64, sub: Int, isDelete: Bool)] = []
 
-    /// A clock that the test moves, in microseconds since the start.
+    /// The true time, which a test's members share and advance.
     final class Clock {
+        /// Nanoseconds since the start of the test.
         var now: UInt64 = 0
     }
 
-    /// `keys` is the number of keys in the store's file at the start.
+    /// `skew` is how far this member's wall clock is ahead, in nanoseconds. `keys` is the number of keys that the store
+    /// already has.
     init(_ id: MemberID, name: String, clock: Clock, skew: Int64 = 0, keys: Int = 0) {
         self.id = id
         self.clock = clock
@@ -52,6 +60,7 @@ final class RecordedNode {
         tracer.emit(StoreRestored(revision: 1, compacted: 0, keys: keys, revisions: keys))
     }
 
+    /// Advances the shared clock.
     func wait(_ microseconds: UInt64) { clock.now += microseconds * 1000 }
 
     private func key(_ keyName: String) -> TraceBytes { TraceBytes(ByteSlice(utf8: keyName)) }
@@ -61,7 +70,8 @@ final class RecordedNode {
     /// A key and its new value, or nil to delete it.
     typealias Change = (key: String, value: String?)
 
-    /// A complete write, from its arrival to its response. `disk` is the duration of the sync in microseconds.
+    /// Emits a complete write, from its arrival to its response. Returns the arrival event, which identifies the
+    /// request.
     @discardableResult
     func write(_ method: TraceMethod, _ changes: [Change], fsyncMicroseconds: UInt64 = 1400) -> EventSequence {
         let request = propose(method, changes)
@@ -70,9 +80,10 @@ final class RecordedNode {
         return request
     }
 
+    /// The latest proposal's event, which is the cause of applying its entry.
     private var proposed = EventSequence.none
 
-    /// The first part of a write, up to the request to write the log.
+    /// Emits the first part of a write, up to issuing the WAL write. Returns the arrival event.
     func propose(_ method: TraceMethod, _ changes: [Change], at requested: Int64 = 0) -> EventSequence {
         index += 1
         ticket += 1
@@ -111,6 +122,7 @@ final class RecordedNode {
         if commits { commit() }
     }
 
+    /// Commits the last entry and issues it for applying.
     func commit() {
         wait(3)
         tracer.emit(CommitAdvanced(commit: .init(rawValue: index), term: 2))
@@ -158,6 +170,7 @@ final class RecordedNode {
         tracer.emit(CommitAdvanced(commit: .init(rawValue: index), term: 2))
         tracer.emit(ApplyIssued(first: .init(rawValue: index - 1), last: .init(rawValue: index)))
 
+        // `apply` works on the entry at `index`, so step back for the first of the two.
         index -= 1
         apply(.txn, txn, requests.0)
         index += 1
@@ -186,6 +199,7 @@ final class RecordedNode {
                 stream: 1, watcher: 0, revision: .init(rawValue: revision), events: 1, sizeBytes: 60, fragment: false))
     }
 
+    /// Stores one change at sub-revision `sub` of the current revision.
     private func write(_ change: Change, _ sub: Int) {
         var state = keys[change.key] ?? (version: 0, generation: 0, create: 0, exists: false)
         var event = RevisionWritten()
@@ -197,6 +211,7 @@ final class RecordedNode {
             if !state.exists { state = (version: 0, generation: state.generation + 1, create: revision, exists: true) }
             state.version += 1
 
+            // The event carries only the start of the value, plus its full length.
             event.value = TraceBytes(ByteSlice(utf8: value).prefix(min(32, value.utf8.count)))
             event.valueBytes = value.utf8.count
             event.version = state.version
@@ -254,7 +269,7 @@ final class RecordedNode {
 
     // MARK: - Reads
 
-    /// A read. `isThere` tells whether the key exists. If the read arrives before `behind` committed entries are
+    /// A read. `keyExists` tells whether the key exists. If the read arrives before `behind` committed entries are
     /// applied, it waits for them.
     @discardableResult
     func read(
@@ -269,6 +284,7 @@ final class RecordedNode {
         tracer.cause = request
         wait(2)
 
+        // Revision 0 means the latest. One that the store doesn't have fails with gRPC status 11 (out of range).
         if requested != 0, requested < compacted || requested > revision {
             let why =
                 requested < compacted

@@ -109,6 +109,7 @@ enum SampleHistories {
         node.read("x")
         var records = node.memory.records
 
+        // Append a gap record that stands for the next seven events.
         let last = EventSequence(rawValue: records[records.count - 1].sequence.rawValue + 7)
         var gap = records[records.count - 1]
         gap.sequence = last
@@ -171,6 +172,7 @@ enum SampleHistories {
         for node in nodes { node.tracer.emit(role(node.id, leader: ids[0])) }
         let request = nodes[0].propose(.put, [("x", "3")])
 
+        // The leader sends the entry to both followers, over connections 0xA0 and 0xA1.
         var sent: [TraceMessage] = []
         for (index, node) in nodes.dropFirst().enumerated() {
             var message = TraceMessage()
@@ -188,6 +190,7 @@ enum SampleHistories {
             sent.append(message)
         }
 
+        // n2's acknowledgment and the leader's own fsync make a quorum. The clock counts nanoseconds.
         clock.now += 380_000
         replicate(nodes[1], sent[0], connection: 0xA0, fsyncMicroseconds: 1100)
         clock.now += 265_000
@@ -238,6 +241,7 @@ enum SampleHistories {
         node.tracer.emit(WriteDurable(ticket: 3, index: 5))
     }
 
+    /// The leader receives a follower's acknowledgment.
     private static func receive(_ leader: RecordedNode, from node: RecordedNode, connection: UInt64) {
         leader.tracer.cause = leader.tracer.emit(
             RaftMessageReceived(message: acknowledgment(node)),

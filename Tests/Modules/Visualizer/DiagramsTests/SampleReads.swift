@@ -10,7 +10,8 @@ import Trace
 import TraceModel
 
 extension SampleHistories {
-    /// Three members and the messages between them. The first one leads.
+    /// Three members, addressed by their position in `nodes`. The first is the leader, and the second has yet to apply
+    /// the last committed entry, 7.
     private struct Cluster {
         let clock = RecordedNode.Clock()
         let nodes: [RecordedNode]
@@ -65,7 +66,7 @@ extension SampleHistories {
             tracer.emit(ResponsesSent(responses: 1, sizeBytes: 44))
         }
 
-        /// One member applies a write of `x`.
+        /// One member applies a write of `x`, which was created at revision 11 and changes in every revision.
         func write(_ node: Int, _ value: String, _ revision: Revision, index: LogIndex) {
             var record = RevisionWritten()
             record.key = TraceBytes(ByteSlice(utf8: "x"))
@@ -93,6 +94,7 @@ extension SampleHistories {
         follower.emit(ReadIndexRequested(batch: 41, reads: 1), because: request)
         cluster.send(1, 0) { $0.type = .readIndex }
 
+        // The leader checks that it still leads with a round of heartbeats. One response makes a quorum.
         leader.emit(ReadRoundStarted(round: 41, reads: 1, commit: 7))
         cluster.send(0, 2) {
             $0.type = .heartbeat
@@ -154,6 +156,7 @@ extension SampleHistories {
             $0.round = 5
         }
 
+        // No heartbeat response arrives, so after 7 seconds the read fails with gRPC status 14 (unavailable).
         cluster.nodes[0].wait(7_000_000)
         if isCancelled { leader.emit(RequestCancelled(request: request), because: request) }
         leader.emit(RequestRejected(request: request, code: 14, why: "etcdserver: request timed out"), because: request)

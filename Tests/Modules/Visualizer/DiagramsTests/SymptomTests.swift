@@ -23,6 +23,7 @@ extension [TraceRecord] {
         }
     }
 
+    /// The trace without its records of injected faults, except for crashes.
     var unlabeled: [TraceRecord] { blanking { FaultInjected.payload(of: $0)?.fault.isCrash == false } }
 
     /// Sets each member's wall clock ahead by its ID times this many seconds.
@@ -35,6 +36,7 @@ extension [TraceRecord] {
         }
     }
 
+    /// Draws the trace as plain text on a very wide page.
     func drawn(_ kind: DiagramKind = .timeline) throws -> String {
         var request = DiagramRequest(ScenarioCache.history(self))
         request.level = .plain
@@ -51,6 +53,7 @@ extension [TraceRecord] {
 
 @Suite("Faults that nobody injected")
 struct SymptomTests {
+    /// Each case has a script, a cluster size, the expected impairments, and the first outage longer than 0.8 s.
     private static let faults: [(commands: String, size: Int, marks: [MemberID: Impairment], outage: Outage?)] = [
         ("tick 20", 3, [:], nil),
         ("pause n1; tick 25; resume n1", 3, [1: .stalled], .noQuorum),
@@ -141,6 +144,8 @@ struct SymptomTests {
         let records = Self.randomRun(seed: UInt64(seed), putsEvery: 50)
         let replies = records.filter { RequestCompleted.payload(of: $0.event)?.code == 0 }.compactMap { $0.time?.wall }
 
+        // The client writes every 50 ms, so we count a gap of over 250 ms between successes as downtime. The reported
+        // total must be within 0.4 s or 20% of that, whichever is larger.
         let measured = zip(replies, replies.dropFirst()).map { Double($1 - $0) / 1e9 }.filter { $0 > 0.25 }.reduce(0, +)
         for reported in [records.outageSeconds, records.unlabeled.outageSeconds] {
             #expect(abs(reported - measured) <= max(0.4, 0.2 * measured), "\((try? records.drawn()) ?? "")")

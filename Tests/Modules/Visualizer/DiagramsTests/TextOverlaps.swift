@@ -21,12 +21,14 @@ struct TextOverlaps {
     private(set) var words: [Label] = []
     private(set) var arrows: [(from: Point, to: Point)] = []
 
+    /// Collects the labels and message arrows from a diagram's DOT source.
     init(_ dot: String) {
         var positions: [Int: Point] = [:]
         for line in dot.split(separator: "\n") {
             if let node = line.firstMatch(
                 of: /^ *n(\d+) \[pos="(-?[\d.]+),(-?[\d.]+)", width=([\d.]+), height=([\d.]+)/)
             {
+                // DOT's y axis points up. Its positions are in points, but its sizes are in inches of 72 points.
                 let center = Point(Double(node.2)!, -Double(node.3)!)
                 let width = Double(node.4)! * 72
                 let height = Double(node.5)! * 72
@@ -46,6 +48,7 @@ struct TextOverlaps {
         #expect(!positions.isEmpty, "found no node in the DOT source")
     }
 
+    /// Returns a node's quoted or HTML label without the markup.
     private static func label(_ line: Substring) -> String {
         if let text = line.firstMatch(of: /label="([^"]*)"/) { return String(text.1).replacing("\\l", with: "") }
         guard let html = line.firstMatch(of: #/label=<(.*)>, class/#) else { return "" }

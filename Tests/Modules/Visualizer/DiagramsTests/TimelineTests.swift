@@ -39,8 +39,11 @@ struct TimelineTests {
         let run = ObservedRun(seed: UInt64(seed))
         let commits = Dictionary(grouping: run.records) { CommitAdvanced.payload(of: $0.event)?.commit ?? .zero }
 
+        // When each commit index was first reached on any member.
         let firstCommits = commits.filter { $0.key > .zero }.values.compactMap { $0[0].time?.wall }
 
+        // Compare the middle of each phase longer than 4 ms with the simulator's sample. Phases are in nanoseconds, and
+        // samples in milliseconds.
         var checked = 0
         for phase in RunSummary(ScenarioCache.history(run.records)).phases where phase.length > 4_000_000 {
             let now = Int((phase.start + phase.end) / 2_000_000)
@@ -99,6 +102,7 @@ struct TimelineTests {
     func lostHistory() throws {
         let records = try ScenarioCache.commands("tick 5; disk n2 slow 5; tick 10; disk n2 normal; tick 30")
 
+        // Drop n2's events from 1 s to 2.5 s, which include its disk's recovery.
         let kept = records.filter { $0.member != 2 || !(1_000_000_000...2_500_000_000).contains($0.time?.wall ?? 0) }
         let lane = RunSummary(ScenarioCache.history(kept)).phases.joined { $0.members[2] }.suffix(3).map(\.value)
         #expect(

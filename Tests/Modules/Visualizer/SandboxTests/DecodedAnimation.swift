@@ -4,7 +4,7 @@ import Foundation
 import Sandbox
 import Testing
 
-/// One row of a table.
+/// One row of an animation table, by column name. A missing number reads as -1.
 struct Fact {
     var numbers: [String: Int] = [:]
     var texts: [String: String] = [:]
@@ -12,15 +12,18 @@ struct Fact {
     subscript(column: String) -> Int { numbers[column] ?? -1 }
 }
 
+/// The prompt's output and the cluster's state at each step of a sandbox session.
 struct DecodedAnimation {
     /// What each line of the prompt has printed.
     let outputs: [String]
     /// Whether each line has printed an error.
     let failures: [Bool]
+    /// The members' names. The tables refer to members by their index here.
     private let names: [String]
     private var tables: [String: [Fact]] = [:]
 
-    /// Enters a line every `gap` milliseconds into a cluster that n1 has led for six seconds.
+    /// Enters a line every `gap` milliseconds into a cluster that n1 has led for six seconds, then runs for `rest`
+    /// more. Line 0 is the command that elects n1, so the output for `lines` starts at index 1.
     init(_ lines: [String], members: Int = 3, gap: Int = 700, rest: Int = 1000) throws {
         let sandbox = Sandbox(try Setup(["\(members)", "1", "etcd"]))
         sandbox.perform("timeout n1")
@@ -41,6 +44,8 @@ struct DecodedAnimation {
         outputs = printed.map { $0.compactMap { $0["text"] as? String }.joined(separator: "\n") }
         failures = printed.map { $0.contains { $0["isError"] as? Int == 1 } }
 
+        // The replay's first part lists the members, and its second holds the tables. A text column stores indexes into
+        // a shared list of strings.
         let replay = try #require(animation["replay"] as? [[String: Any]])
         names = try #require((replay[0]["recordings"] as? [[String: Any]])?.first?["members"] as? [String])
         let texts = try #require(replay[1]["texts"] as? [String])
@@ -63,6 +68,7 @@ struct DecodedAnimation {
     var lastStep: Int { steps.count - 1 }
     var sentences: [String] { tables["headlines", default: []].compactMap { $0.texts["words"] } }
 
+    /// Returns the rows of a table that are in effect at `step`.
     private func facts(_ table: String, at step: Int) -> [Fact] {
         tables[table, default: []].filter { $0["from"] <= step && step < $0["until"] }
     }
@@ -76,7 +82,7 @@ struct DecodedAnimation {
         facts("cuts", at: step).filter { names[$0["member"]] == name }.map { names[$0["peer"]] }.sorted()
     }
 
-    /// The term of each entry in a member's log that is drawn with a crown.
+    /// The terms of the entries that are drawn with a crown, which marks the empty entry of a new leader.
     func crowns(of name: String) -> [Int] {
         facts("entries", at: lastStep)
             .filter { names[$0["member"]] == name && $0.texts["command"] == "empty" && $0["beginsTerm"] == 1 }
@@ -104,6 +110,7 @@ struct DecodedAnimation {
         }
     }
 
+    /// Whether a caption matches the roles and links at `step`. Captions have the form "MEMBERS VERB [from MEMBERS]".
     private func agrees(_ sentence: String, about event: String?, at step: Int) -> Bool {
         if sentence == "All links are restored" { return facts("cuts", at: step).isEmpty }
         let words = sentence.split(separator: " ").map(String.init)

@@ -205,6 +205,7 @@ struct SandboxTests {
 
     // MARK: Random sessions
 
+    /// Command templates. A and B stand for random members, and N for a small number.
     private static let commands = """
         kill A, kill A, stop A, stop, start, start, start A, restart A, pause A, resume A, timeout A, timeout A, heal, \
         heal, isolate A, cut A B, heal A B, partition A | B, drop A B, slow-disk A 300, hang-disk A, heal A, add, \
@@ -230,6 +231,7 @@ struct SandboxTests {
         let setup = ["\(size)", "\(seed)", random.pick(["etcd", "etcd", "paper", "manual"])]
         let sandbox = Sandbox(try Setup(setup))
 
+        // Include one name beyond the cluster's size, which only exists after an `add`.
         let members = (1...size + 1).map { "n\($0)" } + ["leader", "follower"]
         var time = 0
         var script = setup.joined(separator: " ")
@@ -246,6 +248,7 @@ struct SandboxTests {
         let animation = try DecodedAnimation(sandbox)
         #expect(animation.contradictions == [], "\(script)")
 
+        // A crown marks a new leader's first entry, so a log has at most one per term.
         for name in animation.roles(at: animation.lastStep).keys {
             #expect(Set(animation.crowns(of: name)).count == animation.crowns(of: name).count, "\(script)")
         }

@@ -16,7 +16,8 @@ import Testing
 import Trace
 import TraceModel
 
-/// A record for a small artificial trace.
+/// Builds a record for a handwritten trace. `name` is a message's connection and its number on that connection, which
+/// pair a send with its receipt. `wall` is in nanoseconds.
 private func record(
     _ member: MemberID, _ sequence: UInt64, epoch: UInt64 = 1, causes: [UInt64] = [], name: (UInt64, UInt64)? = nil,
     wall: Int64? = nil, _ event: Event
@@ -28,6 +29,7 @@ private func record(
         time: wall.map { TraceTime(monotonic: UInt64(bitPattern: $0), wall: $0) }, event: event)
 }
 
+/// A filler event that involves no other member.
 private let tick = Event.timeoutDrawn(TimeoutDrawn(ticks: 1))
 
 private func sent(to member: MemberID, after ticket: UInt64 = 0) -> Event {
@@ -48,7 +50,7 @@ private func history(_ records: [TraceRecord]) -> CausalHistory {
     return loader.finish()
 }
 
-/// The member and number of each event, in causal order.
+/// Each event as "member/boot/sequence", in causal order.
 private func order(_ history: CausalHistory) -> [String] {
     history.order.map { event in
         let record = history.record(at: Int(event))
@@ -89,6 +91,7 @@ private func order(_ history: CausalHistory) -> [String] {
     func silence() {
         let started = Event.memberStarted(MemberStarted(name: "n", cluster: 1, version: ""))
 
+        // Member 2's trace lasts 16 s, while member 1's ends after 6 s or 1 s. An inferred crash adds one event.
         for (last, crashes) in [(6_000_000_000, 0), (1_000_000_000, 1)] as [(Int64, Int)] {
             let merged = history([
                 record(1, 1, wall: 0, started), record(1, 2, wall: last, tick), record(2, 1, wall: 0, started),
@@ -202,6 +205,7 @@ private func order(_ history: CausalHistory) -> [String] {
             #expect(merged.problems.count == 0, "\(merged.problems.list)")
             #expect(merged.count == traced.trace.records.count)
 
+            // The order must preserve each member's own sequence, and put every send before its receipt.
             var positions = [Int](repeating: 0, count: merged.count)
             for (position, event) in merged.order.enumerated() { positions[Int(event)] = position }
             for lane in merged.lanes {
@@ -271,7 +275,7 @@ private func order(_ history: CausalHistory) -> [String] {
         let lines = traced.trace.lines()
         let copies = full ? 1_000_000 / traced.trace.records.count + 1 : 1
 
-        // Load the same run several times, each time as other members.
+        // Time the parser by loading the same lines repeatedly.
         let clock = ContinuousClock()
         var loader = HistoryLoader()
         let parseTime = clock.measure {

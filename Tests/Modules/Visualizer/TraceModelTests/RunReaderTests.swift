@@ -13,7 +13,7 @@ import TraceModel
 
 @Suite("Parts of long traces")
 struct RunReaderTests {
-    /// The traces of three leaders in files, each of which served many writes, and their directory.
+    /// Writes the traces of a run with three leader crashes and 60 writes under each leader.
     private static func files() throws -> (directory: String, history: CausalHistory) {
         let traced = TracedCluster(seed: 9)
         for _ in 0..<3 {
@@ -28,11 +28,14 @@ struct RunReaderTests {
         return try files(of: traced)
     }
 
+    /// Writes a cluster's traces to a new directory, 500 events per file. Also returns the complete history.
     private static func files(of traced: TracedCluster) throws -> (directory: String, history: CausalHistory) {
         let directory = "/tmp/recent-traces-\(UInt64.random(in: 0 ... .max))"
         try FileSystem().createDirectories(directory)
         let runs = Dictionary(grouping: traced.trace.records) { TraceOrigin(member: $0.member, epoch: $0.epoch) }
         for (origin, records) in runs {
+            // Files are named MEMBER-BOOT-PART. Adding a million and dropping the first digit pads a number to six
+            // digits.
             let number = String("\(1_000_000 + origin.epoch.rawValue)".dropFirst())
             // Like a server's files, each begins with the first event of its run.
             for start in stride(from: 1, to: records.count, by: 500) {
@@ -44,6 +47,7 @@ struct RunReaderTests {
         return (directory, TracedCluster.history(of: traced.trace.records))
     }
 
+    /// Opens the traces with a budget too small to load them completely.
     private func reader(_ directory: String) throws -> RunReader<FileSystem> {
         try RunReader(HistoryLoader.files(at: directory, on: FileSystem()), on: FileSystem(), budget: 400_000)
     }
@@ -76,6 +80,7 @@ struct RunReaderTests {
         let truncation = try #require((0..<part.count).first { part.payload(EntriesTruncated.self, at: $0) != nil })
         #expect(part.payload(EntriesTruncated.self, at: truncation)?.first == replaced)
 
+        // Just before the truncation, every member has an entry at that index, and only the old leader's differs.
         let terms = part.state(at: part.cut(through: truncation - 1)).replicas.mapValues { $0.term(at: replaced) }
         #expect(terms.count == 3 && terms.allSatisfy { $1 != nil && ($1 == terms[old]!) == ($0 == old) }, "\(terms)")
     }

@@ -36,6 +36,7 @@ struct SpecificationChecker {
         var members: Members?
     }
 
+    /// The state as of a member's last Ready, which survives a restart.
     struct Durable: Equatable {
         var term = 0
         var vote = "0"
@@ -44,6 +45,7 @@ struct SpecificationChecker {
         var members = Members()
     }
 
+    /// One member's state in the specification. Member IDs are strings, and a vote of "0" means none.
     struct Node {
         var term = 0
         var vote = "0"
@@ -52,8 +54,11 @@ struct SpecificationChecker {
         var log: [Entry] = []
         var members = Members()
         var durable = Durable()
+        /// The voters that have answered this candidate.
         var responded: Set<String> = []
+        /// The voters that have granted this candidate their vote.
         var granted: Set<String> = []
+        /// On a leader, the last index that each member has acknowledged.
         var match: [String: Int] = [:]
         /// The index of the membership change that a leader waits for, or 0.
         var pendingChange = 0
@@ -110,8 +115,10 @@ struct SpecificationChecker {
     private(set) var nodes: [String: Node] = [:]
     /// How many lines we've seen with each event name.
     private(set) var eventCounts: [String: Int] = [:]
+    /// The leader of each term.
     private(set) var leaders: [Int: String] = [:]
     private var inFlight: [Message] = []
+    /// The current line number, starting at 1.
     private var line = 0
     /// All members that a line mentions.
     private var mentioned: Set<String> = []
@@ -131,6 +138,7 @@ struct SpecificationChecker {
         if !isTrue { throw Violation(line: line, rule: rule()) }
     }
 
+    /// Checks and applies one line. It validates the common fields first, so later steps can force-unwrap them.
     mutating func process(_ object: JSONValue) throws {
         line += 1
         try require(object["tag"]?.string == "trace", "a line is tagged")
@@ -149,12 +157,14 @@ struct SpecificationChecker {
         try require(node.role != "StateLeader" || rivalLeaders.isEmpty, "two members lead term \(node.term)")
     }
 
+    /// Takes the specification's action `name` on member `id`, after checking that the action is allowed.
     private mutating func perform(_ name: String, _ id: String, _ event: JSONValue, _ node: inout Node) throws {
         if node.isStarting, ["InitState", "BecomeFollower", "ApplyConfChange"].contains(name) {
             return start(event, &node)
         }
         node.isStarting = false
 
+        // Skip lines that send a response to another member, because `receive` has already queued that response.
         if name.hasPrefix("Send") || name.hasPrefix("Receive") {
             guard let line = event["msg"] else { throw Violation(line: line, rule: "\(name) has a message") }
             let message = try message(line)
@@ -170,6 +180,7 @@ struct SpecificationChecker {
         try require(event["msg"] == nil, "\(name) has no message")
         switch name {
         case "InitState":
+            // A restart loses everything since the last Ready.
             let durable = node.durable
             node.term = durable.term
             node.vote = durable.vote
@@ -222,12 +233,15 @@ struct SpecificationChecker {
             try require(node.role == "StateLeader", "a leader appends a change")
             let members = try change(node.members, event["prop"]?["cc"]?["changes"]?.elements ?? [])
 
+            // While another change is pending, this one becomes an ordinary entry.
             node.log.append(Entry(term: node.term, members: node.pendingChange == 0 ? members : nil))
             if node.pendingChange == 0 { node.pendingChange = node.log.count }
         case "Commit":
             let commit = event["state"]!["commit"]!.integer(Int.self)!
             try require(node.role == "StateLeader", "a leader commits")
 
+            // In descending order, the middle match index is the highest that a majority has reached. It only commits
+            // if its entry is from the leader's own term (paper, 5.4.2).
             let matches = node.members.voters.map { node.match[$0] ?? 0 }.sorted(by: >)
             let quorumIndex = matches.isEmpty ? 0 : matches[matches.count / 2]
             let isFromCurrentTerm = quorumIndex > 0 && node.log[quorumIndex - 1].term == node.term
@@ -296,6 +310,7 @@ struct SpecificationChecker {
         try require(voterSets == [node.members.voters, []], "the voters are \(node.members.voters.sorted())")
     }
 
+    /// Checks that the member may send this message, and queues it until the next Ready.
     private mutating func send(_ message: Message, _ name: String, _ id: String, _ node: inout Node) throws {
         try require(message.from == id && message.term == node.term, "a member sends in its own name and term")
         var message = message
@@ -330,6 +345,7 @@ struct SpecificationChecker {
         node.pending.append(message)
     }
 
+    /// Delivers the in-flight message that `line` describes, and queues the response if it's a request.
     private mutating func receive(_ line: Message, _ id: String, _ node: inout Node) throws {
         try require(line.to == id, "a message reaches its receiver")
         guard let index = inFlight.firstIndex(where: { $0.isDescribed(by: line) }) else {
@@ -337,6 +353,7 @@ struct SpecificationChecker {
         }
         let message = inFlight.remove(at: index)
 
+        // Any message from a later term makes the receiver a follower in that term.
         if message.term > node.term {
             node.term = message.term
             node.vote = "0"
@@ -376,12 +393,15 @@ struct SpecificationChecker {
         let start = message.index
         let end = message.index + message.content.count
 
+        // The consistency check: the follower must have the entry that precedes the new ones (paper, 5.3).
         guard start == 0 || start <= node.log.count && node.log[start - 1].term == message.logTerm else {
             reply.type = "MsgAppResp"
             reply.reject = true
             return
         }
 
+        // A message that starts before the commit index leaves the log alone. That includes heartbeats, whose index is
+        // 0, but they can still advance the commit index.
         if start < node.commit {
             let isHeartbeat = message.type == "MsgHeartbeat"
             reply.index = isHeartbeat ? 0 : node.commit
@@ -389,6 +409,7 @@ struct SpecificationChecker {
             return
         }
 
+        // Truncate the log at the first conflict, and append the entries it lacks.
         for (offset, entry) in zip(start..<end, message.content) {
             if offset < node.log.count, node.log[offset].term != entry.term { node.log.removeSubrange(offset...) }
             if offset == node.log.count { node.log.append(entry) }

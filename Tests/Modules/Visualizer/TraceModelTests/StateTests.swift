@@ -26,6 +26,7 @@ struct StateTests {
             let cut = history.cut(prefix: position + 1)
             #expect(history.isConsistent(cut))
 
+            // Rebuilding the state replays the whole prefix, so only check a sample of the cuts.
             if position % 17 == 0 { #expect(history.state(at: cut) == state) }
             guard history.payload(RaftMessageReceived.self, at: event) != nil,
                 let sending = history.partner(of: event)
@@ -55,6 +56,7 @@ struct StateTests {
         let traced = TracedCluster(seed: 2)
         var state = ClusterState()
         var replayed = 0
+        /// Advances the cluster, comparing the replayed state with the real one after every millisecond.
         func run(_ milliseconds: Int) {
             for _ in 0..<milliseconds {
                 traced.cluster.run(for: 1)

@@ -15,6 +15,7 @@ import Testing
 import Trace
 import TraceModel
 
+/// Parses newline-delimited JSON.
 func parse(_ view: ByteView) throws -> [JSONValue] {
     var values: [JSONValue] = []
     var rest = view
@@ -26,7 +27,7 @@ func parse(_ view: ByteView) throws -> [JSONValue] {
     return values
 }
 
-/// Checks a complete export. Returns the checker, the lines, and the remarks about unsupported events.
+/// Checks a complete export. Returns the checker, the lines, and the warnings about unsupported events.
 private func follow(_ traced: TracedCluster, named name: String) throws -> (SpecificationChecker, [JSONValue], [String])
 {
     #expect(traced.cluster.firstViolation == nil)
@@ -137,6 +138,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         let leader = try #require(
             records.first { if case .roleChanged(let changed) = $0.event { changed.role == .leader } else { false } })
 
+        // Drop more and more events from the end of the first leader's first boot.
         let boot = records.indices.filter { (records[$0].member, records[$0].epoch) == (leader.member, leader.epoch) }
         var warnings: [Int: [String]] = [:]
         for count in [0, 1, 3, 10, 30, 100] {
@@ -299,6 +301,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
             "part of a snapshot": "snapshot", "forgotten commit": "leader-dies",
         ]
 
+        // Start with a run that contains the kind of line we want to break.
         var history = try scenarios[flaw].map(TracedCluster.history(of:)) ?? TracedCluster.restart().history()
         if flaw == "reply without rejection" { history = TracedCluster.history(of: try TracedCluster.disturbance()) }
         if flaw == "ignored request" {
@@ -315,6 +318,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         func first(_ part: String) throws -> Int { try #require(rows.firstIndex { $0.contains(part) }) }
         func last(_ part: String) throws -> Int { try #require(rows.lastIndex { $0.contains(part) }) }
 
+        // Plant the flaw in the exported text. Prefixing a number with the digit 1 is an easy way to make it wrong.
         switch flaw {
         case "no vote": rows.removeAll { $0.contains("ReceiveRequestVoteResponse") }
         case "no acknowledgement": rows.removeAll { $0.contains("ReceiveAppendEntriesResponse") }

@@ -43,6 +43,7 @@ struct TracedCluster {
         preconditionFailure("no leader was elected")
     }
 
+    /// Sends `count` puts, 40 ms apart.
     func write(_ count: Int, at leader: MemberID) {
         for number in 0..<count {
             cluster.put(at: leader, key: "x", value: "\(number)")
@@ -106,11 +107,12 @@ struct TracedCluster {
         let traced = TracedCluster(seed: 7) { $0.conditions.dropPerMille = 120 }
         traced.write(12, at: traced.elect())
         traced.cluster.network.conditions = .reliable
-        // Only after a second it is certain which messages were lost.
+        // A message only counts as lost after a second, so keep running for longer than that.
         traced.cluster.run(for: 1500)
         return traced
     }
 
+    /// A follower crashes, misses three writes and catches up.
     static func restart() -> TracedCluster {
         let traced = TracedCluster(seed: 3)
         let leader = traced.elect()
@@ -124,6 +126,7 @@ struct TracedCluster {
         return traced
     }
 
+    /// A fourth voter joins, and then one of the original followers is removed.
     static func singleChange() -> TracedCluster {
         let traced = TracedCluster(seed: 4)
         let leader = traced.elect()
@@ -138,6 +141,7 @@ struct TracedCluster {
         return traced
     }
 
+    /// One joint consensus change adds two voters and removes a follower.
     static func jointChange() -> TracedCluster {
         let traced = TracedCluster(seed: 5)
         let leader = traced.elect()
@@ -156,6 +160,7 @@ struct TracedCluster {
         return traced
     }
 
+    /// A follower misses so many writes that it needs a snapshot.
     static func snapshot() -> TracedCluster {
         let traced = TracedCluster(seed: 6, snapshotEvery: 5)
         let leader = traced.elect()

@@ -158,6 +158,7 @@ struct ProgramTests {
             let chosen = try visualizer("demo", "leader-dies", "--diagram", kind, "--keys", "x")
             #expect(chosen.status == 0 && !chosen.text.isEmpty, "\(kind): \(chosen.errors)")
 
+            // In this scenario, request 42 is the write of x.
             let numbered = try visualizer("demo", "leader-dies", "--diagram", kind, "--request", "42")
             #expect(kind == "timeline" ? !chosen.text.contains("put y") : chosen.output == numbered.output)
             let none = try visualizer("demo", "leader-dies", "--diagram", kind, "--keys", "never")
