@@ -9,6 +9,10 @@ from harness.ui.visualizer import VISUALIZER
 HEALTHY = "The cluster is healthy"
 UNKNOWN = "Cannot tell"
 
+#: The exit codes of `explain`, besides 0.
+CAUSE_FOUND = 4
+INCONCLUSIVE = 5
+
 #: Advice that can lose data or the quorum.
 RISKY = re.compile(
     r"member remove \S*|member add \S+ --peer|(--name \S+ )?--force-new-cluster|\bdel --|\bdel /|\brm -"
@@ -19,22 +23,28 @@ RISKY = re.compile(
 
 def explain(*words, paste="", variables=None):
     """Returns the explanation, after checking that the exit code matches its outcome."""
-    done = subprocess.run(
+    result = subprocess.run(
         [VISUALIZER, "explain", *words],
         input=paste.encode("utf-8", "surrogateescape"),
         capture_output=True,
         env={**os.environ, **(variables or {})},
         check=False,
     )
-    text = done.stdout.decode()
-    first = text.partition("\n")[0]
-    codes = (
-        {0, 4, 5}
-        if first.startswith("<")
-        else {5 if UNKNOWN in first else 4 if "HAPPENED" in first and HEALTHY not in first else 0}
+    text = result.stdout.decode()
+    headline = text.partition("\n")[0]
+    expected_codes = (
+        {0, CAUSE_FOUND, INCONCLUSIVE}
+        if headline.startswith("<")
+        else {
+            INCONCLUSIVE
+            if UNKNOWN in headline
+            else CAUSE_FOUND
+            if "HAPPENED" in headline and HEALTHY not in headline
+            else 0
+        }
     )
-    assert text and done.returncode in codes, (
-        f"`explain {' '.join(words)}` ended with {done.returncode}: {text}{done.stderr}"
+    assert text and result.returncode in expected_codes, (
+        f"`explain {' '.join(words)}` ended with {result.returncode}: {text}{result.stderr}"
     )
     return text
 
@@ -49,17 +59,17 @@ def harm(text, harmless=(), innocent=()):
     problems = []
     for finding in findings:
         title = finding.partition("\n")[0].partition("a copy of")[0]
-        words = " ".join(finding.split())
-        story = words.partition(" EVIDENCE ")[0]
-        advice = re.split("NOT EXPLAINED|OTHER FATAL ERRORS|NOT SEEN", words.partition("WHAT TO DO")[2])[0]
-        for step in RISKY.finditer(f"{advice} {story}"):
+        unwrapped = " ".join(finding.split())
+        summary = unwrapped.partition(" EVIDENCE ")[0]
+        advice = re.split("NOT EXPLAINED|OTHER FATAL ERRORS|NOT SEEN", unwrapped.partition("WHAT TO DO")[2])[0]
+        for step in RISKY.finditer(f"{advice} {summary}"):
             if step[0] not in harmless or not re.search("snapshot save|cp -a", advice[: step.start()]):
                 problems.append(f"advises `{step[0]}`")
-        if "HOW SURE Certain" in words:
+        if "HOW SURE Certain" in unwrapped:
             problems += [
                 f"is certain about {name}" for name in innocent if re.search(rf"(?<![\w-]){name}(?![\w-])", title)
             ]
-        if "Not at fault:" in story and "There are no logs from" in text:
+        if "Not at fault:" in summary and "There are no logs from" in text:
             problems.append("clears a member that it has not seen")
     return problems
 

@@ -62,8 +62,8 @@ class Prompt:
     def type(self, command):
         """Returns the command's output. The prompt echoes each line before running it, so a comment marks the end."""
         write = re.match(r"(?:put|del) (\S+)(?: (.+))?", command)
-        before = self.revision_bounds()[0] if write else None
-        typed = time.time()
+        revision_before = self.revision_bounds()[0] if write else None
+        typed_at = time.time()
         print(f"{command}\n# done", file=self.process.stdin, flush=True)
         self.typed.append(command)
         output = ""
@@ -75,10 +75,12 @@ class Prompt:
         reply = re.sub(r"(?m)^((PUT|DELETE)\n.*\n|Still waiting: ).*\n", "", output)
         if command:
             self.transcript.append((command, reply))
-            self.truth.learn(command, reply, typed, time.time())
+            self.truth.learn(command, reply, typed_at, time.time())
         if write:
-            last = math.inf if "Error:" in reply else self.revision_bounds()[1]
-            self.truth.writes.append(Write(*write.groups(), "Error:" not in reply and reply != "0\n", before + 1, last))
+            revision_after = math.inf if "Error:" in reply else self.revision_bounds()[1]
+            self.truth.writes.append(
+                Write(*write.groups(), "Error:" not in reply and reply != "0\n", revision_before + 1, revision_after)
+            )
         return output
 
     def revision_bounds(self):
@@ -111,7 +113,7 @@ class Prompt:
         return wait_for(lambda: (last := self.revision_bounds()[1]) < math.inf and last, "every member's status")
 
     def until(self, command, pattern):
-        """Repeats a command until its output matches."""
+        """Repeats a command until its output matches, and returns the match."""
         outputs = [""]
         try:
             return wait_for(
@@ -143,7 +145,7 @@ class Prompt:
         return "; ".join(command for command in self.typed if command and not command.startswith(("draw", "replay")))
 
     def begin(self):
-        """The time of the first event, from which a replay counts. Each file begins with the start of its member."""
+        """Returns the Unix time of the earliest trace event, which is time zero in a replay."""
         times = []
         for path in glob.glob(f"{self.directory}/trace/*.ndjson"):
             with open(path, encoding="utf-8") as file:

@@ -8,6 +8,14 @@ import struct
 #: Only the slide of a replication diagram labels its axis and points at cells.
 SLIDE_LABELS = {"log", "index", "last", "match", "no", "here"}
 
+SCREEN_COLUMNS = 80
+SCREEN_LINES = 46
+SLIDE_PIXELS = (1280, 720)
+MIN_FONT_POINTS = 7
+#: Roughly how far text extends above and below its baseline, as a fraction of the font size.
+ASCENT = 0.72
+DESCENT = 0.2
+
 
 def _texts(svg):
     """The words, the size of the letters, and the left, top, right and bottom edge of each text."""
@@ -16,7 +24,7 @@ def _texts(svg):
         if "textLength" in values:
             x, y, width, size = (float(values[name]) for name in ("x", "y", "textLength", "font-size"))
             left = x - width / 2 * (values["text-anchor"] == "middle")
-            yield html.unescape(words), size, (left, y - 0.72 * size, left + width, y + 0.2 * size)
+            yield html.unescape(words), size, (left, y - ASCENT * size, left + width, y + DESCENT * size)
 
 
 def _words(text):
@@ -31,20 +39,20 @@ def layout_problems(text, svg, png, is_space_time=False):
     """
     lines = text.splitlines()
     texts = list(_texts(svg))
-    found = [f"{len(line)} columns: {line}" for line in lines if len(line) > 80]
-    found += [f"{len(lines)} lines"] * (len(lines) > 46) + ["a word is shortened"] * ("…" in text + svg)
-    found += ["the steps have no numbers"] * (not re.search(r"(?m)^1  ", text) or len(texts) < 5)
-    if (pixels := struct.unpack(">II", png[16:24])) != (1280, 720):
-        found.append(f"{pixels} pixels")
+    problems = [f"{len(line)} columns: {line}" for line in lines if len(line) > SCREEN_COLUMNS]
+    problems += [f"{len(lines)} lines"] * (len(lines) > SCREEN_LINES) + ["a word is shortened"] * ("…" in text + svg)
+    problems += ["the steps have no numbers"] * (not re.search(r"(?m)^1  ", text) or len(texts) < 5)
+    if (pixels := struct.unpack(">II", png[16:24])) != SLIDE_PIXELS:
+        problems.append(f"{pixels} pixels")
     # A point is two pixels.
-    found += [f"`{words}` has {2 * size} pixels" for words, size, _ in texts if size < 7]
+    problems += [f"`{words}` has {2 * size} pixels" for words, size, _ in texts if size < MIN_FONT_POINTS]
     for (one, _, a), (other, _, b) in itertools.combinations(texts, 2):
         if max(a[0], b[0]) < min(a[2], b[2]) and max(a[1], b[1]) < min(a[3], b[3]):
-            found.append(f"`{one}` overlaps `{other}`")
+            problems.append(f"`{one}` overlaps `{other}`")
     # The forms have different widths, so they would not cut a word at the same letter.
     slide = " ".join(words for words, _, _ in texts)
     if is_space_time:
-        return found + [
+        return problems + [
             f"`{word}` is cut" for word in _words(text.split("\n\n")[0].split("Longest wait")[0]) - _words(slide)
         ]
-    return found + [f"`{word}` is cut" for word in (_words(slide) ^ _words(text)) - SLIDE_LABELS]
+    return problems + [f"`{word}` is cut" for word in (_words(slide) ^ _words(text)) - SLIDE_LABELS]

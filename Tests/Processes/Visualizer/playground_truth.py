@@ -25,6 +25,20 @@ ENDS = {
 }
 LINK_COMMANDS = ("cut", "isolate", "partition")
 
+#: The field numbers of a WAL record, and the two record types that we read.
+RECORD_TYPE = 1
+RECORD_DATA = 3
+ENTRY_RECORD = 2
+HARD_STATE_RECORD = 3
+#: The field numbers of a Raft entry and a hard state.
+ENTRY_TERM = 2
+ENTRY_INDEX = 3
+ENTRY_DATA = 4
+STATE_TERM = 1
+STATE_VOTE = 2
+#: The protobuf wire type of strings and nested messages.
+LENGTH_DELIMITED = 2
+
 
 def named(text):
     return re.findall(r"\bn\d\b", text)
@@ -111,11 +125,11 @@ class Truth:
 
     def learn(self, command, reply, typed, answered):
         verb, *words = command.split()
-        is_done = "Error:" not in reply
+        succeeded = "Error:" not in reply
         heals_link = verb == "heal" and len(words) == 2
-        if is_done and verb in ENDS and not heals_link:
+        if succeeded and verb in ENDS and not heals_link:
             self.end(named(reply) if words else self.names, ENDS[verb], answered)
-        if is_done and verb == "heal":
+        if succeeded and verb == "heal":
             self.cuts = {link for link in self.cuts if not is_healed(link, reply)}
             connected = [name for name in self.names if not any(name in link for link in self.cuts)]
             self.end(connected, ["cut"], answered)
@@ -124,17 +138,19 @@ class Truth:
                 self.add("cut", member, typed, answered, is_new=False)
 
         if verb in STARTS:
-            assert named(reply) or not is_done, f"the reply to `{command}` names no member: {reply}"
+            assert named(reply) or not succeeded, f"the reply to `{command}` names no member: {reply}"
             for member in set(named(reply)):
-                self.add(STARTS[verb], member, typed, answered if is_done else math.inf)
+                self.add(STARTS[verb], member, typed, answered if succeeded else math.inf)
         elif verb in LINK_COMMANDS:
             members = words if verb == "cut" else self.names
             before = self.cuts
             # A failed command may have cut any link between its members.
-            self.cuts = cuts_after(before, verb, reply, self.names) if is_done else before | cuts(members, members)
+            self.cuts = cuts_after(before, verb, reply, self.names) if succeeded else before | cuts(members, members)
             for member in members:
-                if own := {link for link in self.cuts if member in link}:
-                    self.add("cut", member, typed, answered if is_done else math.inf, is_new=bool(own - before))
+                if member_cuts := {link for link in self.cuts if member in link}:
+                    self.add(
+                        "cut", member, typed, answered if succeeded else math.inf, is_new=bool(member_cuts - before)
+                    )
                 else:
                     self.end([member], ["cut"], answered)
 
@@ -174,58 +190,60 @@ class Truth:
         """Who has led which term."""
         return {
             (name, int(term))
-            for name, own in self.ids().items()
-            for term in re.findall(rf"{own} became leader at term (\d+)", (self.directory / name / "log").read_text())
+            for name, member_id in self.ids().items()
+            for term in re.findall(
+                rf"{member_id} became leader at term (\d+)", (self.directory / name / "log").read_text()
+            )
         }
 
     def stored(self, name):
         """Returns everything a member ever wrote to its WAL: entry data by term and index, and its votes."""
         entries = {}
         votes = set()
-        names = {int(own, 16): member for member, own in self.ids().items()}
+        names = {int(member_id, 16): member for member, member_id in self.ids().items()}
         for path in sorted(self.directory.glob(f"{name}/data/member/wal/*.wal")):
             for record in _records(path.read_bytes()):
-                if record.get(1) == 2:
-                    entry = _fields(record[3])
-                    entries[entry[2], entry[3]] = entry.get(4, b"")
-                elif record.get(1) == 3:
-                    state = _fields(record[3])
-                    votes.add((state.get(1), names.get(state.get(2))))
+                if record.get(RECORD_TYPE) == ENTRY_RECORD:
+                    entry = _fields(record[RECORD_DATA])
+                    entries[entry[ENTRY_TERM], entry[ENTRY_INDEX]] = entry.get(ENTRY_DATA, b"")
+                elif record.get(RECORD_TYPE) == HARD_STATE_RECORD:
+                    state = _fields(record[RECORD_DATA])
+                    votes.add((state.get(STATE_TERM), names.get(state.get(STATE_VOTE))))
         return entries, votes
 
 
 def _records(data):
     """The records of a file, up to the zeros at its end, or up to a record that is being written."""
-    place = 0
-    while place + 8 <= len(data) and (word := struct.unpack_from("<Q", data, place)[0]):
-        size = word & (1 << 56) - 1
-        record = _fields(data[place + 8 : place + 8 + size])
+    offset = 0
+    while offset + 8 <= len(data) and (header := struct.unpack_from("<Q", data, offset)[0]):
+        size = header & (1 << 56) - 1
+        record = _fields(data[offset + 8 : offset + 8 + size])
         if 0 in record:
             return
         yield record
-        place += 8 + size + -size % 8
+        offset += 8 + size + -size % 8
 
 
 def _fields(data):
     """The numbers and strings of a protobuf message, by field."""
     fields = {}
-    place = 0
+    offset = 0
 
-    def number():
-        nonlocal place
+    def read_varint():
+        nonlocal offset
         value = shift = 0
-        while place < len(data):
-            value = value | (data[place] & 127) << shift
+        while offset < len(data):
+            value = value | (data[offset] & 127) << shift
             shift = shift + 7
-            place = place + 1
-            if data[place - 1] < 128:
+            offset = offset + 1
+            if data[offset - 1] < 128:
                 break
         return value
 
-    while place < len(data):
-        tag = number()
-        value = number()
-        if tag & 7 == 2:
-            value, place = data[place : place + value], place + value
+    while offset < len(data):
+        tag = read_varint()
+        value = read_varint()
+        if tag & 7 == LENGTH_DELIMITED:
+            value, offset = data[offset : offset + value], offset + value
         fields[tag >> 3] = value
     return fields

@@ -44,9 +44,9 @@ def load(member, count):
     """Four clients write eight keys, and read them."""
 
     def client(number):
-        for turn in range(count // 4):
-            put(member, b"load/%d" % ((number + 4 * turn) % 8), b"%d" % turn)
-            if turn % 10 == 0:
+        for iteration in range(count // 4):
+            put(member, b"load/%d" % ((number + 4 * iteration) % 8), b"%d" % iteration)
+            if iteration % 10 == 0:
                 retry(lambda: member.ask("Range", pb.RangeRequest(key=b"load/0")), "a read")
 
     with ThreadPoolExecutor(4) as pool:
@@ -85,15 +85,15 @@ def watch_and_lease(member):
 
 
 def partition(cluster, folder):
-    old = cluster.leader()
-    faults(old, "POST", {"fault": "cut"})
+    old_leader = cluster.leader()
+    faults(old_leader, "POST", {"fault": "cut"})
     try:
-        old.ask("Put", pb.PutRequest(key=b"lost", value=b"1"), timeout=0.2)
+        old_leader.ask("Put", pb.PutRequest(key=b"lost", value=b"1"), timeout=0.2)
     except grpc.RpcError:
         pass
-    new = cluster.leader(among=[member for member in cluster.members if member is not old])
-    load(new, 120)
-    faults(old, "DELETE")
+    new_leader = cluster.leader(among=[member for member in cluster.members if member is not old_leader])
+    load(new_leader, 120)
+    faults(old_leader, "DELETE")
     wait_for(lambda: '"snapshot-restored"' in read(folder), "a snapshot for the old leader")
 
 

@@ -41,36 +41,36 @@ class Facts:
 def poor_sentences(steps):
     """Lists the captions that are unclear or misleading, each with the reason."""
     assert steps, "the replay has no steps"
-    found = []
-    seen = set()
+    problems = []
+    seen_templates = set()
     for step in steps:
-        words = step["words"]
+        caption = step["words"]
         reason = step["reason"]
         cause = steps[step["cause"]] if step["cause"] >= 0 else None
         if step["cause"] >= step["from"]:
-            found.append(f"`{words}` has a cause that comes later: `{reason}`")
+            problems.append(f"`{caption}` has a cause that comes later: `{reason}`")
         # Most sentences differ only in their numbers.
-        if (form := (words + reason).translate(NO_DIGITS)) in seen:
+        if (template := (caption + reason).translate(NO_DIGITS)) in seen_templates:
             continue
-        seen.add(form)
+        seen_templates.add(template)
         is_message = step["kind"] and cause and cause["kind"] == step["kind"]
         mistakes = {
-            "names a kind of event": any(kind in f"{words} {reason}" for kind in KINDS),
-            "repeats the event": reason == words != "" or is_message and " sends to " in cause["words"],
+            "names a kind of event": any(kind in f"{caption} {reason}" for kind in KINDS),
+            "repeats the event": reason == caption != "" or is_message and " sends to " in cause["words"],
             "is a label, not a clause": re.search(
                 r"->|·|disk: |^n\d (crash|process|election timeout|no contact)\b", reason
             ),
-            "has no verb": " -> " not in words
-            and not re.match(r"\S+ (\w+s|can|cannot|no longer has) |\S+ \w+s(:|$)", words),
-            "blames a message for a campaign": "candidate" in words
+            "has no verb": " -> " not in caption
+            and not re.match(r"\S+ (\w+s|can|cannot|no longer has) |\S+ \w+s(:|$)", caption),
+            "blames a message for a campaign": "candidate" in caption
             and re.search("heartbeat|leads term|is leader in term|has sent", reason),
             "has the sign of an error": step["sign"] in "!✕" and step["ink"] == "success",
-            "is a watch event without its write": " sends watcher " in words
+            "is a watch event without its write": " sends watcher " in caption
             and cause
             and not re.search("writes|deletes", reason),
-            "is a timeout without a silence": " election timeout in " in words
+            "is a timeout without a silence": " election timeout in " in caption
             and cause
             and not re.search(r"heard nothing .* for \d", reason),
         }
-        found += [f"`{words}` because `{reason}` {mistake}" for mistake, is_made in mistakes.items() if is_made]
-    return found
+        problems += [f"`{caption}` because `{reason}` {mistake}" for mistake, is_made in mistakes.items() if is_made]
+    return problems

@@ -46,8 +46,10 @@ def plain(words):
 
 def timeline(text):
     """The sentences of a timeline, without the counts of folded events."""
-    head = re.search(r"^ +ms  (.*)$", text, re.M)
-    lines = [line[8 + len(head[1]) :] for line in text[head.end() :].splitlines() if re.match(r" *[\d.]*\d  ", line)]
+    header = re.search(r"^ +ms  (.*)$", text, re.M)
+    lines = [
+        line[8 + len(header[1]) :] for line in text[header.end() :].splitlines() if re.match(r" *[\d.]*\d  ", line)
+    ]
     assert lines, f"the timeline has no events:\n{text}"
     return [plain(re.sub(r" \(\+ \d.*", "", line[re.search(r"\w", line).start() :])) for line in lines]
 
@@ -89,15 +91,17 @@ class Trace:
         with open(self.path, "w") as file:
             file.writelines(self.lines[tuple(event)] + "\n" for event in events)
         # With a window, the diagram shows the newest entries, and not the last repair.
-        picture = printed("replication", "--from", self.path, "--width", 300, "--window", "0-99999999")
+        diagram = printed("replication", "--from", self.path, "--width", 300, "--window", "0-99999999")
         keys(browser, self.path, f"step {step}")
-        return logs(browser, picture, f"step {step}")
+        return logs(browser, diagram, f"step {step}")
 
 
 def logs(browser, picture, where):
-    end = picture.split("At the end:")[1]
+    final_state = picture.split("At the end:")[1]
     # A cell starts in the same column as its index.
-    columns = {int(index[0]): index.start() for index in re.finditer(r"\d+", re.search(r"(?m)^ +\d[ \d]*$", end)[0])}
+    columns = {
+        int(index[0]): index.start() for index in re.finditer(r"\d+", re.search(r"(?m)^ +\d[ \d]*$", final_state)[0])
+    }
     shown = browser.evaluate("""[...document.querySelectorAll(".logs tr")].slice(1).map((row, place) => ({
         head: [...document.querySelectorAll(".head")[place].children].slice(1, 4).map((text) => text.textContent),
         indexes: [...document.querySelectorAll(".logs [scope=col]")].map((cell) => Number(cell.textContent)),
@@ -112,18 +116,18 @@ def logs(browser, picture, where):
             continue
         commit, durable, applied = member["numbers"]
         state = f"{name} is {role} in {term}, with commit {commit}, durable {durable}, applied {applied}"
-        assert re.search(rf"{state}\b", " ".join(end.split())), (
-            f"{where}: the page shows that {state}, and the picture:{end}"
+        assert re.search(rf"{state}\b", " ".join(final_state.split())), (
+            f"{where}: the page shows that {state}, and the picture:{final_state}"
         )
-        row = re.search(rf"(?m)^({name}\b.*)\n  commit {commit}\b", end)[1]
+        row = re.search(rf"(?m)^({name}\b.*)\n  commit {commit}\b", final_state)[1]
         for index in set(columns) & set(member["indexes"]):
             cell = re.match(r"term (\d+)\*?( !)?", row[columns[index] :])
             is_committed = index <= int(commit)
             assert "┃" not in row or (columns[index] < row.index("┃")) == is_committed, (
                 f"{where}: the commit marker of {name}"
             )
-            box = cell and [cell[1], "conflicting" if cell[2] else "committed" if is_committed else "open"]
-            assert member["boxes"].get(str(index)) == box, f"{where}: entry {index} of {name}"
+            expected_box = cell and [cell[1], "conflicting" if cell[2] else "committed" if is_committed else "open"]
+            assert member["boxes"].get(str(index)) == expected_box, f"{where}: entry {index} of {name}"
             compared += 1
     return compared
 
@@ -151,8 +155,8 @@ def request(browser, *source):
     command, number, member = re.match(
         r"(.*) · request (\d+) of (\S+)", browser.text(".request .heading .note")
     ).groups()
-    picture = "read" if command.startswith("get") else "write"
-    text = printed(*source, picture, "--details", "--request", number, "--members", member, "--width", 200)
+    diagram = "read" if command.startswith("get") else "write"
+    text = printed(*source, diagram, "--details", "--request", number, "--members", member, "--width", 200)
     table = re.search(r"to scale\n(.*?^total.*?$)", text, re.S | re.M)[1]
     expected = [re.match(r"(.*?) +([\d.]+ \S?s)\b", line).groups() for line in table.splitlines()]
     cells = browser.texts(".request .part td:not(.scale)")

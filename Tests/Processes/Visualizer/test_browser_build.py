@@ -29,20 +29,22 @@ def test_the_sources_compile_for_the_browser(page):
 
 @pytest.mark.parametrize("seeds", [[999_999_937], pytest.param([1, 2], marks=pytest.mark.prerelease)])
 def test_the_demos_have_the_traces_and_replays_of_the_native_program(browser, seeds):
-    large = set()
+    large_numbers = set()
     for demo in demos():
         for seed in seeds:
-            ours = browser.evaluate(f"site.player.simulator.ask('trace {demo} {seed}')")
-            theirs = printed("demo", demo, "--seed", seed, "--format", "ndjson")
+            wasm = browser.evaluate(f"site.player.simulator.ask('trace {demo} {seed}')")
+            native = printed("demo", demo, "--seed", seed, "--format", "ndjson")
             # The simulator writes the events in its own order, and the visualizer in that of their causes.
-            differences = set(ours.splitlines()) ^ set(theirs.splitlines())
-            assert ours.count("\n") == theirs.count("\n") > 20 and not differences, (
-                f"{demo} with seed {seed}: {sorted(differences)[:2] or ours[:200]}"
+            differences = set(wasm.splitlines()) ^ set(native.splitlines())
+            assert wasm.count("\n") == native.count("\n") > 20 and not differences, (
+                f"{demo} with seed {seed}: {sorted(differences)[:2] or wasm[:200]}"
             )
-            large |= {number for number in re.findall(r"\b\d{10,}\b", ours) if int(number) >= 2**32}
-        ours = browser.evaluate(f"site.player.simulator.ask('replay {demo} 1')")
-        theirs = f"[{','.join(DATA.findall(printed('demo', demo, '--format', 'html')))}]"
-        place = len(os.path.commonprefix([ours, theirs]))
-        assert ours[max(0, place - 60) : place + 60] == theirs[max(0, place - 60) : place + 60], f"the replay of {demo}"
+            large_numbers |= {number for number in re.findall(r"\b\d{10,}\b", wasm) if int(number) >= 2**32}
+        wasm = browser.evaluate(f"site.player.simulator.ask('replay {demo} 1')")
+        native = f"[{','.join(DATA.findall(printed('demo', demo, '--format', 'html')))}]"
+        mismatch = len(os.path.commonprefix([wasm, native]))
+        assert wasm[max(0, mismatch - 60) : mismatch + 60] == native[max(0, mismatch - 60) : mismatch + 60], (
+            f"the replay of {demo}"
+        )
     # An `Int` has 32 bits in the browser.
-    assert len(large) > 30, f"the traces have only {len(large)} numbers above 2^32"
+    assert len(large_numbers) > 30, f"the traces have only {len(large_numbers)} numbers above 2^32"

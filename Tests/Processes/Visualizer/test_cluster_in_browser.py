@@ -26,6 +26,8 @@ from harness.ui.cluster_page import SETTLED, SIZES, ClusterPage, built_page
 pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.slow, pytest.mark.timeout(3600)]
 
 PUBLISHED = f"{CHECKOUT}/Visualizer/Pictures/cluster.html"
+#: The fastest that we expect anyone to read a caption.
+MAX_WORDS_PER_SECOND = 4.5
 
 
 @pytest.fixture(scope="module")
@@ -54,9 +56,9 @@ def steps_of(browser, story):
 
 def shows(browser, selector, caption):
     """Whether an element shows this caption, ignoring spaces, punctuation and markup such as [words|target]."""
-    wanted, shown = (re.sub(r"\|[^\]]*\]|\W", "", text) for text in (caption, browser.text(selector)))
-    assert wanted, "the caption is empty"
-    return wanted in shown
+    expected, shown = (re.sub(r"\|[^\]]*\]|\W", "", text) for text in (caption, browser.text(selector)))
+    assert expected, "the caption is empty"
+    return expected in shown
 
 
 @pytest.mark.prerelease
@@ -270,9 +272,9 @@ def test_the_sandbox_opens_with_a_leader_and_each_sentence_can_be_read(browser):
     assert sum("candidate" in sentence["text"] for sentence in sentences) == 1 and "commits" in last["text"], (
         f"{sentences} {last}"
     )
-    assert all(each["fits"] and len(each["text"].split()) / each["seconds"] < 4.5 for each in sentences), (
-        f"words per second: {sentences}"
-    )
+    assert all(
+        each["fits"] and len(each["text"].split()) / each["seconds"] < MAX_WORDS_PER_SECOND for each in sentences
+    ), f"words per second: {sentences}"
 
 
 def test_a_story_moves_goes_back_shows_details_and_can_be_taken_over(browser):
@@ -328,12 +330,12 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
     assert browser.role("n4") == "follower", "the new member"
     browser.use_menu("n4", "remove", then=3000)
     assert browser.texts(".called") == ["n1", "n2", "n3"], "the members"
-    picture = (
+    read_state = (
         "[document.querySelector('.ring-members').textContent, document.querySelector('main #output').textContent]"
     )
-    before = browser.evaluate(picture)
+    before = browser.evaluate(read_state)
     browser.load_at(browser.wait_for("location.hash === site.sandbox.link && location.hash")[1:])
-    assert browser.evaluate(picture) == before, "the run that the link opens"
+    assert browser.evaluate(read_state) == before, "the run that the link opens"
     browser.wait(1000 - browser.evaluate("site.sandbox.time") + 100)
     browser.click('.member[data-name="n1"] .body')
     browser.press("Enter")
@@ -451,13 +453,13 @@ def test_the_prompt_prints_what_etcdctl_prints(browser):
         if words[0] == "txn":
             words = ["txn"]
             script = "\n\n".join(part.replace("; ", "\n") for part in re.split(" then | else ", line[4:])) + "\n\n"
-        done = subprocess.run(
+        result = subprocess.run(
             [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *words],
             input=script,
             capture_output=True,
             text=True,
         )
-        theirs = done.stdout.removesuffix("\n") or "".join(done.stderr.splitlines()[-1:])
+        theirs = result.stdout.removesuffix("\n") or "".join(result.stderr.splitlines()[-1:])
         lease = lease or "".join(re.findall("[0-9a-f]{16}", theirs))
         assert re.sub("[0-9a-f]{16}", "ID", ours) == re.sub("[0-9a-f]{16}", "ID", theirs), line
     watched = outputs(
@@ -468,9 +470,11 @@ def test_the_prompt_prints_what_etcdctl_prints(browser):
 
 @pytest.mark.prerelease
 def test_the_prompt_draws_pictures_and_a_load_notices_a_lost_write(browser):
-    pictures = [f"draw {kind}" for kind in ("election", "replication", "write", "read", "mvcc", "timeline", "key x")]
+    draw_commands = [
+        f"draw {kind}" for kind in ("election", "replication", "write", "read", "mvcc", "timeline", "key x")
+    ]
     animation = browser.run(
-        ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="manual"
+        ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *draw_commands, "logs n2"], style="manual"
     )
     assert animation["isPrinted"] and all(text.count("\n") > 5 for text in outputs(animation)[6:]), (
         f"the pictures are {outputs(animation)[6:]}"
@@ -592,7 +596,7 @@ def test_the_sandbox_does_not_overwrite_an_address_that_the_reader_has_just_chos
 @pytest.mark.prerelease
 def test_random_commands_lose_a_write_only_without_a_rule(browser):
     generator = random.Random(1)
-    confirmed = 0
+    acknowledged = 0
     commands = (
         ["put x {n} --endpoints={a}"] * 4
         + ["timeout {a}"] * 3
@@ -608,7 +612,7 @@ def test_random_commands_lose_a_write_only_without_a_rule(browser):
             "get x --endpoints={a}",
         ]
     )
-    others = [
+    etcd_only_commands = [
         "add",
         "remove {a}",
         "transfer {a}",
@@ -629,7 +633,7 @@ def test_random_commands_lose_a_write_only_without_a_rule(browser):
         "draw replication",
     ]
 
-    def lines(choices):
+    def random_script(choices):
         return [
             generator.choice(choices).format(n=number, **dict(zip("ab", generator.sample(["n1", "n2", "n3"], 2))))
             for number in range(40)
@@ -637,15 +641,19 @@ def test_random_commands_lose_a_write_only_without_a_rule(browser):
 
     for number in range(12 if IS_LONG else 6):
         style = ["manual", "paper", "etcd"][number % 3]
-        script = lines(commands + (others if style == "etcd" else [])) + ["heal", "start", "timeout n2"]
+        script = random_script(commands + (etcd_only_commands if style == "etcd" else [])) + [
+            "heal",
+            "start",
+            "timeout n2",
+        ]
         animation = browser.run(
             script, gap=generator.choice([70, 250, 600]), style=style, seed=generator.getrandbits(53)
         )
         assert animation["isPrinted"] and not animation["losses"], f"{script}: {animation['losses']}"
-        confirmed += outputs(animation).count("OK")
-    assert confirmed > 5, f"only {confirmed} writes were confirmed"
+        acknowledged += outputs(animation).count("OK")
+    assert acknowledged > 5, f"only {acknowledged} writes were confirmed"
     assert any(
-        browser.run(lines(commands), gap=250, style="manual", without="majority")["losses"] for _ in range(20)
+        browser.run(random_script(commands), gap=250, style="manual", without="majority")["losses"] for _ in range(20)
     ), "no loss is found without a rule"
 
 
@@ -653,8 +661,8 @@ def test_random_commands_lose_a_write_only_without_a_rule(browser):
 def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
     actions = [[4000, "kill leader"], [7000, "start"], [8000, "isolate leader"]]
     for style in ("etcd", "paper"):
-        wanted = json.dumps({"setup": {"members": 5, "seed": 3, "style": style}, "actions": actions})
-        errors = browser.evaluate(f"""site.player.simulator.animation({wanted}, 0, 12000)
+        run = json.dumps({"setup": {"members": 5, "seed": 3, "style": style}, "actions": actions})
+        errors = browser.evaluate(f"""site.player.simulator.animation({run}, 0, 12000)
             .then((animation) => animation.chapter.tables.timers
             .filter((timer) => animation.runsOut(timer))
             .map((timer) => 100 * timer.ticks - animation.timeOf(timer.until) + animation.timeOf(timer.from)))""")
@@ -666,7 +674,7 @@ def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
 @pytest.mark.benchmark
 @pytest.mark.prerelease
 def test_neither_memory_nor_animation_grows_while_a_member_campaigns_forever(browser):
-    wanted = json.dumps(
+    run = json.dumps(
         {
             "setup": {"members": 3, "seed": 1, "style": "paper"},
             "actions": [[3000, "load 2"], [8000, "isolate follower"]],
@@ -674,7 +682,7 @@ def test_neither_memory_nor_animation_grows_while_a_member_campaigns_forever(bro
     )
     # An hour of watching is 800 simulated seconds at the normal speed, and 4,000 at the highest.
     early, late = (
-        browser.evaluate(f"""site.player.simulator.animation({wanted}, {time}).then((animation) =>
+        browser.evaluate(f"""site.player.simulator.animation({run}, {time}).then((animation) =>
         [site.player.simulator.bytes, animation.chapter.steps.length,
          animation.scene({time}).members.map(({{ keys }}) => keys.length)])""")
         for time in (40_000, 4_000_000 if CHECKS_TIMING else 160_000)
@@ -706,13 +714,13 @@ COLLISIONS = """(() => {
 @pytest.mark.prerelease
 def test_one_to_seven_members_fit_a_phone_a_laptop_and_a_projector(browser):
     puts = "".join(f"&do=1000:put+key{number}+value" for number in range(6))
-    wrong = []
+    problems = []
     for count in range(1, 8):
         browser.visit(f"sandbox&members={count}&do=0:timeout+n1{puts}&at=2000")
         for size in SIZES:
             browser.use_size(size)
-            wrong += [f"{count} members on a {size}: {collision}" for collision in set(browser.evaluate(COLLISIONS))]
-    assert not wrong, "; ".join(wrong)
+            problems += [f"{count} members on a {size}: {collision}" for collision in set(browser.evaluate(COLLISIONS))]
+    assert not problems, "; ".join(problems)
 
 
 @pytest.mark.prerelease
@@ -738,34 +746,36 @@ VISIONS = {
 }
 
 
-def seen(colour, vision):
-    """A CSS colour as the coordinates L*, a* and b*, in which a distance of 2 is just visible."""
+def perceived_color(colour, vision):
+    """A CSS color as the CIELAB coordinates L*, a* and b*, in which a distance of 2 is just visible."""
 
-    def times(matrix, vector):
+    def multiply(matrix, vector):
         return [max(0, sum(weight * part for weight, part in zip(row, vector))) for row in matrix]
 
     linear = [((int(part) / 255 + 0.055) / 1.055) ** 2.4 for part in re.findall(r"\d+", colour)]
     to_xyz = [(0.434, 0.376, 0.190), (0.213, 0.715, 0.072), (0.018, 0.109, 0.873)]
-    x, y, z = (part ** (1 / 3) for part in times(to_xyz, times(VISIONS[vision], linear)))
+    x, y, z = (part ** (1 / 3) for part in multiply(to_xyz, multiply(VISIONS[vision], linear)))
     return 116 * y - 16, 500 * (x - y), 200 * (y - z)
 
 
 def test_text_has_contrast_and_terms_differ_for_colour_blind_readers(browser):
     for theme in ("light", "dark"):
         browser.visit(f"stories&theme={theme}")
-        ground, cable, *inks = (
+        background, cable, *inks = (
             browser.evaluate("""["ground", "cable", "ink", "soft", "harm", "hue0", "hue1", "hue2", "hue3"]
                 .map((name) => {
             document.body.style.color = `var(--${name})`;
             return getComputedStyle(document.body).color; })""")
         )
-        for ink, least in [(cable, 3), *((ink, 4.5) for ink in inks)]:
-            darker, lighter = sorted(((seen(colour, "normal")[0] + 16) / 116) ** 3 + 0.05 for colour in (ink, ground))
-            assert lighter / darker >= least, (
+        for ink, min_contrast in [(cable, 3), *((ink, 4.5) for ink in inks)]:
+            darker, lighter = sorted(
+                ((perceived_color(color, "normal")[0] + 16) / 116) ** 3 + 0.05 for color in (ink, background)
+            )
+            assert lighter / darker >= min_contrast, (
                 f"{ink} has a contrast of only {lighter / darker:.1f} in the {theme} theme"
             )
         for vision in VISIONS:
-            terms = [seen(colour, vision) for colour in inks[3:]]
+            terms = [perceived_color(color, vision) for color in inks[3:]]
             nearest = min(math.dist(terms[number - 1], terms[number]) for number in range(len(terms)))
             assert nearest > 20, (
                 f"with {vision}, two neighbouring terms differ by only {nearest:.0f} in the {theme} theme"
@@ -851,12 +861,12 @@ def test_firefox_plays_all_stories(page):
 def test_the_copy_in_the_repository_works_offline(chromium):
     assert os.path.getsize(PUBLISHED) <= 3_500_000, "the page in the repository has more than 3.5 MB"
     browser = chromium.begin(PUBLISHED, "story=election&embed")
-    first = browser.evaluate("performance.now()")
+    load_ms = browser.evaluate("performance.now()")
     browser.tell("election", len(steps_of(browser, "election")))
     assert all(url.startswith(("file:", "data:", "blob:", "about:")) for url in browser.requests), (
         "the page uses the network"
     )
-    assert not CHECKS_TIMING or first < 1000, f"the first picture needs {first:.0f} ms"
+    assert not CHECKS_TIMING or load_ms < 1000, f"the first picture needs {load_ms:.0f} ms"
 
 
 def test_the_licenses_can_be_reached_from_the_list_of_stories(chromium):

@@ -15,7 +15,7 @@ from harness.ui.visualizer import VISUALIZER, diagram_directory, printed, visual
 
 pytestmark = pytest.mark.debug_build
 
-PICTURES = ["election", "replication", "timeline", "write", "read", "mvcc"]
+DIAGRAMS = ["election", "replication", "timeline", "write", "read", "mvcc"]
 
 
 def export_for_specification(trace):
@@ -24,11 +24,11 @@ def export_for_specification(trace):
 
 def draw(name, trace):
     """Draws every diagram, and returns their texts."""
-    for picture in PICTURES:
+    for diagram in DIAGRAMS:
         for form in ([], ["--details"]):
-            path = os.path.join(diagram_directory(), f"{name}-{picture}{''.join(form)}.svg")
-            visualizer(picture, *form, "--from", trace, "--format", "svg", "-o", path)
-    return {picture: printed(picture, "--details", "--from", trace, "--width", "160") for picture in PICTURES}
+            path = os.path.join(diagram_directory(), f"{name}-{diagram}{''.join(form)}.svg")
+            visualizer(diagram, *form, "--from", trace, "--format", "svg", "-o", path)
+    return {diagram: printed(diagram, "--details", "--from", trace, "--width", "160") for diagram in DIAGRAMS}
 
 
 def start(name, kinds):
@@ -40,7 +40,7 @@ def start(name, kinds):
     return cluster.start(), trace
 
 
-def use(cluster, member):
+def write_and_read(cluster, member):
     for number in range(3):
         retry(lambda: member.ask("Put", pb.PutRequest(key=b"x", value=b"%d" % number)), "a put")
     retry(lambda: member.ask("Range", pb.RangeRequest(key=b"x")), "a read")
@@ -57,27 +57,33 @@ def stop(cluster):
 def test_every_picture_of_a_real_cluster_is_complete():
     """Pauses the leader until another is elected. The TLA+ export must cover everything except pre-votes."""
     cluster, trace = start("ours", ["ours"] * 3)
-    first = cluster.leader()
-    use(cluster, first)
-    first.pause()
-    second = cluster.leader()
-    use(cluster, second)
-    first.resume()
-    wait_for(lambda: first.ask("Status").leader == second.ask("Status").header.member_id, "the old leader to follow")
-    use(cluster, first)
+    old_leader = cluster.leader()
+    write_and_read(cluster, old_leader)
+    old_leader.pause()
+    new_leader = cluster.leader()
+    write_and_read(cluster, new_leader)
+    old_leader.resume()
+    wait_for(
+        lambda: old_leader.ask("Status").leader == new_leader.ask("Status").header.member_id, "the old leader to follow"
+    )
+    write_and_read(cluster, old_leader)
     stop(cluster)
     texts = draw("ours", trace)
-    for picture, text in texts.items():
-        assert "incomplete" not in text and "inferred" not in text, f"`{picture}` has a remark:\n{text[-1000:]}"
+    for diagram, text in texts.items():
+        assert "incomplete" not in text and "inferred" not in text, f"`{diagram}` has a remark:\n{text[-1000:]}"
     for member in cluster.members:
-        for picture in ("election", "replication", "timeline"):
-            assert member.name in texts[picture], f"`{picture}` does not show {member.name}"
-    assert f"{second.name} becomes leader" in texts["timeline"], (
-        f"the timeline does not show the election of {second.name}"
+        for diagram in ("election", "replication", "timeline"):
+            assert member.name in texts[diagram], f"`{diagram}` does not show {member.name}"
+    assert f"{new_leader.name} becomes leader" in texts["timeline"], (
+        f"the timeline does not show the election of {new_leader.name}"
     )
-    limited = 'trap \'\' XFSZ; ulimit -f 1; exec "$0" timeline --from "$1" >"$2"'
-    full = subprocess.run(["sh", "-c", limited, VISUALIZER, trace, os.path.join(diagram_directory(), "cut-off.txt")])
-    assert full.returncode == 1, f"the output does not fit on the disk, but the exit code is {full.returncode}"
+    script = 'trap \'\' XFSZ; ulimit -f 1; exec "$0" timeline --from "$1" >"$2"'
+    truncated = subprocess.run(
+        ["sh", "-c", script, VISUALIZER, trace, os.path.join(diagram_directory(), "cut-off.txt")]
+    )
+    assert truncated.returncode == 1, (
+        f"the output does not fit on the disk, but the exit code is {truncated.returncode}"
+    )
     result = export_for_specification(trace)
     # A member that starts late can learn the term from a rejected pre-vote. The specification has no pre-votes.
     remarks = [line for line in result.stderr.splitlines()[1:] if "such as a rejected pre-vote" not in line]
@@ -93,17 +99,17 @@ def test_pictures_infer_what_etcd_did_from_the_messages_of_our_members():
     real = cluster.members[-1]
     if cluster.leader() is real:
         cluster.move_leader(cluster.members[0])
-    use(cluster, cluster.members[0])
+    write_and_read(cluster, cluster.members[0])
     cluster.move_leader(real)
-    use(cluster, cluster.members[0])
+    write_and_read(cluster, cluster.members[0])
     removed = cluster.members[1]
-    use(cluster, removed)
+    write_and_read(cluster, removed)
     cluster.remove(removed)
     stop(cluster)
     texts = draw("mixed", trace)
-    for picture in ("election", "replication", "timeline"):
-        assert f"{real.name} recorded no trace" in texts[picture], (
-            f"`{picture}` does not say that a member is inferred:\n{texts[picture][-1000:]}"
+    for diagram in ("election", "replication", "timeline"):
+        assert f"{real.name} recorded no trace" in texts[diagram], (
+            f"`{diagram}` does not say that a member is inferred:\n{texts[diagram][-1000:]}"
         )
     assert f"{real.name} becomes leader" in texts["timeline"], "the timeline does not show that etcd wins the election"
     reason = f"{removed.name} stops: removed from the cluster"

@@ -23,9 +23,9 @@ from harness.servers import CHECKOUT, CHECKS_TIMING
 from harness.ui.visualizer import VISUALIZER, printed, visualizer
 
 PAGE = pathlib.Path(CHECKOUT, "Tutorials/concepts/why-each-rule-exists.md")
-PICTURES = pathlib.Path(CHECKOUT, "Visualizer", "Pictures", "Disasters")
+DIAGRAMS = pathlib.Path(CHECKOUT, "Visualizer", "Pictures", "Disasters")
 GENERATED = re.compile(r"(?ms)^(<!-- rule ([\w-]+), seed (\d+) -->\n).*?^(<!-- end -->)")
-SECONDS = 10 * float(os.environ.get("ETCD_TEST_SLOWER", 1))
+MAX_SEARCH_SECONDS = 10 * float(os.environ.get("ETCD_TEST_SLOWER", 1))
 STEPS = 40
 #: The seed of each rule on the page.
 SEEDS = {found[2]: found[3] for found in GENERATED.finditer(PAGE.read_text())}
@@ -58,7 +58,7 @@ def story(rule):
     return printed(*command(rule), "--width", 500)
 
 
-def futures(text):
+def parse_runs(text):
     """Returns the full runs without and with the rule. Each step is a sentence and the replies to the client."""
 
     def steps(part):
@@ -74,22 +74,22 @@ def futures(text):
 def contradictions(steps):
     """What contradicts an earlier reply. This judges the printed replies, and shares no code with the program's client.
     No lease of a disaster may end, because each is renewed just before the last step."""
-    promised = set()
+    acknowledged = set()
     revision = 1
-    found = []
+    violations = []
     for sentence, replies in steps:
         for reply in replies:
             if written := re.fullmatch(r"Client gets OK for (\w+)", reply):
-                promised.add(written[1])
+                acknowledged.add(written[1])
             elif event := re.search(r"the event \w+, revision (\d+)", reply):
-                found += [reply] * (int(event[1]) != revision + 1)
+                violations += [reply] * (int(event[1]) != revision + 1)
                 revision = int(event[1])
             elif " finds " in reply:
                 keys = set(re.findall(r"\w+", reply.split(" finds ")[1]))
-                found += [reply] * (not promised <= keys or "times" in keys)
+                violations += [reply] * (not acknowledged <= keys or "times" in keys)
         if put := re.match(r"Client: put (\w+), at the leader", sentence):
-            found += [f"no reply for {put[1]}"] * (put[1] not in promised)
-    return found
+            violations += [f"no reply for {put[1]}"] * (put[1] not in acknowledged)
+    return violations
 
 
 def test_the_page_has_a_section_with_code_and_a_question_for_each_rule():
@@ -108,20 +108,20 @@ def test_the_page_has_a_section_with_code_and_a_question_for_each_rule():
     visualizer("demo", "election", "--without-rule", "majority", status=2)
 
 
-def confirmations(steps):
+def acknowledgments(steps):
     return sum("gets OK" in reply for _, replies in steps for reply in replies)
 
 
 def check_story(rule, text):
-    flawed, correct = futures(text)
+    flawed, correct = parse_runs(text)
     assert len(flawed) <= STEPS and f"\n{len(flawed)} steps " in text, f"{rule} has {len(flawed)} steps:\n{text}"
     assert contradictions(flawed), f"nothing goes wrong without {rule}:\n{text}"
     assert not contradictions(correct), f"with {rule}, this is still false: {contradictions(correct)}\n{text}"
-    points = re.findall(r"(?m)^==> (.*)", text)
-    assert len(set(points)) == 2 and text.endswith(f"{points[1]}\n"), (
+    conclusions = re.findall(r"(?m)^==> (.*)", text)
+    assert len(set(conclusions)) == 2 and text.endswith(f"{conclusions[1]}\n"), (
         f"each future of {rule} should end with its own point:\n{text}"
     )
-    assert points[1] != "NEVER TOLD OK" or confirmations(correct) < confirmations(flawed), (
+    assert conclusions[1] != "NEVER TOLD OK" or acknowledgments(correct) < acknowledgments(flawed), (
         f"with {rule}, the client receives OK:\n{text}"
     )
     fork = int(re.search(r"from step (\d+)", text)[1]) - 1
@@ -141,7 +141,7 @@ def test_a_search_finds_a_disaster_that_can_be_replayed(rule, tmp_path):
     before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
     text = search(rule, tmp_path / "steps")
     seconds = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
-    assert seconds <= SECONDS or not CHECKS_TIMING, f"the search without {rule} took {seconds:.1f} s"
+    assert seconds <= MAX_SEARCH_SECONDS or not CHECKS_TIMING, f"the search without {rule} took {seconds:.1f} s"
     check_story(rule, text)
     assert printed("demo", "--without-rule", rule, "--steps", tmp_path / "steps", "--width", 500) == text
 
@@ -155,7 +155,7 @@ def test_malformed_or_harmless_steps_are_an_error(old, new, tmp_path):
     assert "--save-steps" in visualizer(*words, tmp_path / "edited", status=1).stderr
 
 
-def generated(found):
+def render_section(found):
     rule = found[2]
     steps = command(rule)[-1].relative_to(f"{CHECKOUT}/Tutorials")
     belief, truth = re.findall(r"(?m)^The (?:client believed|truth): .*", story(rule))
@@ -168,14 +168,14 @@ def generated(found):
 
 @pytest.mark.generated
 def test_the_page_and_its_diagrams_show_the_saved_steps():
-    check_generated(PAGE, GENERATED.sub(generated, PAGE.read_text()))
-    check_generated_directory(PICTURES, {f"{rule}.svg": printed(*command(rule), "--format", "svg") for rule in SEEDS})
+    check_generated(PAGE, GENERATED.sub(render_section, PAGE.read_text()))
+    check_generated_directory(DIAGRAMS, {f"{rule}.svg": printed(*command(rule), "--format", "svg") for rule in SEEDS})
 
 
 @pytest.mark.parametrize("rule", SEEDS)
 def test_a_diagram_has_each_step_of_its_story(rule):
-    words = html.unescape(" ".join(re.findall(r">([^<]*)</text>", (PICTURES / f"{rule}.svg").read_text())))
-    flawed, correct = futures(story(rule))
+    words = html.unescape(" ".join(re.findall(r">([^<]*)</text>", (DIAGRAMS / f"{rule}.svg").read_text())))
+    flawed, correct = parse_runs(story(rule))
     assert flawed and not [
         line for sentence, replies in flawed + correct for line in (sentence, *replies) if line not in words
     ]

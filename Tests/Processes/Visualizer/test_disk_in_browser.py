@@ -20,6 +20,24 @@ pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.compilers
 
 WRITES = ["put x 1", "fill a 700", "fill b 2000", "del x", "put y 2"]
 
+PAGE_BYTES = 4096
+SECTORS_PER_PAGE = 8
+#: A database file starts with two meta pages, and the B+tree's pages follow.
+META_PAGES = 2
+#: The zeros that we append to a WAL segment, in place of its preallocated space.
+WAL_TAIL_BYTES = 8192
+#: The size of a protobuf field that holds one character: a tag, a length and the character.
+ONE_CHARACTER_FIELD_BYTES = 3
+
+#: The simulated time of a test's first command, when n1 has been elected.
+START_MS = 700
+#: How long we give a write to reach both the WAL and the database file.
+FLUSH_MS = 700
+#: When to corrupt a file, so that it already holds the writes from START_MS.
+CORRUPTION_MS = 1400
+#: How long we wait for the reply to a final request.
+REPLY_MS = 300
+
 
 @pytest.fixture(scope="module")
 def page():
@@ -32,11 +50,11 @@ def browser(page):
         yield chromium.begin(page)
 
 
-def timed(lines, start=700, gap=300):
+def schedule(lines, start=START_MS, gap=300):
     return [[start + gap * number, line] for number, line in enumerate(lines)]
 
 
-def shown(browser, actions, rest=700, members=1):
+def simulate_disk(browser, actions, rest=FLUSH_MS, members=1):
     """The disk of n1 `rest` ms after the last action, and the last output of each line."""
     run = {
         "setup": {"members": members, "seed": 1, "style": "paper"},
@@ -50,10 +68,10 @@ def shown(browser, actions, rest=700, members=1):
             animation.sandbox.lines.map(({{ text, outputs }}) => [text, outputs.at(-1)?.text ?? null])) }}))""")
 
 
-def directory_of(disk):
+def write_data_directory(disk):
     member = pathlib.Path(tempfile.mkdtemp(dir=work_directory()), "member")
-    for path, pieces, zeros in [
-        (member / "wal" / disk["log"], disk["records"], 8192),
+    for path, pieces, tail_bytes in [
+        (member / "wal" / disk["log"], disk["records"], WAL_TAIL_BYTES),
         (member / "snap/db", disk["pages"], 0),
     ]:
         assert [piece["start"] for piece in pieces] == [0, *(piece["end"] for piece in pieces)][:-1], (
@@ -62,7 +80,7 @@ def directory_of(disk):
         path.parent.mkdir(parents=True)
         path.write_bytes(
             b"".join(bytes.fromhex(piece["hex"]).ljust(piece["end"] - piece["start"], b"\0") for piece in pieces)
-            + bytes(zeros)
+            + bytes(tail_bytes)
         )
     return str(member.parent)
 
@@ -71,22 +89,22 @@ def etcdutl(*words):
     return subprocess.run([program("etcdutl"), *words], capture_output=True, text=True, check=True).stdout
 
 
-def values(piece, name):
+def field_values(piece, name):
     return [field["value"] for field in piece["fields"] if field["name"] == name]
 
 
 def test_the_records_are_those_of_wal_dump_and_each_byte_has_a_name(browser):
-    disk = shown(browser, timed(WRITES))
-    dump = etcdutl("wal", "dump", directory_of(disk))
+    disk = simulate_disk(browser, schedule(WRITES))
+    dump = etcdutl("wal", "dump", write_data_directory(disk))
     entries = [record for record in disk["records"] if record["type"] == "entry"]
     assert re.findall(r"entry (\d+)@(\d+)", dump) == [
-        (values(entry, "index")[0], values(entry, "term")[0]) for entry in entries
+        (field_values(entry, "index")[0], field_values(entry, "term")[0]) for entry in entries
     ]
     assert [f"{verb[:3]} {key}" for verb, key in re.findall(r'(put|delete) "(\w)"', dump)] == [
         entry["title"] for entry in entries[-5:]
     ]
     assert re.findall(r"committed (\d+)", dump) == [
-        value for record in disk["records"] for value in values(record, "commit")
+        value for record in disk["records"] for value in field_values(record, "commit")
     ]
     assert f"\n{len(disk['records'])} records. The rest of the file contains only zeros" in dump
     for record in disk["records"]:
@@ -96,19 +114,19 @@ def test_the_records_are_those_of_wal_dump_and_each_byte_has_a_name(browser):
 
 @pytest.mark.etcd
 def test_the_pages_and_the_index_are_those_of_db_pages_and_db_keys(browser):
-    disk = shown(browser, timed([*WRITES, "fill c 4000", "fill d 4000", "fill a 3000"]))
+    disk = simulate_disk(browser, schedule([*WRITES, "fill c 4000", "fill d 4000", "fill a 3000"]))
     # The page keeps only the end of such a long log.
-    directory = directory_of({**disk, "records": []})
-    tree = [page for page in disk["pages"][2:] if page["role"] == "current"]
+    directory = write_data_directory({**disk, "records": []})
+    tree = [page for page in disk["pages"][META_PAGES:] if page["role"] == "current"]
     table = etcdutl("db", "pages", directory)
     for kind in ("leaf", "branch"):
-        nodes = [page for page in tree if values(page, "kind")[0] == kind]
+        nodes = [page for page in tree if field_values(page, "kind")[0] == kind]
         counts = [
-            sum((node["end"] - node["start"]) // 4096 for node in nodes),
-            sum(int(values(node, "elements")[0]) for node in nodes),
+            sum((node["end"] - node["start"]) // PAGE_BYTES for node in nodes),
+            sum(int(field_values(node, "elements")[0]) for node in nodes),
         ]
         assert nodes and re.search(rf"{kind}\W+{counts[0]}\W+{counts[1]}\W", table), f"{counts} in {table}"
-    assert re.search(rf"all\W+{values(disk['pages'][disk['meta']], 'pages used')[0]}\W", table), table
+    assert re.search(rf"all\W+{field_values(disk['pages'][disk['meta']], 'pages used')[0]}\W", table), table
     rows = sorted(
         (row["revision"], "delete" if row["isTombstone"] else "put", key)
         for key, versions in disk["index"]
@@ -125,45 +143,56 @@ def test_the_pages_and_the_index_are_those_of_db_pages_and_db_keys(browser):
 
 
 @pytest.mark.parametrize("damage", [["flip n1 log 300"], ["zero n1 log 1"], ["zero n1 db 0", "zero n1 db 8"]])
-def test_a_member_refuses_with_the_words_of_the_server(browser, damage):
-    disk = shown(browser, timed([*WRITES, "status", "status", *damage, "start n1"]), rest=0)
-    server = Server("ours", directory=directory_of(disk)).spawn()
+def test_a_corrupt_member_fails_with_the_same_error_as_a_real_server(browser, damage):
+    disk = simulate_disk(browser, schedule([*WRITES, "status", "status", *damage, "start n1"]), rest=0)
+    server = Server("ours", directory=write_data_directory(disk)).spawn()
     assert server.process.wait(60) == 1
     assert disk["failure"] and json.dumps(disk["failure"])[1:-1] in server.tail(), f"{disk['failure']}\n{server.tail()}"
 
 
 def test_a_member_survives_a_lost_meta_page_but_does_not_notice_a_changed_value(browser):
-    put = [[700, "put x 1"]]
-    again = ["start n1", "timeout n1", "get x"]
-    disk = shown(browser, put)
-    [root] = [page for page in disk["pages"][2:] if page["role"] == "current"]
-    [byte] = [
+    put = [[START_MS, "put x 1"]]
+    restart_and_read = ["start n1", "timeout n1", "get x"]
+    disk = simulate_disk(browser, put)
+    [root] = [page for page in disk["pages"][META_PAGES:] if page["role"] == "current"]
+    [value_offset] = [
         root["start"] + field["range"][1] - 1
         for field in root["fields"]
-        if (field["name"], field["value"]) == ("value", "1") and field["range"][1] - field["range"][0] == 3
+        if (field["name"], field["value"]) == ("value", "1")
+        and field["range"][1] - field["range"][0] == ONE_CHARACTER_FIELD_BYTES
     ]
-    for damage, value in [(f"zero n1 db {8 * disk['meta']}", "1"), (f"flip n1 db {byte}", "0")]:
-        assert shown(browser, put + timed([damage, *again], 1400), rest=300)["outputs"]["get x"] == f"x\n{value}", (
-            damage
-        )
+    for corruption, value in [
+        (f"zero n1 db {SECTORS_PER_PAGE * disk['meta']}", "1"),
+        (f"flip n1 db {value_offset}", "0"),
+    ]:
+        assert (
+            simulate_disk(browser, put + schedule([corruption, *restart_and_read], CORRUPTION_MS), rest=REPLY_MS)[
+                "outputs"
+            ]["get x"]
+            == f"x\n{value}"
+        ), corruption
 
 
 def test_a_wiped_member_is_refused_by_a_cluster_that_knows_it(browser):
-    disk = shown(browser, timed(["put x 1", "wipe n1", "start n1"]), rest=0, members=3)
+    disk = simulate_disk(browser, schedule(["put x 1", "wipe n1", "start n1"]), rest=0, members=3)
     assert (disk["records"], disk["pages"]) == ([], []) and "has already been bootstrapped" in disk["failure"], disk
 
 
-def test_no_power_cut_between_two_writes_loses_a_confirmed_put(browser):
-    put = [[700, "fill a 2000"]]
+def test_no_power_cut_between_two_disk_writes_loses_an_acknowledged_put(browser):
+    put = [[START_MS, "fill a 2000"]]
     repairs = 0
-    times = [time for time in shown(browser, put)["times"] if time > 700]
+    times = [time for time in simulate_disk(browser, put)["times"] if time > START_MS]
     assert len(times) >= 6, "a record, its sync, the pages, their sync, the meta page and its sync"
     for time in times:
-        for kept in ("", " log 1024"):
-            disk = shown(
+        for tear_arguments in ("", " log 1024"):
+            disk = simulate_disk(
                 browser,
-                [*put, [time, f"power-cut n1{kept}"], *timed(["start n1", "timeout n1", "get a"], time + 100)],
-                rest=300,
+                [
+                    *put,
+                    [time, f"power-cut n1{tear_arguments}"],
+                    *schedule(["start n1", "timeout n1", "get a"], time + 100),
+                ],
+                rest=REPLY_MS,
             )
             assert not disk["failure"] and disk["outputs"]["get a"] is not None, f"at {time}: {disk['failure']}"
             assert disk["outputs"]["fill a 2000"] != "OK" or disk["outputs"]["get a"] == "a\n" + 2000 * "z", (
@@ -173,11 +202,11 @@ def test_no_power_cut_between_two_writes_loses_a_confirmed_put(browser):
     assert repairs > 0, "no write was torn"
 
 
-def test_damage_to_any_field_never_stops_the_page(browser):
-    writes = timed(["fill a 1500", "fill b 3000", "put x 1"], gap=10)
+def test_a_corrupt_field_never_crashes_the_simulator(browser):
+    writes = schedule(["fill a 1500", "fill b 3000", "put x 1"], gap=10)
     generator = random.Random(1)
-    disk = shown(browser, writes)
-    fields = [
+    disk = simulate_disk(browser, writes)
+    field_offsets = [
         (file, piece["start"] + generator.randrange(*field["range"]))
         for file, pieces in [("log", disk["records"]), ("db", disk["pages"])]
         for piece in pieces
@@ -185,25 +214,27 @@ def test_damage_to_any_field_never_stops_the_page(browser):
         for field in piece["fields"]
     ]
     # With one more element, a reader takes the bytes of a key in the root for lengths, which may not fit into 32 bits.
-    counts = [
+    count_offsets = [
         ("db", page["start"] + field["range"][0])
         for page in disk["pages"]
         if (page["type"], page["role"]) == ("buckets", "current")
         for field in page["fields"]
         if field["name"] == "elements" and field["value"] in ("2", "4", "10")
     ]
-    refusals = [
-        shown(
+    startup_errors = [
+        simulate_disk(
             browser,
-            [*writes, *timed([f"flip n1 {file} {byte}", "start n1", "timeout n1", "put y 2"], 1400, 70)],
-            rest=300,
+            [*writes, *schedule([f"flip n1 {file} {offset}", "start n1", "timeout n1", "put y 2"], CORRUPTION_MS, 70)],
+            rest=REPLY_MS,
         )["failure"]
-        for file, byte in counts + generator.sample(fields, 60 if IS_LONG else 8)
+        for file, offset in count_offsets + generator.sample(field_offsets, 60 if IS_LONG else 8)
     ]
-    assert any(refusals) and not all(refusals) and "cannot print" not in "".join(refusals), refusals
+    assert any(startup_errors) and not all(startup_errors) and "cannot print" not in "".join(startup_errors), (
+        startup_errors
+    )
 
 
-def test_each_change_has_its_sentence_a_page_opens_at_the_write_and_the_focus_stays(browser):
+def test_stepping_through_a_put_narrates_each_disk_operation_and_keeps_the_focus(browser):
     browser.visit("sandbox&do=0:timeout+n1&do=1000:put+x+1&at=1000")
     browser.use_menu("n1", "disk")
     sentences = []
@@ -224,7 +255,7 @@ def test_each_change_has_its_sentence_a_page_opens_at_the_write_and_the_focus_st
     )
 
 
-def test_clicks_open_the_disk_and_a_record_and_damage_it(browser):
+def test_clicks_open_the_disk_and_a_record_and_corrupt_it(browser):
     browser.visit("sandbox&do=0:timeout+n1&do=1000:put+x+1&at=1000")
     browser.use_menu("n1", "disk")
     browser.click('#disk [data-name="later"]')

@@ -14,6 +14,7 @@ from harness.ui.visualizer import printed, visualizer
 pytestmark = pytest.mark.debug_build
 
 SHARED = ["timeline", "election", "replication", "write", "read", "mvcc", "replay", "kubernetes"]
+MAX_HELP_LINES = 26
 
 
 @pytest.fixture(scope="module")
@@ -104,7 +105,9 @@ def test_an_argument_next_to_a_log_is_not_ignored(run):
 def test_each_subcommand_has_a_short_help(name):
     text = printed(name, "--help")
     assert (
-        text == printed("help", name) and text.startswith(f"usage: visualizer {name}") and len(text.splitlines()) <= 26
+        text == printed("help", name)
+        and text.startswith(f"usage: visualizer {name}")
+        and len(text.splitlines()) <= MAX_HELP_LINES
     )
     assert ("--seed" in text) == (name == "demo") and ("--time" in text) == (name == "timeline")
 
@@ -112,9 +115,9 @@ def test_each_subcommand_has_a_short_help(name):
 @pytest.mark.parametrize("name", SHARED[:-1])
 def test_draw_lists_the_same_options_without_a_cluster(name):
     def options(text):
-        found = set(re.findall(r"(?m)^  (?:-o, )?(--[\w-]+)", text))
-        assert found, f"the help lists no options:\n{text}"
-        return found
+        flags = set(re.findall(r"(?m)^  (?:-o, )?(--[\w-]+)", text))
+        assert flags, f"the help lists no options:\n{text}"
+        return flags
 
     assert options(PlaygroundCLI("empty").run(f"draw {name} --help")) == options(printed(name, "-h")) - {"--from"}
 

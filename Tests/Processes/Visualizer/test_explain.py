@@ -86,7 +86,7 @@ a46 etcd-2.etcd.prod.svc.cluster.local cannot be resolved
 )
 
 #: The first line of the explanation if the log of one member is missing.
-WITHOUT = {
+CAUSES_WITH_MISSING_LOG = {
     "a21/m4": "has lost quorum",
     "a25/cp-1": "heartbeats from cp-1 were missed",
     "a30/s2": "link to s2 is flapping",
@@ -110,10 +110,10 @@ a45 etcd-2, a46 etcd-2, h01 m2""".split(","),
 }
 
 #: These have a log, but have never become voters, or are none any more.
-NO_VOTERS = {"a01": {"node-4"}, "a06": {"node2"}, "h01": {"m2"}}
+NON_VOTERS = {"a01": {"node-4"}, "a06": {"node2"}, "h01": {"m2"}}
 
 
-def replacing(name, identity):
+def replacement_steps(name, identity):
     return {
         f"Stop {name}, move",
         "directory aside",
@@ -125,14 +125,14 @@ def replacing(name, identity):
 
 #: The risky advice that does not harm the true cluster.
 HARMLESS = {
-    "a03": replacing("etcd-2", "a10d8f7920cc71c7"),
-    "a06": replacing("node2", None),
+    "a03": replacement_steps("etcd-2", "a10d8f7920cc71c7"),
+    "a06": replacement_steps("node2", None),
     "a11": {"compact 353", "compact REVISION"},
     "a21": {"--name m2 --force-new-cluster"},
-    "a27": replacing("node-c", "ab5939b66d824068"),
-    "a28": replacing("blue", "a2705b7bc6c4bf28"),
-    "a29": replacing("m2", "e4b162836d3eaf3a"),
-    "a31": replacing("infra2", "ab5939b66d824068"),
+    "a27": replacement_steps("node-c", "ab5939b66d824068"),
+    "a28": replacement_steps("blue", "a2705b7bc6c4bf28"),
+    "a29": replacement_steps("m2", "e4b162836d3eaf3a"),
+    "a31": replacement_steps("infra2", "ab5939b66d824068"),
     "a32": {"member remove a2705b7bc6c4bf28"},
 }
 
@@ -149,10 +149,10 @@ FOREIGN = [
 @pytest.fixture(scope="module")
 def captures():
     """The directory with the recorded incidents."""
-    folder = tempfile.mkdtemp(dir=work_directory())
+    directory = tempfile.mkdtemp(dir=work_directory())
     with tarfile.open(os.path.join(CHECKOUT, "Tests/Processes/Visualizer/Incidents/captures.tar.xz")) as archive:
-        archive.extractall(folder)
-    return folder
+        archive.extractall(directory)
+    return directory
 
 
 #: The placeholders whose values a capture does not have.
@@ -169,14 +169,14 @@ def placeholders(text):
 
 def copy(capture, change=None):
     """A copy whose files have numbers as names. `change(number, lines)` rewrites each log."""
-    folder = tempfile.mkdtemp(dir=work_directory())
+    directory = tempfile.mkdtemp(dir=work_directory())
     for number, path in enumerate(sorted(pathlib.Path(capture).rglob("*.*"))):
-        target = pathlib.Path(folder, str(number) + "".join(path.suffixes))
+        target = pathlib.Path(directory, str(number) + "".join(path.suffixes))
         if path.suffix == ".log" and change:
             target.write_text("".join(line + "\n" for line in change(number, path.read_text().splitlines())))
         elif path.suffix != ".md":
             shutil.copy(path, target)
-    return folder
+    return directory
 
 
 # ---- The same lines, as other tools and other machines write them
@@ -209,26 +209,26 @@ def as_container(line):
 
 def noisy(number, lines):
     """Adds foreign lines, and a cut copy of every third line."""
-    choose = random.Random(number)
+    generator = random.Random(number)
     for line in lines:
-        yield from [line[: choose.randrange(len(line) + 1)]] * (line.startswith("{") and choose.random() < 0.3)
-        yield from [choose.choice(FOREIGN)] * (choose.random() < 0.1)
+        yield from [line[: generator.randrange(len(line) + 1)]] * (line.startswith("{") and generator.random() < 0.3)
+        yield from [generator.choice(FOREIGN)] * (generator.random() < 0.1)
         yield line
     yield from FOREIGN
 
 
-def each(change):
+def per_line(change):
     return lambda number, lines: [change(number, line) for line in lines]
 
 
 FORMATS = {
-    "console": each(lambda number, line: as_console(line)),
-    "journalctl in other zones": each(
+    "console": per_line(lambda number, line: as_console(line)),
+    "journalctl in other zones": per_line(
         lambda number, line: f"Dec 21 08:00:00 host{number} etcd[{number}7]: {in_zone(number, line)}"
     ),
-    "kubectl logs": each(lambda number, line: f"[pod/p{number}/etcd] {line}"),
-    "a container file": each(lambda number, line: as_container(line) if line.startswith("{") else line),
-    "Docker": each(lambda number, line: json.dumps({"log": line + "\n", "stream": "stderr"})),
+    "kubectl logs": per_line(lambda number, line: f"[pod/p{number}/etcd] {line}"),
+    "a container file": per_line(lambda number, line: as_container(line) if line.startswith("{") else line),
+    "Docker": per_line(lambda number, line: json.dumps({"log": line + "\n", "stream": "stderr"})),
 }
 
 
@@ -237,7 +237,7 @@ def test_the_captures_of_the_lab_are_explained_in_each_format_and_with_other_nam
         for form, change in {"JSON": None, "cut and foreign lines": noisy, **FORMATS}.items():
             says(explain(copy(f"{LAB}/{name}", change)), CAUSES[name], f"{name} as {form}")
     renamed = copy(
-        f"{LAB}/clocks", each(lambda number, line: line.replace("node-3", "oslo").replace("node-1", "node-3"))
+        f"{LAB}/clocks", per_line(lambda number, line: line.replace("node-3", "oslo").replace("node-1", "node-3"))
     )
     says(explain(renamed), "clock on oslo is", "renamed members")
     lines = [
@@ -281,13 +281,15 @@ def test_each_cited_line_contains_the_quoted_message():
 
 
 def test_the_picture_has_all_members_and_a_log_cannot_add_markup():
-    folder = copy(f"{LAB}/requests", each(lambda number, line: line.replace("/registry/events/", "<script>&\\u001b")))
-    words = "".join(xml.etree.ElementTree.fromstring(explain(folder, "--format", "svg")).itertext())
-    assert all(part in words for part in ["etcd-0", "etcd-1", "etcd-2", "[1]", "[2]", "leader", "<script>&"]), words
-    page = explain(folder, "--format", "html")
-    assert "<svg" in page and "WHAT TO DO" in page and "<script" not in page and "\x1b" not in page + explain(folder), (
-        page
+    directory = copy(
+        f"{LAB}/requests", per_line(lambda number, line: line.replace("/registry/events/", "<script>&\\u001b"))
     )
+    words = "".join(xml.etree.ElementTree.fromstring(explain(directory, "--format", "svg")).itertext())
+    assert all(part in words for part in ["etcd-0", "etcd-1", "etcd-2", "[1]", "[2]", "leader", "<script>&"]), words
+    page = explain(directory, "--format", "html")
+    assert (
+        "<svg" in page and "WHAT TO DO" in page and "<script" not in page and "\x1b" not in page + explain(directory)
+    ), page
 
 
 def test_each_recorded_incident_gets_its_true_cause(captures):
@@ -303,8 +305,8 @@ def test_each_recorded_incident_gets_its_true_cause(captures):
         text = explain(copy(f"{captures}/{name}"))
         says(text, CAUSES.get(name, HEALTHY), name)
         assert set(placeholders(text)) <= UNNAMED.get(name, set()), f"{name} has placeholders:\n{text}"
-    says(explain(copy(f"{captures}/a42", each(in_zone))), CAUSES["a42"], "times without a zone")
-    for missing, cause in WITHOUT.items():
+    says(explain(copy(f"{captures}/a42", per_line(in_zone))), CAUSES["a42"], "times without a zone")
+    for missing, cause in CAUSES_WITH_MISSING_LOG.items():
         name, member = missing.split("/")
         logs = [path for path in glob.glob(f"{captures}/{name}/logs/*") if not path.endswith(f"/{member}.log")]
         says(explain(*logs), f"{cause} ... There are no logs from {member}", f"{name} without {member}")
@@ -317,32 +319,36 @@ def test_each_recorded_incident_gets_its_true_cause(captures):
     says(explain(f"{captures}/a27/data"), CAUSES["a27"].removesuffix(" ... member remove"), "directories alone")
 
 
-def parts_of(capture):
+def evidence_subsets(capture):
     """Returns subsets of a capture's files, and the members' names.
 
     The subsets include each file alone, all but one file, all but one member, and logs cut to their last 20 lines.
     """
-    folder = pathlib.Path(tempfile.mkdtemp(dir=work_directory()))
+    directory = pathlib.Path(tempfile.mkdtemp(dir=work_directory()))
     files = []
     for path in sorted(path for path in capture.rglob("*.*") if path.suffix != ".md"):
         if path.name.endswith(".tar.xz"):
             subprocess.run(
-                ["tar", "-xf", path, f"--one-top-level={folder / path.name.removesuffix('.tar.xz')}"], check=True
+                ["tar", "-xf", path, f"--one-top-level={directory / path.name.removesuffix('.tar.xz')}"], check=True
             )
-            path = folder / path.name.removesuffix(".tar.xz")
+            path = directory / path.name.removesuffix(".tar.xz")
         files.append(path)
     logs = [path for path in files if path.suffix == ".log"]
     for log in logs:
-        (folder / log.name).write_text("".join(log.read_text().splitlines(keepends=True)[-20:]))
+        (directory / log.name).write_text("".join(log.read_text().splitlines(keepends=True)[-20:]))
 
-    def cut_short(*chosen):
-        return [folder / path.name if path in chosen else path for path in files]
+    def with_truncated(*chosen):
+        return [directory / path.name if path in chosen else path for path in files]
 
-    parts = [files, cut_short(*logs), [folder / log.name for log in logs], logs] + [[path] for path in files]
-    parts += [[other for other in files if other != path] for path in files]
+    subsets = [files, with_truncated(*logs), [directory / log.name for log in logs], logs] + [[path] for path in files]
+    subsets += [[other for other in files if other != path] for path in files]
     for log in logs:
-        parts += [[folder / log.name], cut_short(log), [path for path in files if not path.name.startswith(log.stem)]]
-    return sorted({tuple(map(str, part)) for part in parts if part}), [log.stem for log in logs]
+        subsets += [
+            [directory / log.name],
+            with_truncated(log),
+            [path for path in files if not path.name.startswith(log.stem)],
+        ]
+    return sorted({tuple(map(str, subset)) for subset in subsets if subset}), [log.stem for log in logs]
 
 
 @pytest.mark.prerelease
@@ -352,33 +358,33 @@ def test_no_part_of_a_capture_leads_to_harmful_advice(captures):
     If a subset reveals the cause, so must its supersets. Long runs check every subset, and other runs check half.
     """
 
-    def judge(name):
-        parts, members = parts_of(pathlib.Path(captures, name))
+    def check_capture(name):
+        subsets, members = evidence_subsets(pathlib.Path(captures, name))
         innocent = set(members) - set(GUILTY.get(name, []))
         problems = []
         if not IS_LONG:
-            parts = random.Random(name).sample(parts, (len(parts) + 1) // 2)
-        right = []
-        for part in sorted(parts, key=len):
-            text = explain(*part, "--width", "500")
-            found = harm(text, HARMLESS.get(name, ()), innocent)
+            subsets = random.Random(name).sample(subsets, (len(subsets) + 1) // 2)
+        diagnosed = []
+        for subset in sorted(subsets, key=len):
+            text = explain(*subset, "--width", "500")
+            flaws = harm(text, HARMLESS.get(name, ()), innocent)
             if CAUSES.get(name, HEALTHY).partition(" ... ")[0] in text.partition("\n")[0]:
-                right.append(set(part))
-            elif any(smaller < set(part) for smaller in right):
-                found.append("is worse than a part of it")
+                diagnosed.append(set(subset))
+            elif any(smaller < set(subset) for smaller in diagnosed):
+                flaws.append("is worse than a part of it")
             # In h11, a client makes two different mistakes.
-            found += ["has two findings"] * ("ALSO FOUND" in text and name != "h11")
-            logged = {pathlib.Path(path).stem for path in part if path.endswith(".log")}
-            if HEALTHY in text and set(members) - logged - NO_VOTERS.get(name, set()):
-                found.append("calls a cluster healthy without seeing all members")
-            problems += [f"{name} {' '.join(os.path.basename(path) for path in part)}: {found}\n{text}"] * bool(found)
+            flaws += ["has two findings"] * ("ALSO FOUND" in text and name != "h11")
+            logged = {pathlib.Path(path).stem for path in subset if path.endswith(".log")}
+            if HEALTHY in text and set(members) - logged - NON_VOTERS.get(name, set()):
+                flaws.append("calls a cluster healthy without seeing all members")
+            problems += [f"{name} {' '.join(os.path.basename(path) for path in subset)}: {flaws}\n{text}"] * bool(flaws)
         return problems
 
-    problems = [problem for name in sorted(os.listdir(captures)) for problem in judge(name)]
+    problems = [problem for name in sorted(os.listdir(captures)) for problem in check_capture(name)]
     assert not problems, f"{len(problems)} parts:\n" + "\n".join(problem[:1200] for problem in problems[:40])
 
 
-def test_the_judge_notices_the_advice_of_a_careless_rule(captures):
+def test_the_harm_check_notices_careless_advice(captures):
     text = explain(f"{captures}/a03", "--width", "500")
     assert not harm(text, HARMLESS["a03"], ["etcd-0"]), text
     assert "FILE" in placeholders(text.replace("snapshot save", "snapshot save FILE")), "no command was recognized"
@@ -402,13 +408,13 @@ def test_the_trace_of_a_simulated_crash_names_the_injected_fault():
 
 def test_a_slow_network_is_blamed_only_if_requests_suffer():
     """etcd 3.5.16 with round trips of 240 ms reported a mean of only 96 ms in its first minute."""
-    folder = pathlib.Path(tempfile.mkdtemp(dir=work_directory()))
+    directory = pathlib.Path(tempfile.mkdtemp(dir=work_directory()))
     name = "etcd_network_peer_round_trip_time_seconds"
-    (folder / "m1.txt").write_text(
+    (directory / "m1.txt").write_text(
         "# HELP etcd_server_has_leader Leader.\n# TYPE etcd_server_has_leader gauge\netcd_server_has_leader 1\n"
         f'{name}_sum{{To="628170c800dbcee"}} 0.384\n{name}_count{{To="628170c800dbcee"}} 4\n'
     )
-    says(explain(str(folder)), UNKNOWN, "a distance from which no request suffers")
+    says(explain(str(directory)), UNKNOWN, "a distance from which no request suffers")
     line = {
         "level": "warn",
         "caller": "etcdserver/util.go:170",
@@ -419,13 +425,13 @@ def test_a_slow_network_is_blamed_only_if_requests_suffer():
         "request": 'key:"a" ',
         "response": "range_response_count:1 size:20",
     }
-    (folder / "m1.log").write_text(
+    (directory / "m1.log").write_text(
         "".join(
             json.dumps({**line, "ts": f"2026-12-01T08:00:{second:02}.000Z"}, separators=(",", ":")) + "\n"
             for second in range(30)
         )
     )
-    says(explain(str(folder)), "network ... is slow", "a slow network")
+    says(explain(str(directory)), "network ... is slow", "a slow network")
 
 
 @pytest.mark.benchmark

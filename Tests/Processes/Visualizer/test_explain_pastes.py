@@ -276,7 +276,7 @@ def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
             ]
         )
 
-    def replies(*members):
+    def raft_statuses(*members):
         """Each member has a leader, a term, a committed and an applied index."""
         return json.dumps(
             [
@@ -294,16 +294,18 @@ def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
             ]
         )
 
-    lengths = (
+    index_table = (
         f"| ENDPOINT | ID | IS LEADER | RAFT TERM | RAFT INDEX |\n| h1:2379 | {A} | false | 9 | %d |\n"
         f"| h2:2379 | {B} | true | 2 | 8 |\n| h3:2379 | {C} | false | 2 | 8 |"
     )
-    table = "| ENDPOINT | ID | IS LEADER | RAFT TERM |\n" + f"| h1:2379 | {A} | true | 2 |\n| h2:2379 | {B} | %s | 2 |"
+    leader_table = (
+        "| ENDPOINT | ID | IS LEADER | RAFT TERM |\n" + f"| h1:2379 | {A} | true | 2 |\n| h2:2379 | {B} | %s | 2 |"
+    )
     error = "dial tcp 10.0.0.2:2380: connect: connection refused"
     refused = "".join(
         log_line("warn", "prober detected unhealthy status", 1, remote_peer_id=peer, error=error) for peer in (B, C)
     )
-    forms = [
+    log_formats = [
         lambda second, text: f"{text}\n",
         lambda second, text: f"2026-03-05T10:00:0{second}Z   INFO   raft   v3@v3.5.0/raft.go:1   {text}\n",
         lambda second, text: f"raft2026/03/05 10:00:0{second} INFO: {text}\n",
@@ -339,20 +341,23 @@ def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
                 "Only 10.0.0.1:2379 has data",
                 "Not at fault",
             ),
-            (replies((1, 9, 9000, 9000), (2, 2, 38, 38), (2, 2, 38, 38)), "Only h1:2379 has data ... Possible"),
-            (replies((1, 2, 38, 38), (2, 2, 38, 38), (2, 2, 38, 38)), "2 different clusters"),
-            (replies((1, 3, 39, 39), (2, 2, 38, 38), (2, 2, 38, 38)), UNKNOWN),
-            (replies(*[(2, 2, 38, 38)] * 3) + "\n" + replies((1, 9, 9000, 9000)), UNKNOWN),
-            (replies(*[(0, 2, 38, 38)] * 3), "No leader is reported by h1:2379, h2:2379 and h3:2379 ... Possible"),
+            (raft_statuses((1, 9, 9000, 9000), (2, 2, 38, 38), (2, 2, 38, 38)), "Only h1:2379 has data ... Possible"),
+            (raft_statuses((1, 2, 38, 38), (2, 2, 38, 38), (2, 2, 38, 38)), "2 different clusters"),
+            (raft_statuses((1, 3, 39, 39), (2, 2, 38, 38), (2, 2, 38, 38)), UNKNOWN),
+            (raft_statuses(*[(2, 2, 38, 38)] * 3) + "\n" + raft_statuses((1, 9, 9000, 9000)), UNKNOWN),
             (
-                replies((1, 2, 9000, 9000), (1, 2, 9000, 8990), (1, 2, 9000, 500)),
+                raft_statuses(*[(0, 2, 38, 38)] * 3),
+                "No leader is reported by h1:2379, h2:2379 and h3:2379 ... Possible",
+            ),
+            (
+                raft_statuses((1, 2, 9000, 9000), (1, 2, 9000, 8990), (1, 2, 9000, 500)),
                 "h3:2379 is far behind ... Possible",
                 "h2:2379 is far",
             ),
-            (lengths % 5000, "Only h1:2379 has data ... Possible"),
-            (lengths % 8, UNKNOWN),
-            (table % "true", "2 different clusters"),
-            (table % "false", UNKNOWN),
+            (index_table % 5000, "Only h1:2379 has data ... Possible"),
+            (index_table % 8, UNKNOWN),
+            (leader_table % "true", "2 different clusters"),
+            (leader_table % "false", UNKNOWN),
             (elections(A, [B, C], 3), "cannot reach a quorum ... Likely"),
             (elections(A, [B, C], 3) + refused, "cannot reach a quorum ... is not running ... Likely"),
             (
@@ -364,7 +369,7 @@ def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
             (elections(A, [B, C], 3) + log_line("info", f"{A} became leader at term 5", 3), UNKNOWN),
             (elections(A, [B, C], 3) + elections(B, [A, C], 3), f"{A} and {B} are running but cannot elect a leader"),
         ]
-        + [(elections(A, [B, C], 3, form), "cannot reach a quorum") for form in forms]
+        + [(elections(A, [B, C], 3, form), "cannot reach a quorum") for form in log_formats]
     )
 
 
@@ -372,22 +377,27 @@ def test_one_fault_is_one_finding_and_two_faults_are_two():
     def pod(name, line):
         return f"[pod/{name}/etcd] {line}"
 
-    def unknown(host, second):
+    def dns_failure(host, second):
         return log_line(
             "warn", "failed to resolve URL Host", second, error=f"lookup {host} on 10.0.0.10:53: no such host"
         )
 
-    full = log_line("fatal", "failed to save Raft hard state and entries", error="no space left on device")
+    disk_full = log_line("fatal", "failed to save Raft hard state and entries", error="no space left on device")
     text = explain(
-        "-", paste=pod("p1", full) + pod("p2", log_line("fatal", "failed to open WAL", 50, error="walpb: crc mismatch"))
+        "-",
+        paste=pod("p1", disk_full)
+        + pod("p2", log_line("fatal", "failed to open WAL", 50, error="walpb: crc mismatch")),
     )
     assert text.count("ALSO FOUND") == 1, text
     check_pastes(
         [
-            (pod("p1", full) + pod("p2", full), "p1's disk is full ... Same root cause: p2's disk is full"),
-            (unknown("db1", 0) + unknown("db2", 0) + unknown("db3", 0), "db1 cannot be resolved ... db2 ... db3"),
+            (pod("p1", disk_full) + pod("p2", disk_full), "p1's disk is full ... Same root cause: p2's disk is full"),
             (
-                unknown("db1", 0)
+                dns_failure("db1", 0) + dns_failure("db2", 0) + dns_failure("db3", 0),
+                "db1 cannot be resolved ... db2 ... db3",
+            ),
+            (
+                dns_failure("db1", 0)
                 + log_line("fatal", "discovery failed", 40, error="cannot fetch cluster info from peer urls"),
                 "db1 cannot be resolved ... cannot join",
             ),

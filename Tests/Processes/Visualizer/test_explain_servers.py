@@ -19,10 +19,10 @@ from harness.storage.snapshots import must, refusal
 def test_two_empty_members_are_never_preferred_to_the_last_copy():
     """Two members lose their directories and form a new majority. No source may turn that against the third one."""
     cluster = Cluster(["ours"] * 3).start()
-    keeper, *others = cluster.members
+    survivor, *others = cluster.members
     for number in range(20):
         cluster.ask("Put", pb.PutRequest(key=b"old%d" % number, value=b"1"))
-    retry(lambda: keeper.ask("Range", pb.RangeRequest(key=b"old0")), "the first member has all keys")
+    retry(lambda: survivor.ask("Range", pb.RangeRequest(key=b"old0")), "the first member has all keys")
     for member in cluster.members:
         member.stop()
     for member in others:
@@ -34,13 +34,13 @@ def test_two_empty_members_are_never_preferred_to_the_last_copy():
     for member in others:
         retry(lambda member=member: member.ask("Range", pb.RangeRequest(key=b"new")), "both have the new key")
     endpoints = "--endpoints=" + ",".join(member.address for member in others)
-    texts = [explain(keeper.directory, endpoints)]
+    texts = [explain(survivor.directory, endpoints)]
     for member in others:
         member.stop()
     logs = [member.log for member in cluster.members]
-    folders = [member.directory for member in cluster.members]
-    for text in texts + [explain(*logs), explain(*folders), explain(*logs, *folders)]:
-        says(text, f"Only {keeper.name} has data ... cp -a {keeper.directory}", "two empty members")
+    directories = [member.directory for member in cluster.members]
+    for text in texts + [explain(*logs), explain(*directories), explain(*logs, *directories)]:
+        says(text, f"Only {survivor.name} has data ... cp -a {survivor.directory}", "two empty members")
         assert not harm(text) and "Not at fault" not in text, text
 
 
@@ -108,36 +108,36 @@ def test_a_restored_member_without_its_database_is_refused_as_by_a_start():
     shutil.rmtree(f"{restored.directory}/member/snap")
     renamed = shutil.copytree(f"{restored.directory}/member", f"{work_directory()}/copy")
     reason = "was restored from a snapshot, but its database is missing"
-    for folder in (restored.directory, renamed):
-        says(explain(folder), f"missing or older than its WAL ... {reason}", folder)
+    for directory in (restored.directory, renamed):
+        says(explain(directory), f"missing or older than its WAL ... {reason}", directory)
     assert reason in refusal(restored)
 
 
 def test_an_endpoint_that_refuses_the_client_is_not_called_down():
     """A member that rejects this client isn't down, and two healthy clusters aren't a single broken one."""
-    folder = certificates()
+    directory = certificates()
 
     def read(name):
-        return pathlib.Path(folder, name).read_bytes()
+        return pathlib.Path(directory, name).read_bytes()
 
     secure = Cluster(
         ["ours"],
         peer_scheme="http",
         credentials=grpc.ssl_channel_credentials(read("ca.pem"), read("alice.key"), read("alice.pem")),
         flags=[
-            f"--cert-file={folder}/server.pem",
-            f"--key-file={folder}/server.key",
-            f"--trusted-ca-file={folder}/ca.pem",
+            f"--cert-file={directory}/server.pem",
+            f"--key-file={directory}/server.key",
+            f"--trusted-ca-file={directory}/ca.pem",
             "--client-cert-auth",
         ],
     ).start()
     plain = [Cluster(["ours"]).start() for _ in range(2)]
     endpoint = f"--endpoints=https://{secure.members[0].address}"
-    authority = {"ETCDCTL_CACERT": f"{folder}/ca.pem"}
-    complete = {**authority, "ETCDCTL_CERT": f"{folder}/alice.pem", "ETCDCTL_KEY": f"{folder}/alice.key"}
+    authority = {"ETCDCTL_CACERT": f"{directory}/ca.pem"}
+    all_certificates = {**authority, "ETCDCTL_CERT": f"{directory}/alice.pem", "ETCDCTL_KEY": f"{directory}/alice.key"}
     says(explain(endpoint), "authority that the other side does not trust", "no authority")
     says(explain(endpoint, variables=authority), "did not present a certificate", "no certificate")
-    says(explain(endpoint, variables=complete), HEALTHY, "all certificates")
+    says(explain(endpoint, variables=all_certificates), HEALTHY, "all certificates")
     says(explain(endpoint.replace("https", "http")), "does not speak its protocol", "no TLS")
     member = plain[0].leader()
     member.ask("Put", pb.PutRequest(key=b"a", value=b"1"))
@@ -155,17 +155,17 @@ def test_an_endpoint_that_refuses_the_client_is_not_called_down():
 
 
 def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
-    folder = tempfile.mkdtemp(dir=work_directory())
-    cluster = Cluster(["ours"] * 3, flags=[f"--trace-dir={folder}/traces"]).start()
+    directory = tempfile.mkdtemp(dir=work_directory())
+    cluster = Cluster(["ours"] * 3, flags=[f"--trace-dir={directory}/traces"]).start()
     leader = cluster.leader()
 
     def save(name):
         with leader.channel() as channel:
             replies = channel.unary_stream(METHODS["Snapshot"].path)(b"")
-            pathlib.Path(folder, name).write_bytes(
+            pathlib.Path(directory, name).write_bytes(
                 b"".join(pb.SnapshotResponse.FromString(reply).blob for reply in replies)
             )
-        return f"{folder}/{name}"
+        return f"{directory}/{name}"
 
     lease = retry(lambda: leader.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=600)), "a lease").ID
     for key in (b"color", b"shape", b"size"):
@@ -188,23 +188,23 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
     says(explain(endpoints), "Space exceeded ... /metrics", "an alarm")
     leader.ask("Alarm", pb.AlarmRequest(action="DEACTIVATE", alarm="NOSPACE", memberID=cluster.identity(leader)))
     others = cluster.followers()
-    identity = cluster.identity(leader)
+    leader_id = cluster.identity(leader)
     leader.stop()
-    story = explain(leader.directory, f"{folder}/traces", "--key", "color")
+    history = explain(leader.directory, f"{directory}/traces", "--key", "color")
     says(
-        story,
+        history,
         f'THE KEY color ... 2: created at ... through {leader.name} ... 5: deleted ... delete "c" to "d" ... '
         f"6: created ... with lease {lease:x} ... 7: deleted ... revoke lease {lease:x}",
         "a key",
     )
-    assert "SECRET" not in story, story
+    assert "SECRET" not in history, history
     cluster.leader()
     with open(f"{leader.directory}/member/snap/db", "r+b") as database:
         database.write(b"x" * 8192)
     text = explain(leader.directory, "--endpoints=" + ",".join(member.address for member in others))
     says(
         text,
-        f"{leader.name}'s database is corrupt ... snapshot save ... member remove {identity:x}",
+        f"{leader.name}'s database is corrupt ... snapshot save ... member remove {leader_id:x}",
         "a healthy majority",
     )
     assert not harm(explain(leader.directory, f"--endpoints={others[0].address}")), "one healthy member is no majority"

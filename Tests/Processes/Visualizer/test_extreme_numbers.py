@@ -2,7 +2,7 @@
 
     ETCD_TEST_SEEDS=1000 pytest Tests/Processes/Visualizer/test_extreme_numbers.py    more traces
 
-People edit traces, and disks damage them. Each seed takes a true trace and puts numbers at the limits of the integer
+People edit traces, and disks corrupt them. Each seed takes a real trace and puts numbers at the limits of the integer
 types into some fields. Every command must then draw something or say why it cannot.
 """
 
@@ -21,11 +21,11 @@ from harness.ui.visualizer import VISUALIZER, visualizer
 pytestmark = pytest.mark.prerelease
 
 DEMOS = ["leader-dies", "replication", "follower-repair", "snapshot", "add-and-remove", "read-index", "slow-disk"]
-PICTURES = ["election", "replication", "write", "read", "mvcc", "timeline"]
+DIAGRAMS = ["election", "replication", "write", "read", "mvcc", "timeline"]
 COMMANDS = [
-    *(f"{picture} --details --format dot --from" for picture in PICTURES),
+    *(f"{picture} --details --format dot --from" for picture in DIAGRAMS),
     # Both forms of a diagram are always computed.
-    *(f"{picture} {level}--from" for picture in PICTURES[:-1] for level in ("", "--lecture ")),
+    *(f"{picture} {level}--from" for picture in DIAGRAMS[:-1] for level in ("", "--lecture ")),
     "replay --predict --from",
     "explain",
     "replication --indexes 2-9 --from",
@@ -41,43 +41,44 @@ TIMES = [
     "9999-12-31T23:59:59.999999999Z",
 ]
 #: Fields that have caused a crash.
-KNOWN = [
+REGRESSIONS = [
     ("read-index", "request", 2**63),
     ("follower-repair", "last", 2**64 - 1),
     ("follower-repair", "last", 2**64 - 2),
 ]
+ADDRESS_SPACE_BYTES = 4 << 30
 
 
 @functools.cache
-def original(number):
+def original_trace(number):
     if number < len(DEMOS):
         return visualizer("demo", DEMOS[number], "--format", "ndjson").stdout
     return pathlib.Path(CHECKOUT, "Tests/Modules/Visualizer/DiagramsTests/Golden/real-node.ndjson").read_text()
 
 
-def places(value):
+def numeric_fields(value):
     """Each number or time in a JSON value, as its list or object and its key there."""
     for key, inner in value.items() if isinstance(value, dict) else enumerate(value):
         if isinstance(inner, (dict, list)):
-            yield from places(inner)
+            yield from numeric_fields(inner)
         elif type(inner) is int or key == "wall":
             yield value, key
 
 
-def damaged(seed):
+def corrupt_trace(seed):
     """Changes some fields in a few events, in many, or in all of them."""
-    chance = random.Random(seed)
-    events = [json.loads(line) for line in original(min(seed % 10, len(DEMOS))).splitlines()]
-    if chance.random() < 0.3:  # The visualizer infers the events of a member without a trace.
+    generator = random.Random(seed)
+    events = [json.loads(line) for line in original_trace(min(seed % 10, len(DEMOS))).splitlines()]
+    if generator.random() < 0.3:  # The visualizer infers the events of a member without a trace.
         events = [event for event in events if event["member"] != events[0]["member"]] or events
-    found = list(places(events))
-    names = sorted({key for _, key in found}, key=str)
-    for name in chance.sample(names, chance.choice([1, 3, 10, len(names) // 2])):
-        share = chance.choice([0.03, 0.3, 1])
-        values = chance.sample(TIMES if name == "wall" else NUMBERS, chance.choice([1, 2]))
-        for owner, key in found:
-            if key == name and chance.random() < share:
-                owner[key] = chance.choice(values)
+    fields = list(numeric_fields(events))
+    names = sorted({key for _, key in fields}, key=str)
+    for name in generator.sample(names, generator.choice([1, 3, 10, len(names) // 2])):
+        probability = generator.choice([0.03, 0.3, 1])
+        values = generator.sample(TIMES if name == "wall" else NUMBERS, generator.choice([1, 2]))
+        for container, key in fields:
+            if key == name and generator.random() < probability:
+                container[key] = generator.choice(values)
     return "".join(json.dumps(event, separators=(",", ":")) + "\n" for event in events)
 
 
@@ -87,32 +88,32 @@ def replaced(pattern, number, trace):
     return changed
 
 
-def survives(text):
+def assert_no_crash(text):
     path = pathlib.Path(work_directory(), "trace.ndjson")
     path.write_text(text)
     for command in COMMANDS:
         # The limit is one of memory, because a loop over 2^62 indexes would otherwise take all that the machine has.
-        limit = [] if SANITIZE else ["prlimit", f"--as={4 << 30}"]
-        ended = subprocess.run(
+        limit = [] if SANITIZE else ["prlimit", f"--as={ADDRESS_SPACE_BYTES}"]
+        result = subprocess.run(
             [*limit, VISUALIZER, *command.split(), path], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, timeout=120
         )
-        verdicts = (4, 5) if command == "explain" else ()
-        assert ended.returncode in (0, 1, 3, *verdicts), (
-            f"`{command}` ended with {ended.returncode}:\n{ended.stderr.decode(errors='replace')[:2000]}"
+        explain_codes = (4, 5) if command == "explain" else ()
+        assert result.returncode in (0, 1, 3, *explain_codes), (
+            f"`{command}` ended with {result.returncode}:\n{result.stderr.decode(errors='replace')[:2000]}"
         )
 
 
-@pytest.mark.parametrize(("demo", "field", "number"), KNOWN)
+@pytest.mark.parametrize(("demo", "field", "number"), REGRESSIONS)
 def test_a_number_that_has_caused_a_crash_is_survived(demo, field, number):
-    survives(replaced(rf'(?<="{field}":)\d+', str(number), original(DEMOS.index(demo))))
+    assert_no_crash(replaced(rf'(?<="{field}":)\d+', str(number), original_trace(DEMOS.index(demo))))
 
 
 def test_a_clock_that_jumps_is_survived():
-    survives(replaced(r'(?<="mono":)\d+(?=.*"seq":5,)', str(2**63), original(0)))
+    assert_no_crash(replaced(r'(?<="mono":)\d+(?=.*"seq":5,)', str(2**63), original_trace(0)))
 
 
 def test_extreme_numbers_in_random_fields_are_survived():
     count, first = wanted_seeds(16, 100_000)
     for seed in range(first, first + count):
         print(f"seed {seed}")
-        survives(damaged(seed))
+        assert_no_crash(corrupt_trace(seed))

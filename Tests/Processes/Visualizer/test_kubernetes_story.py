@@ -45,14 +45,14 @@ def recording():
     return str(path)
 
 
-def tell(*words, **options):
+def render(*words, **options):
     return visualizer("kubernetes", "--width=500", *words, **options).stdout
 
 
 def steps(*words):
     """The data of the replay."""
     return json.loads(
-        re.search(r'<script id="steps" type="application/json">(.*?)</script>', tell("--format=html", *words))[1]
+        re.search(r'<script id="steps" type="application/json">(.*?)</script>', render("--format=html", *words))[1]
     )
 
 
@@ -63,28 +63,28 @@ def etcdctl(server, *words):
 
 
 def test_each_revision_is_shown_or_counted_in_text_picture_and_replay(recording):
-    text = tell(recording)
-    everything = steps(recording)
+    text = render(recording)
+    replay_steps = steps(recording)
     shown = [int(number) for number in re.findall(r"(?m)^\W+(?:\d+ ⇢ )?(\d+): ", text)]
-    counted = sum(map(int, re.findall(r"\d+", re.search(r"Omitted: (.*)", text)[1])))
+    omitted = sum(map(int, re.findall(r"\d+", re.search(r"Omitted: (.*)", text)[1])))
     newest = steps(recording, "--all")[-1]["revision"]
-    assert len(shown) + counted == newest - 1, f"{len(shown)} are shown and {counted} counted, of {newest - 1}"
-    assert everything[0]["sentence"].startswith("kubectl creates Deployment"), "the startup is not folded"
-    assert shown == [step["revision"] for step in everything], "the replay has other revisions than the text"
-    assert all(step["sentence"] in text for step in everything), "the replay has other sentences than the text"
-    drawn = re.findall(r">(\d+)</text>", tell(recording, "--format=svg"))
+    assert len(shown) + omitted == newest - 1, f"{len(shown)} are shown and {omitted} counted, of {newest - 1}"
+    assert replay_steps[0]["sentence"].startswith("kubectl creates Deployment"), "the startup is not folded"
+    assert shown == [step["revision"] for step in replay_steps], "the replay has other revisions than the text"
+    assert all(step["sentence"] in text for step in replay_steps), "the replay has other sentences than the text"
+    drawn = re.findall(r">(\d+)</text>", render(recording, "--format=svg"))
     assert list(map(int, drawn)) == shown, "the picture has other revisions than the text"
     assert all(
-        f'resourceVersion: "{step["revision"]}"' in step["yaml"] for step in everything if not step["isDeletion"]
+        f'resourceVersion: "{step["revision"]}"' in step["yaml"] for step in replay_steps if not step["isDeletion"]
     ), "a resourceVersion is not the revision"
 
 
 def test_a_conflict_is_shown_only_if_it_was_recorded_or_as_a_supposition(recording):
     refused = [step for step in steps(recording, "--traces", TRACE) if step["revision"] is None]
     assert len(refused) == 1 and refused[0]["certainty"] == "inferred", f"the trace has one conflict: {refused}"
-    assert "×" not in tell(recording), "a snapshot cannot show a conflict"
+    assert "×" not in render(recording), "a snapshot cannot show a conflict"
     first, _, last = [str(step["revision"]) for step in steps(recording, "--name=settings")]
-    assert "Hypothetical, not recorded" in tell(recording, "--stale", first), "--stale must say that it only supposes"
+    assert "Hypothetical, not recorded" in render(recording, "--stale", first), "--stale must say that it only supposes"
     assert "no conflict" in visualizer("kubernetes", recording, "--stale", last, status=1).stderr, (
         "the newest version is not stale"
     )
@@ -93,8 +93,8 @@ def test_a_conflict_is_shown_only_if_it_was_recorded_or_as_a_supposition(recordi
 @pytest.mark.etcd
 @pytest.mark.parametrize("kind", ["real", "ours"])
 def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recording, kind):
-    commands = [step["revision"] for step in steps(recording) if step["sentence"].startswith("kubectl")]
-    later = f"--revisions={commands[1]}-"
+    kubectl_revisions = [step["revision"] for step in steps(recording) if step["sentence"].startswith("kubectl")]
+    revisions_flag = f"--revisions={kubectl_revisions[1]}-"
     directory = os.path.join(work_directory(), kind)
     subprocess.run(
         [ETCDUTL, "snapshot", "restore", recording, f"--data-dir={directory}"], check=True, capture_output=True
@@ -103,11 +103,11 @@ def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recordi
     server = Server(kind, directory)
     server.version = None
     url = f"http://{server.start().address}"
-    assert steps(url, later) == steps(recording, later), f"{kind} tells another story than the file"
-    etcdctl(server, "compact", "--physical", str(commands[1] - 1))
+    assert steps(url, revisions_flag) == steps(recording, revisions_flag), f"{kind} tells another story than the file"
+    etcdctl(server, "compact", "--physical", str(kubectl_revisions[1] - 1))
     etcdctl(server, "put", "/registry/pods/default/\x1b[31m</script>", "k8s")
-    text = tell(url)
-    assert f"up to revision {commands[1] - 1} is compacted" in text and "creates Deployment" not in text, (
+    text = render(url)
+    assert f"up to revision {kubectl_revisions[1] - 1} is compacted" in text and "creates Deployment" not in text, (
         f"{kind}:\n{text}"
     )
     assert "from nginx:1.27 to nginx:1.28" in text, f"{kind}: the value before the compaction is missing"
@@ -123,7 +123,7 @@ def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recordi
 def test_keys_and_clicks_move_through_the_revisions(recording):
     page = pathlib.Path(work_directory(), "story.html")
     expected = steps(recording)
-    tell(recording, "--format=html", "-o", str(page))
+    render(recording, "--format=html", "-o", str(page))
     with Browser() as browser:
         browser.load(page.as_uri(), "Boolean(document.querySelector('.what'))")
         browser.press("ArrowRight")
@@ -159,7 +159,7 @@ def test_the_playground_draws_the_last_command_and_its_replay_has_the_story():
         assert sentence == "kubectl creates Pizza one", f"the view begins with `{sentence}`"
 
 
-def use(plane):
+def run_workload(plane):
     def run(command):
         plane.kubectl(*command.split())
 
@@ -197,10 +197,10 @@ def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
     with ControlPlane(
         [url], [f"--audit-policy-file={policy}", f"--audit-log-path={log}", "--etcd-compaction-interval=0"]
     ) as plane:
-        use(plane)
+        run_workload(plane)
     requests = [json.loads(line) for line in log.read_text().splitlines() if line.endswith("}")]
     shown = steps(url)
-    judged = 0
+    checked = 0
     for step in shown:
         lane = next((lane for lane in USERS if step["sentence"].removeprefix("the ").startswith(lane)), None)
         if lane is None or "/default/" not in step["key"]:
@@ -216,8 +216,8 @@ def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
             and (request["verb"] == "delete" or not deletes)
         }
         assert any(user.endswith(USERS[lane]) for user in users), f"`{step['sentence']}`, but the audit log has {users}"
-        judged += 1
-    text = tell(url)
+        checked += 1
+    text = render(url)
     for sentence in (
         "the StatefulSet controller creates pod db-1",
         "the Job controller creates pod pi-",
@@ -226,5 +226,5 @@ def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
         "the garbage collector deletes ReplicaSet web-",
     ):
         assert sentence in text, f"`{sentence}` is missing:\n{text}"
-    assert not re.search("hunter|aHVudGVy", tell(url, "--format=html", "--name=db")), "the replay reveals a Secret"
-    assert judged >= 30, f"only {judged} writers were judged"
+    assert not re.search("hunter|aHVudGVy", render(url, "--format=html", "--name=db")), "the replay reveals a Secret"
+    assert checked >= 30, f"only {checked} writers were judged"

@@ -16,11 +16,15 @@ from harness.ui.cluster_page import ClusterPage, built_page
 pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.compilers, pytest.mark.timeout(3600)]
 
 NAMES = ["n1", "n2", "n3"]
-LIST = ",".join(f"{name}=http://10.0.0.{name[1]}:2380" for name in NAMES)
-FORCED = ["stop n3", "start n3 --force-new-cluster"]
+INITIAL_CLUSTER = ",".join(f"{name}=http://10.0.0.{name[1]}:2380" for name in NAMES)
+FORCE_NEW_CLUSTER = ["stop n3", "start n3 --force-new-cluster"]
+#: The simulated time between two commands of a solution.
+COMMAND_GAP_MS = 700
+#: How long a challenge keeps running after the last command.
+SETTLE_MS = 3000
 
 
-def restores(flags="--initial-cluster-token=second"):
+def restore_commands(flags="--initial-cluster-token=second"):
     return [f"etcdutl snapshot restore backup.db --name={name} --initial-cluster=$CLUSTER {flags}" for name in NAMES]
 
 
@@ -40,7 +44,7 @@ def printed(browser, lines):
 
 @pytest.mark.etcd
 def test_the_commands_for_members_print_what_etcdctl_prints(browser):
-    def shape(text):
+    def normalize(text):
         """Without IDs and addresses, and without the order of the members, which is that of their IDs."""
         plain = re.sub(r"http://[\d.:]+", "URL", re.sub(" *[0-9a-f]{13,16}", "ID", text)).replace("default", "n1")
         plain = re.sub(r" *\| *|-+", "|", plain)
@@ -57,16 +61,16 @@ def test_the_commands_for_members_print_what_etcdctl_prints(browser):
     ]
     animation = browser.run([line.format("n2") for line in lines], members=1, style="operated")
     server = Server("real").start()
-    added = ""
+    added_id = ""
     for line, ours in zip(lines, animation["lines"][1:]):
-        done = subprocess.run(
-            [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *line.format(added).split()],
+        result = subprocess.run(
+            [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *line.format(added_id).split()],
             capture_output=True,
             text=True,
         )
-        theirs = done.stdout or done.stderr.splitlines()[-1]
-        added = added or "".join(re.findall(r"Member +(\w+) added", theirs))
-        assert shape(ours["outputs"][0]["text"]) == shape(theirs), line
+        theirs = result.stdout or result.stderr.splitlines()[-1]
+        added_id = added_id or "".join(re.findall(r"Member +(\w+) added", theirs))
+        assert normalize(ours["outputs"][0]["text"]) == normalize(theirs), line
 
 
 @pytest.mark.etcd
@@ -76,16 +80,16 @@ def test_a_restore_gives_the_ids_that_etcd_gives(browser):
         "snapshot save backup.db",
         "stop",
         "etcdutl snapshot status backup.db",
-        *restores(""),
-        *restores(),
+        *restore_commands(""),
+        *restore_commands(),
     ]
     outputs, inventories = printed(browser, lines)
     assert re.fullmatch(r"[0-9a-f]+, 2, \d+, \d+ kB", outputs[3]), outputs[3]
     assert ["same ID" in output for output in outputs[4:]] == [True] * 3 + [False] * 3, outputs
-    folder = work_directory()
+    directory = work_directory()
     server = Server("real").start()
     subprocess.run(
-        [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "snapshot", "save", f"{folder}/ids.db"],
+        [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "snapshot", "save", f"{directory}/ids.db"],
         check=True,
         capture_output=True,
     )
@@ -95,10 +99,10 @@ def test_a_restore_gives_the_ids_that_etcd_gives(browser):
                 ETCDCTL,
                 "snapshot",
                 "restore",
-                f"{folder}/ids.db",
-                f"--data-dir={folder}/ids-{token}",
+                f"{directory}/ids.db",
+                f"--data-dir={directory}/ids-{token}",
                 "--name=n1",
-                f"--initial-cluster={LIST}",
+                f"--initial-cluster={INITIAL_CLUSTER}",
                 f"--initial-cluster-token={token}",
                 "--initial-advertise-peer-urls=http://10.0.0.1:2380",
             ],
@@ -120,29 +124,29 @@ def test_the_prompt_asks_each_endpoint_and_shows_a_long_error_whole(browser):
     )
     assert re.findall(r"n\d is \w*healthy", browser.text("#output")) == ["n2 is healthy", "n3 is unhealthy"]
     browser.wait(-5000)
-    error, window = browser.evaluate(
+    error_height, output_height = browser.evaluate(
         "['#output .is-error', '#output'].map((selector) => document.querySelector(selector).clientHeight)"
     )
-    assert 70 < error <= window
+    assert 70 < error_height <= output_height
 
 
 def test_mistakes_get_the_words_of_the_tools_and_of_the_server(browser):
     cases = [
         ("snapshot status x.db", "no such file"),
         ("snapshot save backup.db", "Snapshot saved"),
-        (restores()[0], "n1 is running"),
+        (restore_commands()[0], "n1 is running"),
         ("start n1 --force-new-cluster", "n1 is running"),
         ("member add n2", "Peer URLs already exists"),
         ("member add x", "the machines here"),
         ("wipe n3", ""),
         ("start n3", "has already been bootstrapped"),
-        (restores("--bump-revision=5")[2], "--mark-compacted required"),
-        (restores("")[2].replace("$CLUSTER", LIST[:23]), "couldn't find local name"),
-        (restores("")[2], "same ID"),
+        (restore_commands("--bump-revision=5")[2], "--mark-compacted required"),
+        (restore_commands("")[2].replace("$CLUSTER", INITIAL_CLUSTER[:23]), "couldn't find local name"),
+        (restore_commands("")[2], "same ID"),
         ("start n3 --initial-cluster-state=existing", "n3 has stopped: member"),
         ("stop n2", ""),
         ("member add n4", "voters for 5 s"),
-        (restores()[1], "deleted n2's old files"),
+        (restore_commands()[1], "deleted n2's old files"),
         ("etcdutl salvage", "tutorial 17"),
     ]
     for (line, words), output in zip(cases, printed(browser, [line for line, _ in cases])[0]):
@@ -154,7 +158,7 @@ def test_mistakes_get_the_words_of_the_tools_and_of_the_server(browser):
 @pytest.mark.parametrize("style", ["etcd", "operated"])
 def test_the_advice_for_a_wiped_majority_works(browser, style):
     advice = [
-        *FORCED,
+        *FORCE_NEW_CLUSTER,
         "status",
         "member add n1 --peer-urls=http://10.0.0.1:2380",
         "start n1 --initial-cluster-state=existing",
@@ -212,21 +216,21 @@ def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
     )
 
 
-def task_of(browser, name, seed):
+def challenge_variant(browser, name, seed):
     return browser.evaluate(f"site.challenges.find(({{ name }}) => name === '{name}').vary({seed})")
 
 
-def verdict(browser, name, seed, lines):
+def play_challenge(browser, name, seed, lines):
     """The lines are 700 ms apart, plus the numbers between them."""
-    time = task_of(browser, name, seed)["setup"]["start"]
+    time = challenge_variant(browser, name, seed)["setup"]["start"]
     address = f"challenge={name}&seed={seed}"
     for line in lines:
-        time += line if isinstance(line, int) else 700
+        time += line if isinstance(line, int) else COMMAND_GAP_MS
         address += "" if isinstance(line, int) else f"&do={time}:{line}"
-    browser.visit(f"{address}&at={time + 3000}")
+    browser.visit(f"{address}&at={time + SETTLE_MS}")
     browser.settle()
     # A challenge plays by itself.
-    browser.evaluate(f"site.sandbox.seek({time + 3000}); site.sandbox.frame(0)")
+    browser.evaluate(f"site.sandbox.seek({time + SETTLE_MS}); site.sandbox.frame(0)")
     browser.settle()
     return browser.text("#goal")
 
@@ -235,9 +239,11 @@ def verdict(browser, name, seed, lines):
 def test_the_hints_solve_each_kind_of_fault(browser, name):
     for seed in range(1, 7 if IS_LONG else 3):
         lines = [
-            part for hint in task_of(browser, name, seed)["hints"] for part in (hint["after"] - 700, hint["enter"])
+            part
+            for hint in challenge_variant(browser, name, seed)["hints"]
+            for part in (hint["after"] - COMMAND_GAP_MS, hint["enter"])
         ]
-        words = verdict(browser, name, seed, lines)
+        words = play_challenge(browser, name, seed, lines)
         assert state(browser) == "solved", f"seed {seed}: {words} {browser.text('#output')}"
 
 
@@ -252,16 +258,20 @@ def test_the_hints_solve_each_kind_of_fault(browser, name):
         ("replace", ["heal n3"], "cannot be trusted"),
         ("undo", ["data kubernetes"], "Not yet: A key is missing"),
         ("undo", ["compact 7"], "That went wrong. The last value of pin is gone"),
-        ("two-disks", ["stop", *restores(), "start", 2500, "put b 731"], "That went wrong. b=731 was acknowledged"),
+        (
+            "two-disks",
+            ["stop", *restore_commands(), "start", 2500, "put b 731"],
+            "That went wrong. b=731 was acknowledged",
+        ),
         # A forged address tries to save a newer backup before the disks are lost.
         ("two-disks", [-1300, "snapshot save new.db", "snapshot status new.db"], "no such file"),
     ],
 )
 def test_the_verdict_says_what_has_happened(browser, name, lines, words):
-    assert words in verdict(browser, name, 1, lines) + browser.text("#output")
+    assert words in play_challenge(browser, name, 1, lines) + browser.text("#output")
 
 
-def joining(generator, name):
+def join_commands(generator, name):
     """Two ways, for a cluster that can afford a voter that has not started."""
     return generator.choice(
         [
@@ -271,15 +281,15 @@ def joining(generator, name):
     )
 
 
-def replacements(generator, past):
+def replace_solutions(generator, past):
     """Returns right and wrong solutions for the fault that the commands in `past` caused, as do the next two."""
     fault, dead = re.search(r"(hang-disk|wipe) (n\d)", past).groups()
     healthy = generator.choice([name for name in NAMES if name != dead])
     removal = generator.choice([f"member remove {dead}", f"remove {dead}"])
     right = [
-        [removal, *joining(generator, "n4")],
+        [removal, *join_commands(generator, "n4")],
         [removal, "add", 1000],
-        [removal, f"wipe {dead}", *joining(generator, dead)],
+        [removal, f"wipe {dead}", *join_commands(generator, dead)],
     ]
     if fault == "hang-disk":
         right.append(["add", 2500, removal])
@@ -292,18 +302,18 @@ def replacements(generator, past):
     ]
 
 
-def recoveries(generator, past):
+def two_disks_solutions(generator, past):
     lost = generator.sample(re.findall(r"wipe (n\d)", past), 2)
     [survivor] = set(NAMES) - set(lost)
-    forced = [f"stop {survivor}", f"start {survivor} --force-new-cluster", 1500, *joining(generator, lost[0])]
+    forced = [f"stop {survivor}", f"start {survivor} --force-new-cluster", 1500, *join_commands(generator, lost[0])]
     flags = generator.choice(["", "--initial-cluster-token=new", "--bump-revision=1000 --mark-compacted"])
-    restored = ["stop", *generator.sample(restores(flags), 3), "start", 4000]
-    from_survivor = [[*forced, 5000, *joining(generator, lost[1])], ["snapshot save backup.db", *restored]]
+    restored = ["stop", *generator.sample(restore_commands(flags), 3), "start", 4000]
+    from_survivor = [[*forced, 5000, *join_commands(generator, lost[1])], ["snapshot save backup.db", *restored]]
     right, wrong = ([restored], from_survivor) if "isolate" in past else (from_survivor, [restored])
     return right, [*wrong, [*wrong[0], re.search(r"put b \d+", past)[0]], forced, ["start", f"member remove {lost[0]}"]]
 
 
-def undoings(generator, past):
+def undo_solutions(generator, past):
     key = re.search(r"del (\w+)", past)[1]
     *older, last = re.findall(rf"put {key} \d+", past)
     right = [
@@ -317,26 +327,28 @@ def undoings(generator, past):
         [generator.choice(older)],
         [last, f"del {key}"],
         ["del *", last],
-        ["stop", *restores(), "start", 2000, last],
+        ["stop", *restore_commands(), "start", 2000, last],
         [last, "stop n2"],
     ]
 
 
-@pytest.mark.parametrize("name, solutions", [("replace", replacements), ("two-disks", recoveries), ("undo", undoings)])
+@pytest.mark.parametrize(
+    "name, solutions", [("replace", replace_solutions), ("two-disks", two_disks_solutions), ("undo", undo_solutions)]
+)
 def test_random_solutions_win_if_they_are_right(browser, name, solutions):
     first = int(os.environ.get("ETCD_TEST_FIRST_SEED", 1))
     for seed in range(first, first + int(os.environ.get("ETCD_TEST_SEEDS", 12 if IS_LONG else 2))):
         generator = random.Random(seed)
-        past = "\n".join(line for _, line in task_of(browser, name, seed)["setup"]["actions"])
+        past = "\n".join(line for _, line in challenge_variant(browser, name, seed)["setup"]["actions"])
         for is_right, ways in zip([True, False], solutions(generator, past)):
             lines = list(generator.choice(ways))
             for harmless in generator.sample(
                 ["put x 2", "put z 1", "del y", "get *", "endpoint health", "member list", "defrag", "kil n1"], 2
             ):
                 lines.insert(generator.randrange(len(lines) + 1), harmless)
-            words = verdict(browser, name, seed, [*lines, "put probe 1"])
+            words = play_challenge(browser, name, seed, [*lines, "put probe 1"])
             assert (state(browser) == "solved") == is_right, f"seed {seed}, {lines}: {words} {browser.text('#output')}"
-            # A real request must agree with what the judge says about clients.
+            # A real request must agree with what the verdict says about clients.
             replies = browser.evaluate("site.sandbox.scene.calls.at(-1).outputs.map(({ text }) => text)")
             if is_right or "Clients cannot write" in words:
                 assert (replies == ["OK"]) == is_right, f"seed {seed}, {lines}: {words} {replies}"

@@ -19,71 +19,73 @@ from harness.ui.visualizer import VISUALIZER, demos, visualizer
 pytestmark = pytest.mark.prerelease
 
 #: The diagrams that every trace has.
-OF_CLUSTER = ["election", "replication", "timeline"]
-PICTURES = [*OF_CLUSTER, "write", "read", "mvcc"]
+CLUSTER_DIAGRAMS = ["election", "replication", "timeline"]
+DIAGRAMS = [*CLUSTER_DIAGRAMS, "write", "read", "mvcc"]
 REAL_TRACE = os.path.join(CHECKOUT, "Tests/Modules/Visualizer/DiagramsTests/Golden/real-node.ndjson")
-LARGE = [2**31, 2**63 - 1, 2**63, 2**64 - 1]
+INTEGER_LIMITS = [2**31, 2**63 - 1, 2**63, 2**64 - 1]
 #: Command lines that have caused a crash.
-KNOWN = ["demo leader-dies --diagram timeline --members n1 --window 250-260"]
+REGRESSIONS = ["demo leader-dies --diagram timeline --members n1 --window 250-260"]
 
 
 @functools.cache
-def events(demo):
+def skippable_events(demo):
     return [line.split()[0] for line in visualizer("demo", demo, "--list-events").stdout.splitlines() if line.strip()]
 
 
 @functools.cache
-def length(demo):
+def event_count(demo):
     return visualizer("demo", demo, "--format", "ndjson").stdout.count("\n")
 
 
-def span(chance, limit):
+def random_range(chance, limit):
     """Mostly a short range below the limit."""
-    first = chance.choice(LARGE) if chance.random() < 0.03 else chance.randrange(limit)
-    last = min(first + chance.choice([0, 0, 1, 3, 10, limit, chance.choice(LARGE)]), LARGE[-1])
+    first = chance.choice(INTEGER_LIMITS) if chance.random() < 0.03 else chance.randrange(limit)
+    last = min(first + chance.choice([0, 0, 1, 3, 10, limit, chance.choice(INTEGER_LIMITS)]), INTEGER_LIMITS[-1])
     return f"{first}-{last}"
 
 
-def command(chance, names):
+def random_command(chance, names):
     demo = chance.choice(names)
-    picture = chance.choice(PICTURES + OF_CLUSTER)
+    diagram = chance.choice(DIAGRAMS + CLUSTER_DIAGRAMS)
     is_demo = chance.random() < 0.9
-    words = ["demo", demo, "--diagram", picture] if is_demo else [picture, "--from", REAL_TRACE]
+    arguments = ["demo", demo, "--diagram", diagram] if is_demo else [diagram, "--from", REAL_TRACE]
     members = chance.sample(["n1", "n2", "n3"], chance.choice([1, 1, 2])) + chance.choice([[]] * 9 + [["n4"]])
     options = [  # How often each option is given, and its value.
         (0.5 if is_demo else 0, "--members", ",".join(members)),
-        (0.6, "--window", span(chance, length(demo) + 5)),
-        (0.1, "--terms", span(chance, 4)),
-        (0.1, "--indexes", span(chance, 10)),
+        (0.6, "--window", random_range(chance, event_count(demo) + 5)),
+        (0.1, "--terms", random_range(chance, 4)),
+        (0.1, "--indexes", random_range(chance, 10)),
         (0.1, "--keys", chance.choice(["x", "a", "k", "x,y", "/", ","])),
         (0.05, "--request", chance.randrange(120)),
         (0.3, "--width", chance.choice([40, 41, 57, 500])),
         (0.1, "--color", "always"),
         (0.1, "--title", chance.choice(["", " ", "五" * 300, '"<\\\n'])),
         (0.4, "--format", chance.choice(["dot", "dot", "dot", "svg"])),
-        (0.3 if is_demo else 0, "--seed", chance.choice([0, 2, 3, *LARGE])),
+        (0.3 if is_demo else 0, "--seed", chance.choice([0, 2, 3, *INTEGER_LIMITS])),
     ]
-    for share, option, value in options:
-        words += [option, str(value)] if chance.random() < share else []
-    if is_demo and "--seed" not in words and chance.random() < 0.15:
-        words += ["--skip-event", chance.choice(events(demo))]
-    words += chance.choice([["--details"], ["--details"], ["--lecture"], [], ["--episode", str(chance.randrange(4))]])
-    return words + (["--all"] if picture in OF_CLUSTER and chance.random() < 0.2 else [])
+    for probability, option, value in options:
+        arguments += [option, str(value)] if chance.random() < probability else []
+    if is_demo and "--seed" not in arguments and chance.random() < 0.15:
+        arguments += ["--skip-event", chance.choice(skippable_events(demo))]
+    arguments += chance.choice(
+        [["--details"], ["--details"], ["--lecture"], [], ["--episode", str(chance.randrange(4))]]
+    )
+    return arguments + (["--all"] if diagram in CLUSTER_DIAGRAMS and chance.random() < 0.2 else [])
 
 
-def survives(commands):
+def assert_no_crash(commands):
     drawn = 0
     for words in commands:
-        ended = subprocess.run([VISUALIZER, *words], capture_output=True, text=True, errors="replace", timeout=120)
-        is_drawn = ended.returncode == 0 and bool(ended.stdout)
-        is_explained = ended.returncode in (1, 2) and ended.stderr.startswith("visualizer: ")
-        assert is_drawn or is_explained, f"{words} ended with {ended.returncode}:\n{ended.stderr[:2000]}"
+        result = subprocess.run([VISUALIZER, *words], capture_output=True, text=True, errors="replace", timeout=120)
+        is_drawn = result.returncode == 0 and bool(result.stdout)
+        is_explained = result.returncode in (1, 2) and result.stderr.startswith("visualizer: ")
+        assert is_drawn or is_explained, f"{words} ended with {result.returncode}:\n{result.stderr[:2000]}"
         drawn += is_drawn
     return drawn
 
 
 def test_command_lines_that_have_crashed_end_normally():
-    survives(line.split() for line in KNOWN)
+    assert_no_crash(line.split() for line in REGRESSIONS)
 
 
 def test_random_command_lines_draw_a_picture_or_say_why_not():
@@ -91,4 +93,6 @@ def test_random_command_lines_draw_a_picture_or_say_why_not():
     names = demos()
     for seed in range(first, first + count):
         chance = random.Random(seed)
-        assert survives(command(chance, names) for _ in range(25)) > 0, f"no command of seed {seed} has drawn a picture"
+        assert assert_no_crash(random_command(chance, names) for _ in range(25)) > 0, (
+            f"no command of seed {seed} has drawn a picture"
+        )

@@ -33,6 +33,8 @@ from harness.ui.ladder import longest_wait, time_of
 from harness.ui.visualizer import diagram_directory, printed
 
 FAULT_SECONDS = 6
+#: A longer gap between two successful puts counts as an outage.
+MIN_OUTAGE_SECONDS = 0.25
 
 #: Blocks every fsync while a file exists, and moves the wall clock.
 MACHINE = """
@@ -81,12 +83,14 @@ class Probe:
             self.successes.append(time.monotonic())
 
     def wait_for_successes(self):
-        wanted = len(self.successes) + 100
-        wait_for(lambda: len(self.successes) > wanted, "successful puts")
+        target = len(self.successes) + 100
+        wait_for(lambda: len(self.successes) > target, "successful puts")
 
     @property
     def outage(self):
-        return sum(end - start for start, end in itertools.pairwise(sorted(self.successes)) if end - start > 0.25)
+        return sum(
+            end - start for start, end in itertools.pairwise(sorted(self.successes)) if end - start > MIN_OUTAGE_SECONDS
+        )
 
 
 class Lab:
@@ -161,8 +165,8 @@ class Lab:
 
 
 def outage_in(text):
-    found = re.search(r"Writes were unavailable for ([\d.]+) (m?s)", flat(text))
-    return float(found[1]) / (1000 if found[2] == "ms" else 1) if found else 0
+    match = re.search(r"Writes were unavailable for ([\d.]+) (m?s)", flat(text))
+    return float(match[1]) / (1000 if match[2] == "ms" else 1) if match else 0
 
 
 STALLS = "stalls"
@@ -176,7 +180,12 @@ FINDINGS = {
     CRASHES: "killed or crashed",
     None: "Space exceeded",
 }
-HARMLESS = {"kill the leader", "reset the leader's connections", "partition a follower", "stall the leader's disk"}
+MAY_STAY_AVAILABLE = {
+    "kill the leader",
+    "reset the leader's connections",
+    "partition a follower",
+    "stall the leader's disk",
+}
 
 
 def case(name, fault, victims, note, *, is_in_ci=False, **options):
@@ -233,7 +242,7 @@ def test_the_outage_is_what_a_client_measured(name, fault, victims, note, option
     if "unavailable at the end" not in timeline:
         assert outage_in(explanation) == outage, timeline + explanation
         # Losing the leader or the quorum costs about an election timeout, unless the others see its connections close.
-        assert outage > 1 or name in HARMLESS, timeline
+        assert outage > 1 or name in MAY_STAY_AVAILABLE, timeline
     if name.startswith("freeze the leader"):
         # A busy machine can add elections, so we open the episodes of all the leader's stalls.
         numbers = re.findall(rf"\[(\d+)\].*{broken[0].name} stalls", timeline)
@@ -263,7 +272,7 @@ def test_a_leader_that_never_returns_has_only_crashed_if_its_connections_closed(
     for _ in range(20):
         retry(lambda: leader.ask("Put", pb.PutRequest(key=b"color", value=b"blue")), "a put")
     fault(lab, [leader])
-    ended = time.monotonic_ns()
+    fault_time_ns = time.monotonic_ns()
 
     def check():
         explanation = explain(str(lab.traces))
@@ -273,7 +282,7 @@ def test_a_leader_that_never_returns_has_only_crashed_if_its_connections_closed(
     timeline = lab.drawn("timeline", f"{leader.name} {note}")
     assert ("crashes" in timeline) == (note == "crashes"), timeline
     if note == "crashes":
-        eventually(lambda: check_crash_time(lab, leader, leader_id, ended))
+        eventually(lambda: check_crash_time(lab, leader, leader_id, fault_time_ns))
 
 
 def check_crash_time(lab, leader, leader_id, killed):
@@ -282,18 +291,18 @@ def check_crash_time(lab, leader, leader_id, killed):
     events = read_events(lab.traces)
     won = [event for event in events if event["event"] == "role-changed" and event["role"] == "leader"][-1]
     assert won["member"] != leader_id, "nobody has taken over"
-    crashed = (
+    crash_seconds = (
         won["mono"] / 1e9 - time_of(election, f"won term {won['term']} ") + time_of(election, f"{leader.name} crashed")
     )
 
     # All processes share the monotonic clock. A busy peer may read a message after the kill, and the diagram rounds to
     # milliseconds.
-    heard = max(
+    last_received_ns = max(
         event["mono"]
         for event in events
         if event["event"] == "raft-message-received" and event["message"]["from"] == leader_id
     )
-    assert crashed >= min(heard, killed) / 1e9 - 0.002, election
+    assert crash_seconds >= min(last_received_ns, killed) / 1e9 - 0.002, election
 
 
 def test_a_slow_write_names_the_link_or_disk_that_it_waited_for():

@@ -56,7 +56,7 @@ def test_each_view_agrees_with_the_text_picture_of_its_moment(browser):
 
 
 def test_mouse_and_keyboard_move_through_the_events(browser):
-    keys = {
+    shortcuts = {
         "first": "Home",
         "last": "End",
         "step": "ArrowRight",
@@ -66,9 +66,9 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
         "commit": "m",
         "error": "r",
     }
-    for use in (
+    for activate in (
         lambda name, **how: browser.click(f"#{name}", **how),
-        lambda name, **how: browser.press(keys[name], **how),
+        lambda name, **how: browser.press(shortcuts[name], **how),
     ):
         browser.demo("leader-dies")
         for name, is_back, words in [
@@ -81,13 +81,13 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
             ("commit", True, "n1 commits up to 5"),
             ("error", False, "n1 commits up to 5"),
         ]:
-            use(name, shift=is_back)
+            activate(name, shift=is_back)
             browser.says(words)
         assert "error" in browser.text("#notice"), "the notice"
-        use("last")
-        use("back", shift=True)
+        activate("last")
+        activate("back", shift=True)
         assert browser.evaluate("viewer.pane.last - viewer.step") == 1, "the distance from the end"
-        use("first")
+        activate("first")
         browser.says("n1 starts (3.5.33)")
     browser.click('[data-episode="3"]')
     browser.says("n1 crashes")
@@ -138,8 +138,8 @@ def test_playing_moves_the_messages_at_the_chosen_speed(browser):
         look();
     }))""")
     browser.press(" ")
-    places = browser.evaluate("window.watching")
-    assert places > 4, f"a message in flight was at only {places} places"
+    position_count = browser.evaluate("window.watching")
+    assert position_count > 4, f"a message in flight was at only {position_count} places"
     assert browser.evaluate("viewer.speed") == 0.5, "the speed"
     browser.evaluate("viewer.play(true), viewer.speed = 0")
     browser.click("#play")
@@ -198,9 +198,9 @@ def test_zooming_scales_both_kinds_of_axis(browser):
             return Math.round(y("n3 -> n2  Vote") - y("n2 -> n3  pre-vote granted"));
         })()""")
 
-    lines = distance()
+    initial_distance = distance()
     browser.click("#zoom-in")
-    assert distance() == round(lines * 1.3), "the distance along causes"
+    assert distance() == round(initial_distance * 1.3), "the distance along causes"
     browser.click("#axis")
     assert distance() == 36, "3 ms in pixels"
     browser.press("+")
@@ -259,7 +259,7 @@ def test_the_page_has_looks_for_the_dark_a_projector_and_a_printer(browser):
     )
 
 
-def test_predictions_are_asked_before_their_answers_and_judged(browser):
+def test_predictions_are_asked_before_their_answers_and_graded(browser):
     browser.demo("leader-dies", "--predict")
     asked = []
     browser.press("End")

@@ -17,6 +17,10 @@ from harness.ui.visualizer import diagram_directory, printed
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.slow]
 
+STEPS_PER_CHAPTER = 100_000
+MAX_LOAD_MS = 3000
+MAX_RENDER_MS = 100
+
 
 @pytest.fixture
 def browser():
@@ -27,12 +31,12 @@ def browser():
 def open_recording(browser, size, events=0):
     """Records a run and compares the views at its key moments. Returns the traces and the page's load time."""
     name = f"{size}-members"
-    folder = recorded_clusters.record(size, tempfile.mkdtemp(prefix=name, dir=diagram_directory()), events)
-    browser.show(name, "replay", "--from", folder)
-    opening = browser.evaluate(
+    directory = recorded_clusters.record(size, tempfile.mkdtemp(prefix=name, dir=diagram_directory()), events)
+    browser.show(name, "replay", "--from", directory)
+    load_ms = browser.evaluate(
         "new Promise((done) => requestAnimationFrame(() => setTimeout(() => done(performance.now()))))"
     )
-    trace = Trace(printed("export", "--from", folder), os.path.join(diagram_directory(), "moment.ndjson"))
+    trace = Trace(printed("export", "--from", directory), os.path.join(diagram_directory(), "moment.ndjson"))
     entries = 0
     for words in ("partitioned from", "replaces its log with the snapshot", ": add learner"):
         browser.search("text", words)
@@ -40,17 +44,17 @@ def open_recording(browser, size, events=0):
         entries += trace.compare(browser, browser.evaluate("viewer.step"))
         browser.keep_screenshot(f"{name}-{words.split()[-1]}")
     assert entries > 0, "no entry was compared"
-    return folder, opening
+    return directory, load_ms
 
 
 def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(browser):
-    folder, _ = open_recording(browser, 3)
+    directory, _ = open_recording(browser, 3)
     for words in ("request: get load/0", "request: put load/5"):
         browser.press("Home")
         browser.search("text", words)
-        replay_moments.request(browser, "--from", folder, "--color", "never")
+        replay_moments.request(browser, "--from", directory, "--color", "never")
     major = browser.evaluate("viewer.pane.chapter.steps.filter((step) => step.isMajor).map((step) => step.words)")
-    events = printed("timeline", "--details", "--from", folder, "--width", 500)
+    events = printed("timeline", "--details", "--from", directory, "--width", 500)
     assert [plain(words) for words in major] == replay_moments.timeline(events), "the sentences"
     browser.press("Home")
     browser.search("text", "sends watcher")
@@ -83,17 +87,17 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
 
 @pytest.mark.benchmark
 def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
-    _, opening = open_recording(browser, 5, events=105_000)
+    _, load_ms = open_recording(browser, 5, events=105_000)
     browser.evaluate(f"window.moments = {12 if IS_LONG or CHECKS_TIMING else 4}")
-    slowest = browser.evaluate("""Math.max(...Array.from({ length: moments }, (_, number) => {
+    slowest_ms = browser.evaluate("""Math.max(...Array.from({ length: moments }, (_, number) => {
         const start = performance.now();
         viewer.settings.isTrueTime = number % 2 === 1;
         viewer.go((number * 37813) % 100000);
         document.body.getBoundingClientRect();
         return performance.now() - start;
     }))""")
-    assert not CHECKS_TIMING or opening < 3000 and slowest < 100, (
-        f"it opens in {opening} ms, a moment takes {slowest} ms"
+    assert not CHECKS_TIMING or load_ms < MAX_LOAD_MS and slowest_ms < MAX_RENDER_MS, (
+        f"it opens in {load_ms} ms, a moment takes {slowest_ms} ms"
     )
     state = (
         "[...document.querySelectorAll('.head .role, .logs .commit')]"
@@ -106,5 +110,5 @@ def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
     assert (browser.evaluate(state), browser.count(".keys .key")) == before, "the state at the beginning of a chapter"
     browser.choose("#chapter", browser.texts("#chapter option")[0])
     browser.search("key", "end")
-    assert browser.evaluate("viewer.step") > 100_000, "a search does not continue in the next chapter"
-    print(f"it opens in {opening:.0f} ms, and the slowest moment takes {slowest:.0f} ms")
+    assert browser.evaluate("viewer.step") > STEPS_PER_CHAPTER, "a search does not continue in the next chapter"
+    print(f"it opens in {load_ms:.0f} ms, and the slowest moment takes {slowest_ms:.0f} ms")

@@ -71,20 +71,20 @@ def test_the_sandbox_follows_the_script(sandbox):
 def test_the_real_cluster_follows_the_script(real):
     steps = script("real")
     outputs = []
-    watch = None
+    watch_step = None
 
     def events():
         """The current watch's events, once the last one has arrived."""
         rows = real.output()
-        (command, expected) = steps[watch]
-        found = [row for row in rows[rows.index(f"› {command}") :] if row.startswith(WATCH_EVENTS)]
-        return found and expected.endswith(normalized(found[-1:])) and found
+        (command, expected) = steps[watch_step]
+        received = [row for row in rows[rows.index(f"› {command}") :] if row.startswith(WATCH_EVENTS)]
+        return received and expected.endswith(normalized(received[-1:])) and received
 
     for number, (command, _) in enumerate(steps):
         if command == "watch stop":
-            outputs[watch] += wait_for(events, f"the events of `{steps[watch][0]}`")
+            outputs[watch_step] += wait_for(events, f"the events of `{steps[watch_step][0]}`")
         elif command.startswith("watch "):
-            watch = number
+            watch_step = number
         outputs.append([real.attempt(command)[1]])
         if command.startswith("start "):
             real.roles()
@@ -119,17 +119,17 @@ def test_a_real_write_waits_for_two_delayed_followers_but_not_for_one(real):
 
     real.run("delay n2 300")
     real.run("delay n3 300")
-    two = latency()
-    assert two >= 0.6, "a commit needs a round trip to one of the followers"
+    two_delayed = latency()
+    assert two_delayed >= 0.6, "a commit needs a round trip to one of the followers"
 
     # A write that waited for this delay would time out, so its success is all we need to check.
     real.run("delay n2 0")
     real.run("delay n3 60000")
-    one = min(latency() for _ in range(3))
+    one_delayed = min(latency() for _ in range(3))
     real.run("put b 1 --endpoints=n1")
     assert real.run("get b --consistency=s --endpoints=n3") == "", "n3 shouldn't have received the write yet"
-    assert [fault[:2] for fault in real.faults()] == ["n3"] and (one < 0.3 or not CHECKS_TIMING)
-    print(f"a write takes {one:.3f} s with one delayed follower and {two:.3f} s with two")
+    assert [fault[:2] for fault in real.faults()] == ["n3"] and (one_delayed < 0.3 or not CHECKS_TIMING)
+    print(f"a write takes {one_delayed:.3f} s with one delayed follower and {two_delayed:.3f} s with two")
 
 
 def test_a_simulated_write_waits_for_two_delayed_followers_but_not_for_one(sandbox):

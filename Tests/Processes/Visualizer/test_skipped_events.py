@@ -1,5 +1,9 @@
 """test_skipped_events.py: `visualizer demo --skip-event` changes only one event and its consequences.
 
+A demo is a deterministic simulation. Skipping an event, such as a message or a crash, shows what would have happened
+without it. That's only a fair comparison if the skip doesn't also change the simulator's random choices. Events have
+names such as n1-n2-vote-1, the first vote request from n1 to n2.
+
 With ETCD_EVERY_EVENT=1, each event of each demo is skipped once.
 """
 
@@ -12,8 +16,16 @@ from harness.ui.visualizer import demos, visualizer
 
 pytestmark = pytest.mark.prerelease
 
+NANOSECONDS_PER_MS = 1_000_000
+#: The interval between two ticks of a member's Raft clock.
+TICK_MS = 100
+#: A message sent this close to a demo's last event may still be in flight when the demo ends.
+IN_FLIGHT_MS = 30
+#: The demos must cover more boots after a skipped event than this, or comparing their random choices proves little.
+LATE_BOOTS_THRESHOLD = 20
 
-def events_of(demo):
+
+def skippable_event_times(demo):
     """The time in milliseconds of each event that can be skipped, by its name."""
     return {
         line.split()[0]: int(line.split()[2]) for line in visualizer("demo", demo, "--list-events").stdout.splitlines()
@@ -30,26 +42,26 @@ def of_kind(events, kind):
 
 
 def test_exactly_the_named_message_is_lost():
-    def votes(events):
+    def vote_request_receivers(events):
         return [
             event["member"] for event in of_kind(events, "raft-message-received") if event["message"]["type"] == "vote"
         ]
 
     changed = trace("election", "--skip-event", "n1-n2-vote-1")
-    assert (votes(trace("election")), votes(changed)) == (["2", "3"], ["3"]), (
-        f"these receive the request for a vote: {votes(changed)}"
+    assert (vote_request_receivers(trace("election")), vote_request_receivers(changed)) == (["2", "3"], ["3"]), (
+        f"these receive the request for a vote: {vote_request_receivers(changed)}"
     )
     assert any(event["role"] == "leader" for event in of_kind(changed, "role-changed")), (
         "n1 should win with the vote of n3"
     )
-    picture = visualizer(
+    timeline = visualizer(
         "demo", "election", "--skip-event", "n1-n2-vote-1", "--diagram", "timeline", "--details"
     ).stdout
-    assert "without n1-n2-vote-1" in picture and "(never received)" in picture, (
-        f"the picture should show the loss:\n{picture}"
+    assert "without n1-n2-vote-1" in timeline and "(never received)" in timeline, (
+        f"the picture should show the loss:\n{timeline}"
     )
-    for wrong in ("n1-n2-vote-2", "", "n1-crash-1"):
-        assert "--list-events" in visualizer("demo", "election", "--skip-event", wrong, status=2).stderr, (
+    for unknown_event in ("n1-n2-vote-2", "", "n1-crash-1"):
+        assert "--list-events" in visualizer("demo", "election", "--skip-event", unknown_event, status=2).stderr, (
             "the error should name the list"
         )
 
@@ -62,18 +74,18 @@ def test_without_its_crash_the_leader_stays_and_false_expectations_are_reported(
     assert "`expect follower n1`: n1 is leader" in errors, f"the false expectation should be reported: {errors}"
 
 
-def choices(events):
+def random_choices_by_boot(events):
     """What the seed decides in each boot: the election timeouts, and in which millisecond of 100 the clock ticks."""
-    found = {}
+    boots = {}
     for event in events:
-        boot = found.setdefault((event["member"], event["epoch"]), {"timeouts": [], "ticks": set()})
+        boot = boots.setdefault((event["member"], event["epoch"]), {"timeouts": [], "ticks": set()})
         if event["event"] == "raft-started":
             boot["start"] = event["mono"]
         elif event["event"] == "timeout-drawn":
             boot["timeouts"].append(event["ticks"])
         elif event["event"] == "timeout-fired":
-            boot["ticks"].add((event["mono"] - boot["start"]) // 1_000_000 % 100)
-    return found
+            boot["ticks"].add((event["mono"] - boot["start"]) // NANOSECONDS_PER_MS % TICK_MS)
+    return boots
 
 
 def test_a_skipped_event_changes_nothing_but_its_consequences():
@@ -81,33 +93,33 @@ def test_a_skipped_event_changes_nothing_but_its_consequences():
     late_boots = 0
     for demo in demos():
         original = trace(demo)
-        names = events_of(demo)
-        expected = choices(original)
+        event_times_ms = skippable_event_times(demo)
+        original_choices = random_choices_by_boot(original)
         # The first event of n1 of each kind and link, or all events with ETCD_EVERY_EVENT=1.
         for name in [
             name
-            for name in names
+            for name in event_times_ms
             if os.environ.get("ETCD_EVERY_EVENT") or name.startswith("n1-") and name.endswith("-1")
         ]:
             changed = trace(demo, "--skip-event", name)
-            time = names[name] * 1_000_000
-            before = [[event for event in events if event["mono"] < time] for events in (original, changed)]
-            assert before[0] == before[1], f"{demo} without {name} differs before this event"
+            skipped_at_ns = event_times_ms[name] * NANOSECONDS_PER_MS
+            prefixes = [[event for event in events if event["mono"] < skipped_at_ns] for events in (original, changed)]
+            assert prefixes[0] == prefixes[1], f"{demo} without {name} differs before this event"
             # The last messages are still in flight when the scenario ends.
-            assert original != changed or names[name] > max(names.values()) - 30, f"{demo} is the same without {name}"
-            for boot, found in choices(changed).items():
-                wanted = expected[boot]
-                assert all(one == other for one, other in zip(found["timeouts"], wanted["timeouts"])), (
-                    f"{demo} without {name}: boot {boot} has the timeouts {found['timeouts']}, not {wanted['timeouts']}"
-                )
-                assert len(found["ticks"] | wanted["ticks"]) <= 1, (
-                    f"{demo} without {name}: boot {boot} ticks at other times"
-                )
-                late_boots += found["start"] > time
-    assert late_boots > 20, f"only {late_boots} members started after the skipped event"
+            assert original != changed or event_times_ms[name] > max(event_times_ms.values()) - IN_FLIGHT_MS, (
+                f"{demo} is the same without {name}"
+            )
+            for boot, new in random_choices_by_boot(changed).items():
+                old = original_choices[boot]
+                assert all(
+                    timeout == original_timeout for timeout, original_timeout in zip(new["timeouts"], old["timeouts"])
+                ), f"{demo} without {name}: boot {boot} has the timeouts {new['timeouts']}, not {old['timeouts']}"
+                assert len(new["ticks"] | old["ticks"]) <= 1, f"{demo} without {name}: boot {boot} ticks at other times"
+                late_boots += new["start"] > skipped_at_ns
+    assert late_boots > LATE_BOOTS_THRESHOLD, f"only {late_boots} members started after the skipped event"
 
 
-def test_the_replay_contains_both_futures():
+def test_the_replay_contains_the_original_and_the_changed_run():
     text = visualizer("demo", "leader-dies", "--skip-event", "n1-crash-1", "--format", "html").stdout
     contents = json.JSONDecoder().raw_decode(text[text.index('{"title":') :])[0]
     assert len(contents["recordings"]) == 2 and contents["difference"] > 0, f"the page has {str(contents)[:300]}"

@@ -1,4 +1,4 @@
-"""test_storage_pictures.py: `visualizer storage` on the files that etcd has written: small, large and damaged ones."""
+"""test_storage_pictures.py: `visualizer storage` on the files that etcd has written: small, large and corrupt ones."""
 
 import pathlib
 import random
@@ -14,19 +14,22 @@ from harness.servers import ETCDCTL, Server, program, work_directory
 
 pytestmark = pytest.mark.etcd
 
+PAGE_BYTES = 4096
+SECTOR_BYTES = 512
+
 
 def storage(source, *options, code=0):
-    done = subprocess.run(
+    result = subprocess.run(
         [program("visualizer"), "storage", str(source), "--width=200", *options],
         capture_output=True,
         text=True,
         timeout=120,
     )
-    assert done.returncode == code, done.stderr
-    return done.stdout + done.stderr
+    assert result.returncode == code, result.stderr
+    return result.stdout + result.stderr
 
 
-def picture(source):
+def svg_text(source):
     svg = xml.dom.minidom.parseString(storage(source, "--format=svg"))
     return "\n".join(node.firstChild.data for node in svg.getElementsByTagName("text"))
 
@@ -70,11 +73,11 @@ def test_a_small_directory_shows_records_pages_and_the_index_but_no_value(small)
     last_entry = re.findall(r"entry (\d+)@", dump)[-1]
     assert f"entry {last_entry} put c" in text, text
     assert re.search(r"a +2, 4\n +b +3, 5 \(tombstone\)\n", text), text
-    assert "…" not in picture(small) + text and "A bucket is" in text, "labels should be whole, and terms explained"
+    assert "…" not in svg_text(small) + text and "A bucket is" in text, "labels should be whole, and terms explained"
     older, current = (int(re.search(rf"transaction (\d+), {word}", text)[1]) for word in ("older", "current"))
     assert current == older + 1 and "secret" not in text + storage(small, "--format=dot")
     pages = re.findall(r"└ \w+ page (\d+)", text)
-    assert pages and all(f"page {page}" in picture(small) for page in pages[-2:]), text
+    assert pages and all(f"page {page}" in svg_text(small) for page in pages[-2:]), text
 
 
 def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space():
@@ -99,10 +102,10 @@ def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space(
     ), text
     assert re.search(r"free pages +(\S+ .B)", text)[1] == re.search(r"free\W+\d+\W+(\S+ .B)", table)[1], text + table
     assert abs(sum(map(int, re.findall(r"B +(\d+)%", text))) - 100) <= 3, text
-    assert "/registry/pods/" in picture(snapshot)
+    assert "/registry/pods/" in svg_text(snapshot)
 
 
-def test_damage_is_named_and_never_stops_the_picture(small):
+def test_corruption_is_reported_and_the_rest_is_still_drawn(small):
     directory = pathlib.Path(
         shutil.copytree(small, f"{work_directory()}/damaged", ignore=shutil.ignore_patterns("*.tmp"))
     )
@@ -114,14 +117,16 @@ def test_damage_is_named_and_never_stops_the_picture(small):
     assert text.startswith("The WAL cannot be read") and "(changed-bytes)" in text and "current revisions" in text, text
     pages = [int(page) for page in re.findall(r"└ \w+ page (\d+)", text)]
     for page, words in [(0, "meta page 0 (corrupt)"), (pages[-1], f"page {pages[-1]} (cannot be read)")]:
-        database.write_bytes(intact[: 4096 * page] + bytes(512) + intact[4096 * page + 512 :])
+        database.write_bytes(
+            intact[: PAGE_BYTES * page] + bytes(SECTOR_BYTES) + intact[PAGE_BYTES * page + SECTOR_BYTES :]
+        )
         assert words in storage(database), storage(database)
-    assert "cannot be read" in picture(directory)
+    assert "cannot be read" in svg_text(directory)
     generator = random.Random(1)
     for _ in range(30):
         corrupt = bytearray(intact[: generator.choice([len(intact)] * 4 + [generator.randrange(1, len(intact))])])
         for _ in range(4):
-            corrupt[(4096 * generator.choice([0, 1, *pages]) + generator.randrange(64)) % len(corrupt)] = (
+            corrupt[(PAGE_BYTES * generator.choice([0, 1, *pages]) + generator.randrange(64)) % len(corrupt)] = (
                 generator.choice([0, 1, 255, *pages])
             )
         database.write_bytes(corrupt)

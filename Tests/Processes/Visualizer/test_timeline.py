@@ -21,6 +21,10 @@ from harness.members import PATIENCE, Cluster, wait_for
 from harness.servers import CHECKS_TIMING, program, work_directory
 from harness.ui.visualizer import printed, visualizer
 
+SCREEN_LINES = 46
+#: Traces of this size are too long for a diagram to read in full.
+LONG_TRACE_BYTES = 7e6
+
 
 @pytest.fixture
 def prompt():
@@ -102,12 +106,12 @@ def background(prompt, member, *words):
 def test_a_scripted_run_agrees_with_its_commands_replies_logs_and_status(scripted):
     rows = check_timeline(scripted)
     assert len(leaders(rows)) > 1 and any(row.is_outage for row in rows)
-    assert len(drawn(scripted, "draw", "Writes were unavailable for").splitlines()) <= 46
+    assert len(drawn(scripted, "draw", "Writes were unavailable for").splitlines()) <= SCREEN_LINES
 
 
 def test_the_comparison_rejects_a_false_timeline(scripted):
     rows = check_timeline(scripted)
-    for true, false in [
+    for pattern, replacement in [
         ("n1 crashes", "n3 crashes"),
         ("n2 crashes", "n2 stopped"),
         (".* isolated", ""),
@@ -116,7 +120,7 @@ def test_the_comparison_rejects_a_false_timeline(scripted):
         (": blue", ": red"),
         ("^$", "link n2-n3 cut"),
     ]:
-        falsified = [dataclasses.replace(row, note=re.sub(true, false, row.note)) for row in rows]
+        falsified = [dataclasses.replace(row, note=re.sub(pattern, replacement, row.note)) for row in rows]
         with pytest.raises(AssertionError):
             check_faults(scripted, falsified)
             check_requests(scripted, falsified)
@@ -194,18 +198,18 @@ def test_a_lease_outlives_its_ttl_because_a_new_leader_restarts_it(prompt):
 
 def test_a_lock_passes_from_its_holder_to_the_waiter(prompt):
     holder = background(prompt, "n1", "lock", "--ttl=600", "job")
-    first = holder.stdout.readline().strip()[-4:]
+    holder_id = holder.stdout.readline().strip()[-4:]
     waiter = background(prompt, "n2", "lock", "--ttl=600", "job")
     row_of(prompt, r"client \S+ still waits for lock job")
     holder.terminate()
-    second = waiter.stdout.readline().strip()[-4:]
-    row_of(prompt, f"client …{second} still holds")
+    waiter_id = waiter.stdout.readline().strip()[-4:]
+    row_of(prompt, f"client …{waiter_id} still holds")
     steps = [
-        f"{first} holds",
-        f"{second} waits for",
-        f"{first} no longer holds",
-        f"{second} holds",
-        f"{second} still holds",
+        f"{holder_id} holds",
+        f"{waiter_id} waits for",
+        f"{holder_id} no longer holds",
+        f"{waiter_id} holds",
+        f"{waiter_id} still holds",
     ]
     assert [row.note for row in read_rows(prompt.directory) if row.note.startswith("client")] == [
         f"client …{step} lock job" for step in steps
@@ -321,8 +325,8 @@ def test_ordinary_logs_show_a_failover(kind):
         rows = parse(text)
         logged = {
             (member.name, int(term))
-            for member, own in ids.items()
-            for term in re.findall(rf"{own:x} became leader at term (\d+)", Path(member.log).read_text())
+            for member, member_id in ids.items()
+            for term in re.findall(rf"{member_id:x} became leader at term (\d+)", Path(member.log).read_text())
         }
         assert len(logged) > 1 and leaders(rows) == logged, text
         assert [name for name, cell in rows[-1].lanes.items() if "█" in cell] == [successor.name], text
@@ -334,8 +338,8 @@ def test_ordinary_logs_show_a_failover(kind):
 
 
 def test_the_error_and_the_help_say_how_to_record_a_trace(server, tmp_path):
-    for picture, source in [("timeline", tmp_path), ("election", server.directory)]:
-        assert "--trace-dir" in visualizer(picture, "--from", source, status=1).stderr
+    for diagram, source in [("timeline", tmp_path), ("election", server.directory)]:
+        assert "--trace-dir" in visualizer(diagram, "--from", source, status=1).stderr
     assert "--trace-dir" in printed("--help")
 
 
@@ -354,9 +358,9 @@ def test_the_error_and_the_help_say_how_to_record_a_trace(server, tmp_path):
     ],
 )
 def test_the_playground_saves_every_format(scripted, extension, signature):
-    for picture in ["election", "read", "write"] if extension == "mmd" else ["timeline", "write"]:
-        file = Path(work_directory(), f"{picture}.{extension}")
-        assert f"The diagram is {file}" in scripted.type(f"draw {picture} {file}")
+    for diagram in ["election", "read", "write"] if extension == "mmd" else ["timeline", "write"]:
+        file = Path(work_directory(), f"{diagram}.{extension}")
+        assert f"The diagram is {file}" in scripted.type(f"draw {diagram} {file}")
         assert re.search(signature, file.read_text("latin-1"))
 
 
@@ -389,10 +393,10 @@ def test_an_unknown_extension_is_an_error(scripted, picture):
 def test_long_traces_keep_their_episodes_and_a_deleted_file_is_unknown(prompt):
     early = episode_of(prompt, "put color blue")
     prompt.type("load")
-    wait_for(lambda: written(prompt) > 7e6, "traces that are too long to read in full", 5 * PATIENCE)
+    wait_for(lambda: written(prompt) > LONG_TRACE_BYTES, "traces that are too long to read in full", 5 * PATIENCE)
     prompt.until("put color red", "OK")
     size = written(prompt)
-    wait_for(lambda: written(prompt) > size + 7e6, "as much again after the put", 5 * PATIENCE)
+    wait_for(lambda: written(prompt) > size + LONG_TRACE_BYTES, "as much again after the put", 5 * PATIENCE)
     prompt.type("load stop")
     prompt.type("kill n1")
     settle(prompt)

@@ -20,7 +20,7 @@ from harness.ui.visualizer import diagram_directory, printed, visualizer
 KEYS = [b"/SECRET/%d" % number for number in range(12)] + [b'SECRET "}\n<b>\xff' * 5]
 
 
-def use(member):
+def send_requests(member):
     def put(key):
         retry(lambda: member.ask("Put", pb.PutRequest(key=key, value=b"SECRET of " + key)), "a put")
 
@@ -54,7 +54,7 @@ def traces():
     follower = next(member for member in cluster.members if member is not leader)
     follower.stop()
     follower.start()
-    use(leader)
+    send_requests(leader)
     for member in sorted(cluster.members, key=lambda member: member is leader):
         member.stop()
     cluster.close()
@@ -67,7 +67,7 @@ def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(trac
     plain = printed(*export)
     redacted = printed(*export, "--redact")
     assert "SECRET" in plain and "SECRET" not in redacted
-    numbers = collections.defaultdict(dict)
+    replacements = collections.defaultdict(dict)
     pairs = list(zip(map(json.loads, plain.splitlines()), map(json.loads, redacted.splitlines()), strict=True))
     # The two sides of a comparison are objects with values of their own.
     pairs += [(old.pop(side), new.pop(side)) for old, new in pairs if "wanted" in old for side in ("wanted", "actual")]
@@ -76,14 +76,14 @@ def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(trac
             if field not in ("key", "range_end", "value", "hash") or old[field] in ("", "\\x00"):
                 assert old[field] == new[field], f"{old} has become {new}"
                 continue
-            known = numbers[field.replace("range_end", "key")].setdefault(old[field], new[field])
-            assert new[field] == known != old[field] and known.isdigit(), f"{old} has become {new}"
-    keys = [number for _, number in sorted(numbers["key"].items())]
-    assert keys == sorted(set(keys)) and len(keys) > len(KEYS) and numbers["hash"], (
+            replacement = replacements[field.replace("range_end", "key")].setdefault(old[field], new[field])
+            assert new[field] == replacement != old[field] and replacement.isdigit(), f"{old} has become {new}"
+    keys = [number for _, number in sorted(replacements["key"].items())]
+    assert keys == sorted(set(keys)) and len(keys) > len(KEYS) and replacements["hash"], (
         f"the keys in their order are {keys}"
     )
     path = os.path.join(diagram_directory(), "redacted.ndjson")
     visualizer(*export, "--redact", "-o", path)
     kinds = ["election", "replication", "write", "read", "mvcc"]
-    for picture in [*kinds, *(f"{kind} --details" for kind in kinds), "timeline", "replay"]:
-        assert "SECRET" not in printed(*picture.split(), "--from", path), f"`{picture}` shows a secret"
+    for diagram in [*kinds, *(f"{kind} --details" for kind in kinds), "timeline", "replay"]:
+        assert "SECRET" not in printed(*diagram.split(), "--from", path), f"`{diagram}` shows a secret"

@@ -30,21 +30,21 @@ def headline(prompt, kind):
 def expect(prompt, kind, pattern):
     """Both levels must begin with the pattern. A function makes it anew for each attempt."""
     for level in ("", " --lecture"):
-        seen = []
+        headlines = []
         try:
             wait_for(
                 lambda: (
-                    seen.append(headline(prompt, kind + level))
-                    or re.match(pattern() if callable(pattern) else pattern, seen[-1])
+                    headlines.append(headline(prompt, kind + level))
+                    or re.match(pattern() if callable(pattern) else pattern, headlines[-1])
                 ),
                 f"`{pattern}`",
                 PATIENCE,
             )
         except AssertionError as error:
             raise AssertionError(
-                f"after {prompt.history()}: {error}, but `draw {kind}{level}` says: {seen[-1]}"
+                f"after {prompt.history()}: {error}, but `draw {kind}{level}` says: {headlines[-1]}"
             ) from error
-    print(f"    {kind}: {seen[-1]}")
+    print(f"    {kind}: {headlines[-1]}")
 
 
 def roles(prompt):
@@ -182,13 +182,13 @@ def test_an_error_is_drawn_before_the_commit_that_came_later():
         prompt.until(f"hang-disk {leader}", "until `")
         assert not succeeds_quickly(prompt, "put color red", leader)
         settle(prompt)
-        picture = flat(prompt.type("draw write"))
-        before, gave_up, _ = picture.partition("The client gave up")
-        assert gave_up and not re.search("disk recovered|committed (it|entry)", before), picture
+        diagram = flat(prompt.type("draw write"))
+        before, gave_up, _ = diagram.partition("The client gave up")
+        assert gave_up and not re.search("disk recovered|committed (it|entry)", before), diagram
         # On a busy machine, another leader may commit the entry, or discard it.
-        assert f"{leader} knew of" not in picture or re.search(
-            "The client gave up.* saved it to disk.* committed it", picture
-        ), picture
+        assert f"{leader} knew of" not in diagram or re.search(
+            "The client gave up.* saved it to disk.* committed it", diagram
+        ), diagram
 
 
 def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
@@ -200,8 +200,8 @@ def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
         wait_for(lambda: written(prompt) > 10e6, "more events than one picture reads", 5 * PATIENCE)
         prompt.until("put second 2", "OK")
         prompt.type("load stop")
-        picture = prompt.until("draw mvcc", r".*\nsecond +2.*")[0]
-        assert re.search(r"\nfirst +1", picture), picture
+        diagram = prompt.until("draw mvcc", r".*\nsecond +2.*")[0]
+        assert re.search(r"\nfirst +1", diagram), diagram
 
 
 def test_two_faults_that_end_together_are_one_repair():
@@ -232,7 +232,7 @@ def test_a_restart_of_one_end_does_not_repair_a_link_to_a_paused_member():
         prompt.until(f"isolate {isolated}", "until `")
         time.sleep(1)
         prompt.type(f"restart {isolated}")
-        assert not re.search(REPAIRED, picture := prompt.until("draw election", ".*More:")[0]), picture
+        assert not re.search(REPAIRED, diagram := prompt.until("draw election", ".*More:")[0]), diagram
 
 
 def test_a_member_that_stops_does_not_repair_its_links():
@@ -241,8 +241,8 @@ def test_a_member_that_stops_does_not_repair_its_links():
         prompt.type(f"kill {follower}")
         prompt.until(f"isolate {leader}", "until `")
         prompt.type(f"stop {leader}")
-        assert not re.search(REPAIRED, picture := prompt.until("draw election", f".*{leader} stopped.*More:")[0]), (
-            picture
+        assert not re.search(REPAIRED, diagram := prompt.until("draw election", f".*{leader} stopped.*More:")[0]), (
+            diagram
         )
 
 
@@ -307,51 +307,55 @@ def random_request(prompt, choose, key):
     member = choose.choice(prompt.names)
     kind = choose.choice(["put", "put", "put", "get", "txn"])
     if kind == "get":
-        is_done = succeeds_quickly(prompt, f"get {key}", member)
-        expect(prompt, "read", f"`get {key}` " + ("(returned|found)" if is_done else "returned an error"))
+        succeeded = succeeds_quickly(prompt, f"get {key}", member)
+        expect(prompt, "read", f"`get {key}` " + ("(returned|found)" if succeeded else "returned an error"))
     elif kind == "txn":
         if result := prompt.transaction(f'version("{key}") > "0"\n\nput {key} {value}\n\n\n', seconds=1)[:7]:
             expect(prompt, "write", f"The transaction on `{key}` returned {result}")
     else:
-        is_done = succeeds_quickly(prompt, f"put {key} {value}", member)
-        expect(prompt, "write", f"`put {key} {value}` " + ("succeeded" if is_done else "returned an error"))
-        return None if is_done else (key, value)
+        succeeded = succeeds_quickly(prompt, f"put {key} {value}", member)
+        expect(prompt, "write", f"`put {key} {value}` " + ("succeeded" if succeeded else "returned an error"))
+        return None if succeeded else (key, value)
     return None
 
 
 def random_run(seed):
-    choose = random.Random(seed)
-    with Prompt(f"headlines-{seed}", choose.choice([3, 3, 5])) as prompt:
+    generator = random.Random(seed)
+    with Prompt(f"headlines-{seed}", generator.choice([3, 3, 5])) as prompt:
         prompt.until("put a 0", "OK")
-        has_load = choose.random() < 0.3
-        prompt.type("load" if has_load else choose.choice(["add", "transfer", "del a"]))
+        has_load = generator.random() < 0.3
+        prompt.type("load" if has_load else generator.choice(["add", "transfer", "del a"]))
         # Each request has a key of its own, because one that has failed can take effect after the next.
-        for key in choose.sample("ab", 2):
-            leader, others = roles(prompt) if not prompt.truth.faults else (choose.choice(prompt.names), prompt.names)
-            other = choose.choice(others)
+        for key in generator.sample("ab", 2):
+            leader, others = (
+                roles(prompt) if not prompt.truth.faults else (generator.choice(prompt.names), prompt.names)
+            )
+            other = generator.choice(others)
             prompt.type(
-                choose.choice(
+                generator.choice(
                     [f"kill {leader}", f"kill {other}", f"pause {leader}", f"isolate {leader}", f"cut {leader} {other}"]
                 )
             )
-            failed = random_request(prompt, choose, key)
-        prompt.type(choose.choice([f"resume {leader}", f"heal {leader} {other}", "status"]))
+            failed_put = random_request(prompt, generator, key)
+        prompt.type(generator.choice([f"resume {leader}", f"heal {leader} {other}", "status"]))
         if has_load:
             for command in ["heal", "start", "load stop"]:
                 prompt.type(command)
         settle(prompt)
         check_timeline(prompt)
-        if failed:
+        if failed_put:
 
-            def effect():
-                has_effect = failed[1] in prompt.until(f"get {failed[0]}", rf"(?m)^{failed[0]}\n.*|{MISSING}")[0]
+            def expected_headline():
+                has_effect = (
+                    failed_put[1] in prompt.until(f"get {failed_put[0]}", rf"(?m)^{failed_put[0]}\n.*|{MISSING}")[0]
+                )
                 return ".*(took effect anyway|loaded traces)" if has_effect else "(?!.*took effect anyway)`put"
 
-            expect(prompt, "write", effect)
+            expect(prompt, "write", expected_headline)
         expect(prompt, "replication", r"(?!.*not caught up).*(caught up|had to discard|was copied|loaded traces)")
-        leads = r".*(elected {0}|{0} (was elected|elected|stayed leader|ended up as leader)|loaded traces)"
-        expect(prompt, "election", lambda: leads.format(roles(prompt)[0]))
-        if choose.random() < 0.3:
+        leader_pattern = r".*(elected {0}|{0} (was elected|elected|stayed leader|ended up as leader)|loaded traces)"
+        expect(prompt, "election", lambda: leader_pattern.format(roles(prompt)[0]))
+        if generator.random() < 0.3:
             expire(prompt, "session")
             expect(prompt, "mvcc", "`session` was .*deleted when its lease (expired|ended)")
         else:

@@ -4,7 +4,7 @@
 
 A diagram is compared with what the test has typed, what the client was told, and the logs of the members
 (playground_truth.py). On a busy machine, elections happen that no command has caused, and commands fail. The checks
-therefore judge only what a diagram claims, and wait for what it must show. Set ETCD_PICTURES to a directory to keep the
+therefore test only what a diagram claims, and wait for what it must show. Set ETCD_PICTURES to a directory to keep the
 diagrams of the random runs.
 """
 
@@ -44,56 +44,57 @@ def test_a_pause_is_drawn_above_the_timeout_that_it_causes():
         # On a busy machine, the last election can have another reason than the pause. Such a round does not count.
         rounds = 0
         for _ in range(20):
-            old = prompt.until("pause leader", r"(n\d) is paused")[1]
-            prompt.until("status", rf"\n(?!{old})n\d +leader")
+            old_leader = prompt.until("pause leader", r"(n\d) is paused")[1]
+            prompt.until("status", rf"\n(?!{old_leader})n\d +leader")
             time.sleep(1)
             prompt.type("heal")
-            picture = prompt.until("draw election --details", r".*Votes for.*")[0]
+            diagram = prompt.until("draw election --details", r".*Votes for.*")[0]
             if re.search(
-                rf"^The leader {old} was paused.*timer ran out, [\d.]+ m?s after {old}'s last message", flat(picture)
+                rf"^The leader {old_leader} was paused.*timer ran out, [\d.]+ m?s after {old_leader}'s last message",
+                flat(diagram),
             ):
-                assert 0 < picture.find("paused leader") < picture.rfind("RequestVote"), (
-                    f"the pause should come first:\n{picture}"
+                assert 0 < diagram.find("paused leader") < diagram.rfind("RequestVote"), (
+                    f"the pause should come first:\n{diagram}"
                 )
                 if (rounds := rounds + 1) == (3 if IS_LONG else 1):
                     return
-        pytest.fail(f"the pause should be named as the cause:\n{picture}")
+        pytest.fail(f"the pause should be named as the cause:\n{diagram}")
 
 
 def test_a_leader_that_restarts_after_an_election_is_drawn_as_down_during_it():
     with Prompt("restart") as prompt:
         prompt.type("load")
-        old = prompt.until("status", r"\n(n\d) +leader")[1]
-        prompt.type(f"kill {old}")
-        term = prompt.until("status", rf"\n(?!{old})n\d +leader +(\d+)")[1]
+        old_leader = prompt.until("status", r"\n(n\d) +leader")[1]
+        prompt.type(f"kill {old_leader}")
+        term = prompt.until("status", rf"\n(?!{old_leader})n\d +leader +(\d+)")[1]
         prompt.type("start")
-        picture = prompt.until("draw election --details", r".*Votes for.*")[0]
+        diagram = prompt.until("draw election --details", r".*Votes for.*")[0]
         # On a busy machine, another election can follow, and the diagram then shows that one.
-        assert " restarted" not in picture or picture.find(f"LEADER, term {term}") < picture.find(" restarted"), (
-            f"the restart should come last:\n{picture}"
+        assert " restarted" not in diagram or diagram.find(f"LEADER, term {term}") < diagram.find(" restarted"), (
+            f"the restart should come last:\n{diagram}"
         )
 
 
 def test_the_first_commit_of_a_new_leader_is_not_taken_from_later_in_a_long_trace():
     with Prompt("first-commit") as prompt:
         prompt.type("load")
-        old = prompt.until("kill leader", r"(n\d) was killed")[1]
-        prompt.until("status", rf"\n(?!{old})n\d +leader")
+        old_leader = prompt.until("kill leader", r"(n\d) was killed")[1]
+        prompt.until("status", rf"\n(?!{old_leader})n\d +leader")
         size = written(prompt)
         wait_for(lambda: written(prompt) > size + 7e6, "more events than one picture reads", 5 * PATIENCE)
         prompt.type("load stop")
-        picture = prompt.type("draw election")
-        assert (victories := re.findall(VICTORY, flat(picture))), picture
+        diagram = prompt.type("draw election")
+        assert (victories := re.findall(VICTORY, flat(diagram))), diagram
         winner, term, *_ = victories[-1]
 
         # It usually takes a few milliseconds, but a busy machine can take any time, so we compare with the winner's own
         # events.
-        own = prompt.truth.ids()[winner]
-        events = [event for event in read_events(prompt.directory) if event["member"] == own]
+        winner_id = prompt.truth.ids()[winner]
+        events = [event for event in read_events(prompt.directory) if event["member"] == winner_id]
         won = next(event for event in events if event.get("role") == "leader" and event["term"] == int(term))
         commit = next(event for event in events if event["event"] == "commit-advanced" and event["seq"] > won["seq"])
-        shown = time_of(picture, f"{winner} committed .* first entry") - time_of(picture, f"{winner} won term")
-        assert shown == pytest.approx((commit["mono"] - won["mono"]) / 1e9, abs=0.002), picture
+        shown = time_of(diagram, f"{winner} committed .* first entry") - time_of(diagram, f"{winner} won term")
+        assert shown == pytest.approx((commit["mono"] - won["mono"]) / 1e9, abs=0.002), diagram
 
 
 def test_the_live_page_does_not_claim_that_a_log_lacks_the_entries_of_forgotten_events():
@@ -122,10 +123,10 @@ def test_a_write_is_found_although_some_members_apply_it_much_later():
         prompt.type("heal")
         prompt.type("load stop")
         prompt.until("status", r"(?:\nn\d +\w+ +\d+ +(\d+) [^\n]*)(?:\nn\d +\w+ +\d+ +\1 [^\n]*){4}")
-        picture = prompt.type("draw write color --details")
-        assert "put color" in picture, f"the write should be drawn:\n{picture}"
-        picture = prompt.type("draw write")
-        assert picture.startswith("`put color"), f"the user's write is the subject, and not one of the load:\n{picture}"
+        diagram = prompt.type("draw write color --details")
+        assert "put color" in diagram, f"the write should be drawn:\n{diagram}"
+        diagram = prompt.type("draw write")
+        assert diagram.startswith("`put color"), f"the user's write is the subject, and not one of the load:\n{diagram}"
 
 
 def test_an_election_names_a_hanging_disk_that_was_slow_before():
@@ -137,14 +138,14 @@ def test_an_election_names_a_hanging_disk_that_was_slow_before():
             prompt.until(f"hang-disk {old}", "until `")
             prompt.until("status", rf"\n{old} [^\n]* lagging ")
             prompt.until("status", rf"\n(?!{old})n\d +leader")
-            picture = prompt.until("draw election --details", r".*Votes for.*")[0]
+            diagram = prompt.until("draw election --details", r".*Votes for.*")[0]
             if re.search(
                 rf"{old}'s disk started hanging.*{old} (started handing over to n.|stepped down), because its disk",
-                flat(picture),
+                flat(diagram),
             ):
                 return
             prompt.type("heal")
-        pytest.fail(f"the disk should be named:\n{picture}")
+        pytest.fail(f"the disk should be named:\n{diagram}")
 
 
 @pytest.mark.etcd
@@ -176,9 +177,9 @@ def test_a_transaction_is_found_by_each_key_and_shows_its_comparisons():
             prompt.until(
                 f"draw write {key} --details", ".*".join(r"\s+".join(map(re.escape, line.split())) for line in lines)
             )
-            for picture in ("write", "timeline"):
-                drawn = flat(printed(picture, "--details", "--keys", key, *prompt.traces))
-                assert all(line in drawn for line in lines), f"`{picture} --keys {key}` should show {lines}: {drawn}"
+            for diagram in ("write", "timeline"):
+                drawn = flat(printed(diagram, "--details", "--keys", key, *prompt.traces))
+                assert all(line in drawn for line in lines), f"`{diagram} --keys {key}` should show {lines}: {drawn}"
 
 
 def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_distinct():
@@ -230,11 +231,11 @@ def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_disti
 
 def test_a_member_whose_last_events_are_not_written_yet_is_not_called_killed():
     lines = printed("demo", "election", "--format", "ndjson").splitlines()
-    late = [line for line in lines if '"member":"2"' in line][-12:]
+    unwritten = [line for line in lines if '"member":"2"' in line][-12:]
     path = pathlib.Path(work_directory(), "late.ndjson")
-    path.write_text("".join(f"{line}\n" for line in lines if line not in late))
-    picture = flat(printed("election", "--details", "--from", str(path)))
-    assert "The trace of n2 ends early" in picture and "killed" not in picture, picture[-400:]
+    path.write_text("".join(f"{line}\n" for line in lines if line not in unwritten))
+    diagram = flat(printed("election", "--details", "--from", str(path)))
+    assert "The trace of n2 ends early" in diagram and "killed" not in diagram, diagram[-400:]
 
 
 def test_all_sentences_of_all_demos_explain_something():
@@ -325,11 +326,11 @@ def check_leader(name, term, truth, leaders):
 
 def check_election(prompt):
     truth = prompt.truth
-    picture = check_plain("election --details", prompt)
-    for candidate, term, replies in re.findall(TALLY, flat(picture)):
+    diagram = check_plain("election --details", prompt)
+    for candidate, term, replies in re.findall(TALLY, flat(diagram)):
         for voter in re.findall(YES_VOTE, replies):
-            assert (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}"
-        if f"{candidate} in term {term}: {replies}: a majority" in flat(picture):
+            assert (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{diagram}"
+        if f"{candidate} in term {term}: {replies}: a majority" in flat(diagram):
             check_leader(candidate, int(term), truth, truth.leaders())
 
 
@@ -338,24 +339,24 @@ def check_write(key, prompt):
     path = f"{prompt.cli.directory}.svg"
     reply = prompt.type(f"draw write {key} {path} --details")
     svg = pathlib.Path(path).read_text() if "The diagram is" in reply else ""
-    picture = flat(html.unescape(" ".join(re.findall(r"<text[^>]*>([^<]*)", svg))))
+    diagram = flat(html.unescape(" ".join(re.findall(r"<text[^>]*>([^<]*)", svg))))
     latest = [write for write in truth.writes if write.key == key][-1]
-    if "returned an error. No member recorded its arrival" in picture and not latest.is_acknowledged:
-        return picture
-    if "This is request" not in picture:
+    if "returned an error. No member recorded its arrival" in diagram and not latest.is_acknowledged:
+        return diagram
+    if "This is request" not in diagram:
         # The last events of a killed member are lost.
-        is_told = any(write.key == key and write.is_acknowledged for write in truth.writes)
-        assert not is_told or any(truth.had(name, "crash") for name in truth.names), (
+        was_acknowledged = any(write.key == key and write.is_acknowledged for write in truth.writes)
+        assert not was_acknowledged or any(truth.had(name, "crash") for name in truth.names), (
             f"the write of {key} is missing: {reply}"
         )
         return ""
-    check_faults(picture, truth)
-    if found := re.search(r"creating revision (\d+)", picture):
-        assert truth.allows(int(found[1]), key), f"{key} does not have revision {found[1]}: {truth.writes}"
-    if found := re.search(QUORUM, picture):
-        assert 2 * len(named(found[0])) > len(truth.names), f"not a majority: {found[0]}"
-        check_copies(key, named(found[0]), truth)
-    return picture
+    check_faults(diagram, truth)
+    if match := re.search(r"creating revision (\d+)", diagram):
+        assert truth.allows(int(match[1]), key), f"{key} does not have revision {match[1]}: {truth.writes}"
+    if match := re.search(QUORUM, diagram):
+        assert 2 * len(named(match[0])) > len(truth.names), f"not a majority: {match[0]}"
+        check_copies(key, named(match[0]), truth)
+    return diagram
 
 
 def check_copies(key, holders, truth):
@@ -371,7 +372,7 @@ def check_times(steps, truth):
     for step in steps:
         member = step["member"]
         when = step["wall"]
-        what = f"`{step['words']}` because `{step['reason']}`"
+        description = f"`{step['words']}` because `{step['reason']}`"
         for kind, words in EVENTS.items():
             if step["words"].startswith(f"{member} {words}"):
                 shown.append((member, kind, when))
@@ -382,11 +383,15 @@ def check_times(steps, truth):
             silence = re.search(r"leader (n\d) for ([\d.]+) s", step["reason"])
             for kind, culprit in named_faults(step["reason"]):
                 since = when - (float(silence[2]) if silence and kind == "crash" else 0)
-                assert truth.had(culprit, kind, since, when), f"{what} at {when}, but the faults are {truth.faults}"
-                assert not silence or culprit in (member, silence[1]), f"{what}: this fault separates other members"
-    last = {step["member"]: step["wall"] for step in steps}
+                assert truth.had(culprit, kind, since, when), (
+                    f"{description} at {when}, but the faults are {truth.faults}"
+                )
+                assert not silence or culprit in (member, silence[1]), (
+                    f"{description}: this fault separates other members"
+                )
+    last_event_time = {step["member"]: step["wall"] for step in steps}
     for fault in (fault for fault in truth.faults if fault.is_new):
-        if fault.begun + CLOCK_ERROR < last.get(fault.member, 0) and (
+        if fault.begun + CLOCK_ERROR < last_event_time.get(fault.member, 0) and (
             fault.kind == "crash" or not truth.had(fault.member, "crash", fault.begun)
         ):
             times = [when for member, kind, when in shown if (member, kind) == (fault.member, fault.kind)]
@@ -442,22 +447,22 @@ def check_replay(facts, prompt):
 def check_plain(kind, prompt):
     """Returns the text of a default diagram, after a comparison with the truth."""
     truth = prompt.truth
-    picture = prompt.type(f"draw {kind}")
-    words = flat(picture)
-    assert max(map(len, picture.splitlines())) <= 80 and picture.count("\n") <= 46 or "More:" not in picture, (
-        f"too large:\n{picture}"
+    diagram = prompt.type(f"draw {kind}")
+    words = flat(diagram)
+    assert max(map(len, diagram.splitlines())) <= 80 and diagram.count("\n") <= 46 or "More:" not in diagram, (
+        f"too large:\n{diagram}"
     )
-    check_faults(picture, truth)
-    for name, term in re.findall(LEADER, words) + leaders_in_heading(picture):
+    check_faults(diagram, truth)
+    for name, term in re.findall(LEADER, words) + leaders_in_heading(diagram):
         check_leader(name, int(term), truth, truth.leaders())
     for winner, term, count, voters in re.findall(VICTORY, words):
-        assert len(named(voters)) == int(count), picture
+        assert len(named(voters)) == int(count), diagram
         for voter in named(voters):
-            assert (int(term), winner) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}"
-    if found := re.search(REVISION, words):
-        assert truth.allows(int(found[3]), found[1], found[2]), f"{truth.writes}:\n{picture}"
-        check_copies(found[1], re.findall(SAVED, words), truth)
-    return picture
+            assert (int(term), winner) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{diagram}"
+    if match := re.search(REVISION, words):
+        assert truth.allows(int(match[3]), match[1], match[2]), f"{truth.writes}:\n{diagram}"
+        check_copies(match[1], re.findall(SAVED, words), truth)
+    return diagram
 
 
 def test_the_patterns_for_random_runs_match_real_diagrams():
@@ -499,7 +504,7 @@ def test_the_patterns_for_random_runs_match_real_diagrams():
             settle(prompt)
 
 
-def check_pictures(prompt, name):
+def check_diagrams(prompt, name):
     truth = prompt.truth
     for kind in KINDS:
         check_plain(kind, prompt)
@@ -508,10 +513,10 @@ def check_pictures(prompt, name):
     for kind in ("read", "replication", "timeline", "mvcc"):
         check_faults(prompt.type(f"draw {kind} --details"), truth)
     check_replay(prompt.live(), prompt)
-    if folder := os.environ.get("ETCD_PICTURES"):
-        pathlib.Path(folder, f"{name}.txt").write_text(prompt.history())
+    if directory := os.environ.get("ETCD_PICTURES"):
+        pathlib.Path(directory, f"{name}.txt").write_text(prompt.history())
         for kind in ("election", f"write {max(truth.keys)}", "read", "replication", "mvcc"):
-            prompt.type(f"draw {kind} {folder}/{name}-{kind.split()[0]}.png")
+            prompt.type(f"draw {kind} {directory}/{name}-{kind.split()[0]}.png")
 
 
 def random_fault(choose, names):
@@ -539,24 +544,24 @@ def random_repair(choose, truth):
 
 def random_run(seed, members):
     """A few faults under load. The diagrams are drawn while the faults last, or after they have ended."""
-    choose = random.Random(seed)
+    generator = random.Random(seed)
     with Prompt(f"random-{seed}", members) as prompt:
         try:
-            prompt.type(f"put key1 {choose.randrange(1000)}")
+            prompt.type(f"put key1 {generator.randrange(1000)}")
             prompt.type("load")
-            for _ in range(choose.choice([1, 2, 2, 3])):
-                prompt.type(random_fault(choose, prompt.names))
-                time.sleep(choose.uniform(0, 3))
-            if choose.random() < 0.5:
-                prompt.type(random_repair(choose, prompt.truth))
-            prompt.type(choose.choice([f"put key2 {choose.randrange(1000)}", "del key1"]))
-            if is_early := choose.random() < 0.5:
-                check_pictures(prompt, seed)
+            for _ in range(generator.choice([1, 2, 2, 3])):
+                prompt.type(random_fault(generator, prompt.names))
+                time.sleep(generator.uniform(0, 3))
+            if generator.random() < 0.5:
+                prompt.type(random_repair(generator, prompt.truth))
+            prompt.type(generator.choice([f"put key2 {generator.randrange(1000)}", "del key1"]))
+            if draws_during_faults := generator.random() < 0.5:
+                check_diagrams(prompt, seed)
             prompt.type("heal")
             prompt.type("start")
             assert "LOST" not in prompt.type("load stop"), "confirmed writes were lost"
-            if not is_early:
-                check_pictures(prompt, seed)
+            if not draws_during_faults:
+                check_diagrams(prompt, seed)
             prompt.type(f"replay {prompt.cli.directory}.html")
             check_replay(Facts(pathlib.Path(f"{prompt.cli.directory}.html").read_text()), prompt)
         except AssertionError as error:
@@ -577,13 +582,13 @@ def test_pictures_of_random_faults_claim_nothing_false(members):
 def test_plain_pictures_of_random_sessions_fit_a_screen_and_a_slide(members):
     count, first = wanted_seeds(1, 100)
     for seed in range(first, first + count):
-        choose = random.Random(10 * seed + members)
+        generator = random.Random(10 * seed + members)
         with Prompt(f"plain-{seed}", members) as prompt:
             prompt.until("put color blue", "OK")
             if members > 1:
-                prompt.type(random_fault(choose, prompt.names))
-                time.sleep(choose.choice([0, 2.5]))
-            prompt.type(f"put {choose.choice(['color', '/config/db/url'])} {choose.randrange(1000)}")
+                prompt.type(random_fault(generator, prompt.names))
+                time.sleep(generator.choice([0, 2.5]))
+            prompt.type(f"put {generator.choice(['color', '/config/db/url'])} {generator.randrange(1000)}")
             prompt.type("heal")
             prompt.type("start")
             prompt.until("get color", "color\n")
@@ -595,10 +600,10 @@ def test_plain_pictures_of_random_sessions_fit_a_screen_and_a_slide(members):
                 png = pathlib.Path(work_directory(), "plain.png")
                 printed(kind, *level, *prompt.traces, "-o", png)
                 text = printed(kind, *level, *prompt.traces)
-                found = layout_problems(
+                problems = layout_problems(
                     text,
                     printed(kind, *level, *prompt.traces, "--format", "svg"),
                     png.read_bytes(),
                     is_space_time=bool(level) and kind in ("election", "write", "read"),
                 )
-                assert not found, f"after {prompt.history()}: {found}\n{text}"
+                assert not problems, f"after {prompt.history()}: {problems}\n{text}"

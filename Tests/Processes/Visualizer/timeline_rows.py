@@ -57,19 +57,19 @@ class Row:
 def parse(text):
     table = re.search(r"(?ms)^( *time   [^\n]+)\n(.+?)\n\n", text)
     assert table, f"not a timeline:\n{text}"
-    clock, *heads = re.finditer(r"\S+", table[1])
-    pitch = heads[1].start() - heads[0].start()
+    time_header, *lane_headers = re.finditer(r"\S+", table[1])
+    lane_width = lane_headers[1].start() - lane_headers[0].start()
     rows = []
     for line in table[2].splitlines():
-        lanes = {head[0]: line[head.start() - 1 :][:pitch].strip() for head in heads}
+        lanes = {header[0]: line[header.start() - 1 :][:lane_width].strip() for header in lane_headers}
         assert all(re.fullmatch(r"\(?[█│▓░┊×=?z -]?[)/]?[~#*]?[-da>]?\d*", cell) for cell in lanes.values()), (
             f"unknown symbol in: {line}"
         )
         numbers, note = re.fullmatch(
-            r"(\[[-\d,]+\]|)[ ┌├│└]*(.*)", line[heads[-1].start() - 1 + pitch :].rstrip()
+            r"(\[[-\d,]+\]|)[ ┌├│└]*(.*)", line[lane_headers[-1].start() - 1 + lane_width :].rstrip()
         ).groups()
-        if moment := line[: clock.end()].strip():
-            rows.append(Row(moment, line[clock.end() + 1] == "!", lanes, re.findall(r"\d+", numbers), note))
+        if timestamp := line[: time_header.end()].strip():
+            rows.append(Row(timestamp, line[time_header.end() + 1] == "!", lanes, re.findall(r"\d+", numbers), note))
         else:
             rows[-1].note += " " + note
     return rows
@@ -161,11 +161,11 @@ def typed_states(prompt):
 def drawn_states(rows):
     """Yields each note about a fault, with the state after it, and checks that the lanes show that state."""
     state = set()
-    for row, following in zip(rows, [*rows[1:], None]):
+    for row, next_row in zip(rows, [*rows[1:], None]):
         assert not row.match("gap"), f"no trace is missing, but: {row.note}"
-        if found := row.match("fault"):
-            state = visible(changed(state, found["verb"], [found["member"]]))
-            assert SYMBOLS.get(found["verb"], "") in row.lanes[found["member"]], f"the lane lacks the fault: {row}"
+        if match := row.match("fault"):
+            state = visible(changed(state, match["verb"], [match["member"]]))
+            assert SYMBOLS.get(match["verb"], "") in row.lanes[match["member"]], f"the lane lacks the fault: {row}"
             yield row.note, state
         elif row.match("network"):
             isolated, _, rest = row.note.rpartition(" isolated")
@@ -179,12 +179,12 @@ def drawn_states(rows):
             state = state - {("cut", *sorted(link)) for link in re.findall(r"(n\d)-(n\d)", row.note)}
             yield row.note, state
         # Simultaneous notes share their lanes, so only the last of them has to agree.
-        if not following or following.clock != row.clock:
+        if not next_row or next_row.clock != row.clock:
             shown = {(symbol, name) for name, cell in row.lanes.items() for symbol in "×=~#?" if symbol in cell}
             assert shown == {(SYMBOLS[kind], name) for kind, name, *_ in state if kind != "cut"}, (
                 f"the faults are {state}, but: {row}"
             )
-        if row.match("arrival") or not following:
+        if row.match("arrival") or not next_row:
             marked = {name for name, cell in row.lanes.items() if re.search("[(/]", cell)}
             assert all(marked & set(link) for kind, *link in state if kind == "cut"), (
                 f"the faults are {state}, but: {row}"
@@ -225,37 +225,39 @@ def expected_result(verb, reply):
 
 def check_requests(prompt, rows):
     """Every put, del, transaction and single-key get has its own row."""
-    drawn = [found for row in rows if (found := row.match("reply"))]
+    unclaimed = [match for row in rows if (match := row.match("reply"))]
     writes = iter(prompt.truth.writes)
     for command, reply in prompt.transcript:
         words = [word for word in command.removeprefix("etcdctl ").split() if not word.startswith("--")]
         write = next(writes) if command.startswith(("put ", "del ")) else None
         if words[0] in ("put", "del", "get", "txn") and (result := expected_result(words[0], reply)):
-            own = [
-                found
-                for found in drawn
-                if found["command"].split()[: len(words)] == words and re.fullmatch(result, found["result"])
+            candidates = [
+                match
+                for match in unclaimed
+                if match["command"].split()[: len(words)] == words and re.fullmatch(result, match["result"])
             ]
-            assert own, f"no row says `{result}` for `{command}`, whose reply was {reply!r}"
+            assert candidates, f"no row says `{result}` for `{command}`, whose reply was {reply!r}"
             if write and write.is_acknowledged:
-                own = [found for found in own if write.first <= int(found["result"].split()[1]) <= write.last]
-                assert own, f"no row has the revision of {write}"
-            drawn.remove(own[0])
+                candidates = [
+                    match for match in candidates if write.first <= int(match["result"].split()[1]) <= write.last
+                ]
+                assert candidates, f"no row has the revision of {write}"
+            unclaimed.remove(candidates[0])
     # The prompt may try several members, which leaves extra failures, but never an extra acknowledgment.
     extra = [
-        found[0]
-        for found in drawn
-        if found["command"].startswith(("put", "del")) and not re.fullmatch(FAILURE, found["result"])
+        match[0]
+        for match in unclaimed
+        if match["command"].startswith(("put", "del")) and not re.fullmatch(FAILURE, match["result"])
     ]
     assert not extra, f"no client was told {extra}"
 
 
 def leaders(rows):
     """Who led which term. The lanes must agree with the notes."""
-    wins = [(row, found) for row in rows if (found := row.match("leader"))]
-    for row, found in wins:
-        assert re.search("[█z]", row.lanes[found["member"]]), f"the lane lacks the leader: {row}"
-    return {(found["member"], int(found["term"])) for _, found in wins}
+    wins = [(row, match) for row in rows if (match := row.match("leader"))]
+    for row, match in wins:
+        assert re.search("[█z]", row.lanes[match["member"]]), f"the lane lacks the leader: {row}"
+    return {(match["member"], int(match["term"])) for _, match in wins}
 
 
 def check_last_row(status, rows):
