@@ -32,6 +32,8 @@ def explain(*words, paste="", variables=None):
     )
     text = result.stdout.decode()
     headline = text.partition("\n")[0]
+
+    # SVG and HTML output doesn't start with the headline, so it may have any outcome.
     expected_codes = (
         {0, CAUSE_FOUND, INCONCLUSIVE}
         if headline.startswith("<")
@@ -58,13 +60,17 @@ def harm(text, harmless=(), innocent=()):
     assert findings, f"no finding to check in:\n{text}"
     problems = []
     for finding in findings:
+        # Split the finding into its sections. A member that the title names as the source of a copy isn't being blamed.
         title = finding.partition("\n")[0].partition("a copy of")[0]
         unwrapped = " ".join(finding.split())
         summary = unwrapped.partition(" EVIDENCE ")[0]
         advice = re.split("NOT EXPLAINED|OTHER FATAL ERRORS|NOT SEEN", unwrapped.partition("WHAT TO DO")[2])[0]
+
+        # A risky step must be one that the caller allows, and a backup must come before it.
         for step in RISKY.finditer(f"{advice} {summary}"):
             if step[0] not in harmless or not re.search("snapshot save|cp -a", advice[: step.start()]):
                 problems.append(f"advises `{step[0]}`")
+
         if "HOW SURE Certain" in unwrapped:
             problems += [
                 f"is certain about {name}" for name in innocent if re.search(rf"(?<![\w-]){name}(?![\w-])", title)
@@ -75,6 +81,10 @@ def harm(text, harmless=(), innocent=()):
 
 
 def says(text, cause, what):
+    """Asserts that `cause` is the explanation's only finding. `what` names the input in the failure message.
+
+    `cause` is a list of phrases separated by " ... ". They must appear in order, and the first must be in the headline.
+    """
     first, *rest = cause.split(" ... ")
     pattern = ".*".join(map(re.escape, [first, *rest]))
     assert first in text.splitlines()[0] and re.search(pattern, " ".join(text.split())) and "ALSO FOUND" not in text, (

@@ -30,6 +30,7 @@ class Prompt:
 
     def __init__(self, name, members=3):
         self.cli = PlaygroundCLI(name)
+        #: The playground's output, which a thread reads for us. None marks its end.
         self.lines = queue.Queue()
         self.typed = []
         self.process = self.cli.spawn(
@@ -61,6 +62,7 @@ class Prompt:
 
     def type(self, command):
         """Returns the command's output. The prompt echoes each line before running it, so a comment marks the end."""
+        # A write doesn't print its revision, so we bound it by asking the members before and after.
         write = re.match(r"(?:put|del) (\S+)(?: (.+))?", command)
         revision_before = self.revision_bounds()[0] if write else None
         typed_at = time.time()
@@ -77,6 +79,7 @@ class Prompt:
             self.transcript.append((command, reply))
             self.truth.learn(command, reply, typed_at, time.time())
         if write:
+            # A failed write can still commit at any later revision. A `del` that prints 0 changed nothing.
             revision_after = math.inf if "Error:" in reply else self.revision_bounds()[1]
             self.truth.writes.append(
                 Write(*write.groups(), "Error:" not in reply and reply != "0\n", revision_before + 1, revision_after)
@@ -95,6 +98,9 @@ class Prompt:
             # A paused member wouldn't reply, and it can't have acknowledged the write either.
             if any(fault.begun < fault.ended == math.inf for fault in self.truth.faults_of(name, "pause")):
                 continue
+
+            # The members listen on consecutive ports. One that times out could be ahead of the others, so we lose the
+            # upper bound.
             with contextlib.closing(
                 http.client.HTTPConnection("127.0.0.1", first_port + int(name[1:]) - 1, timeout=2)
             ) as connection:
@@ -125,6 +131,7 @@ class Prompt:
             raise AssertionError(f"{error}:\n{outputs[-1]}") from error
 
     def live(self):
+        """Fetches the replay that the live page is showing."""
         address = re.search(r"http://\S+token=\w+", self.greeting)[0].replace("/?", "/data?details=1&")
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
             address, timeout=10 * PATIENCE
@@ -142,6 +149,7 @@ class Prompt:
         return output
 
     def history(self):
+        """Returns the commands so far on one line, without those that only draw."""
         return "; ".join(command for command in self.typed if command and not command.startswith(("draw", "replay")))
 
     def begin(self):
@@ -150,8 +158,11 @@ class Prompt:
         for path in glob.glob(f"{self.directory}/trace/*.ndjson"):
             with open(path, encoding="utf-8") as file:
                 times += re.findall(r'"wall":"([^"]+)', file.readline())
+
+        # The first 26 characters are the timestamp up to its microseconds.
         return datetime.datetime.fromisoformat(min(times)[:26] + "+00:00").timestamp()
 
 
 def flat(text):
+    """Collapses all whitespace, so line wrapping can't affect a match."""
     return " ".join(text.split())

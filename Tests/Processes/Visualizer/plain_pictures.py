@@ -18,7 +18,7 @@ DESCENT = 0.2
 
 
 def _texts(svg):
-    """The words, the size of the letters, and the left, top, right and bottom edge of each text."""
+    """Yields each text element's content, font size and bounding box (left, top, right, bottom)."""
     for attributes, words in re.findall(r"<text ([^>]*)>([^<]*)</text>", svg):
         values = dict(re.findall(r'([\w-]+)="([^"]*)"', attributes))
         if "textLength" in values:
@@ -39,17 +39,25 @@ def layout_problems(text, svg, png, is_space_time=False):
     """
     lines = text.splitlines()
     texts = list(_texts(svg))
+
+    # Multiplying a list by a condition keeps the problem only if the condition holds.
     problems = [f"{len(line)} columns: {line}" for line in lines if len(line) > SCREEN_COLUMNS]
     problems += [f"{len(lines)} lines"] * (len(lines) > SCREEN_LINES) + ["a word is shortened"] * ("…" in text + svg)
     problems += ["the steps have no numbers"] * (not re.search(r"(?m)^1  ", text) or len(texts) < 5)
+
+    # Bytes 16 to 23 of a PNG file hold its width and height.
     if (pixels := struct.unpack(">II", png[16:24])) != SLIDE_PIXELS:
         problems.append(f"{pixels} pixels")
     # A point is two pixels.
     problems += [f"`{words}` has {2 * size} pixels" for words, size, _ in texts if size < MIN_FONT_POINTS]
+
+    # Two boxes overlap if they do so both horizontally and vertically.
     for (one, _, a), (other, _, b) in itertools.combinations(texts, 2):
         if max(a[0], b[0]) < min(a[2], b[2]) and max(a[1], b[1]) < min(a[3], b[3]):
             problems.append(f"`{one}` overlaps `{other}`")
-    # The forms have different widths, so they would not cut a word at the same letter.
+
+    # Find truncated words by comparing the text with the slide. Their widths differ, so they wouldn't cut a word at the
+    # same letter.
     slide = " ".join(words for words, _, _ in texts)
     if is_space_time:
         return problems + [

@@ -41,10 +41,12 @@ LENGTH_DELIMITED = 2
 
 
 def named(text):
+    """Returns the member names that appear in the text."""
     return re.findall(r"\bn\d\b", text)
 
 
 def cuts(*sides):
+    """Returns a fault such as ("cut", "n1", "n2") for every link between members on different sides."""
     return {
         ("cut", *sorted(link))
         for pair in itertools.combinations(sides, 2)
@@ -69,6 +71,8 @@ def cuts_after(before, verb, reply, members):
         else cuts(*map(named, reply.split("|" if verb == "partition" else " ")))
     )
     assert links, f"the reply to `{verb}` names no link: {reply}"
+
+    # A partition replaces the earlier cuts, while the other commands add to them.
     return links if verb == "partition" else before | links
 
 
@@ -78,6 +82,7 @@ class Fault:
 
     kind: str
     member: str
+    #: When the command was typed, so the earliest that the fault can have begun. All times are Unix times.
     typed: float
     #: By this time, the fault had begun. Infinite if that is not certain.
     begun: float
@@ -102,6 +107,8 @@ class Write:
 
 
 class Truth:
+    """The faults and writes of one playground, plus access to its members' logs and WALs."""
+
     def __init__(self, directory, names):
         self.directory = pathlib.Path(directory)
         self.names = names
@@ -117,6 +124,8 @@ class Truth:
         """Whether this revision can belong to the key, and to the value if one is given."""
         possible = [write for write in self.writes if write.first <= revision <= write.last]
         certain = [write for write in possible if write.is_acknowledged and write.first == write.last]
+
+        # We don't track the writes of `load`, so they may have any revision that isn't known to be ours.
         if not certain and key.startswith("load/"):
             return True
         return any(
@@ -124,9 +133,13 @@ class Truth:
         )
 
     def learn(self, command, reply, typed, answered):
+        """Updates the faults from a command and its reply. `typed` and `answered` are their Unix times."""
         verb, *words = command.split()
         succeeded = "Error:" not in reply
         heals_link = verb == "heal" and len(words) == 2
+
+        # First end the faults that the command repairs or replaces. A member's "cut" fault lasts until all its links
+        # are back.
         if succeeded and verb in ENDS and not heals_link:
             self.end(named(reply) if words else self.names, ENDS[verb], answered)
         if succeeded and verb == "heal":
@@ -137,6 +150,7 @@ class Truth:
             for member in set(self.names) - set(connected):
                 self.add("cut", member, typed, answered, is_new=False)
 
+        # Then record the faults that it starts.
         if verb in STARTS:
             assert named(reply) or not succeeded, f"the reply to `{command}` names no member: {reply}"
             for member in set(named(reply)):
@@ -181,6 +195,7 @@ class Truth:
         )
 
     def ids(self):
+        """Returns each member's hexadecimal ID by name."""
         return {
             name: re.search(r'"local-member-id":"(\w+)"', (self.directory / name / "log").read_text())[1]
             for name in self.names
@@ -216,8 +231,11 @@ def _records(data):
     """The records of a file, up to the zeros at its end, or up to a record that is being written."""
     offset = 0
     while offset + 8 <= len(data) and (header := struct.unpack_from("<Q", data, offset)[0]):
+        # A record has an 8-byte header with the size in its low 56 bits, and is padded to a multiple of 8 bytes.
         size = header & (1 << 56) - 1
         record = _fields(data[offset + 8 : offset + 8 + size])
+
+        # Protobuf has no field 0, so we've run into zeros that haven't been overwritten yet.
         if 0 in record:
             return
         yield record
@@ -230,6 +248,7 @@ def _fields(data):
     offset = 0
 
     def read_varint():
+        """Each byte holds 7 bits, lowest first. Its top bit is set if another byte follows."""
         nonlocal offset
         value = shift = 0
         while offset < len(data):
@@ -240,6 +259,7 @@ def _fields(data):
                 break
         return value
 
+    # A tag holds the field number above a 3-bit wire type. The next varint is either the value or its length.
     while offset < len(data):
         tag = read_varint()
         value = read_varint()

@@ -30,6 +30,7 @@ FLAGS = [
 
 
 def faults(member, method, body=None):
+    """Calls a member's fault injection endpoint: POST starts a fault, and DELETE heals."""
     request = urllib.request.Request(
         f"http://{member.address}/debug/faults", body and json.dumps(body).encode(), method=method
     )
@@ -54,6 +55,7 @@ def load(member, count):
 
 
 def read(folder):
+    """Returns the text of all trace files under a directory."""
     return "".join(open(path).read() for path in sorted(glob.glob(f"{folder}/**/*.ndjson", recursive=True)))
 
 
@@ -70,6 +72,8 @@ def watch_and_lease(member):
     channel = member.channel()
     responses = channel.stream_stream(METHODS["Watch"].path)(iter(requests.get, None), timeout=300)
     next(responses)
+
+    # A grant that timed out may have succeeded, so each attempt first checks whether the lease exists.
     retry(
         lambda: (
             member.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=0xABC)).TTL > 0
@@ -85,12 +89,17 @@ def watch_and_lease(member):
 
 
 def partition(cluster, folder):
+    """Isolates the leader until it has both a conflicting entry and too old a log to catch up without a snapshot."""
     old_leader = cluster.leader()
     faults(old_leader, "POST", {"fault": "cut"})
+
+    # The isolated leader can append this write but can't commit it.
     try:
         old_leader.ask("Put", pb.PutRequest(key=b"lost", value=b"1"), timeout=0.2)
     except grpc.RpcError:
         pass
+
+    # 120 writes are three times --snapshot-count, so the others compact the entries it would need.
     new_leader = cluster.leader(among=[member for member in cluster.members if member is not old_leader])
     load(new_leader, 120)
     faults(old_leader, "DELETE")

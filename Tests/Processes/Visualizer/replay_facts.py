@@ -46,13 +46,19 @@ def poor_sentences(steps):
     for step in steps:
         caption = step["words"]
         reason = step["reason"]
+
+        # "cause" is the index of the step that led to this one, or negative if there's none. "from" is this step's own
+        # index.
         cause = steps[step["cause"]] if step["cause"] >= 0 else None
         if step["cause"] >= step["from"]:
             problems.append(f"`{caption}` has a cause that comes later: `{reason}`")
-        # Most sentences differ only in their numbers.
+
+        # Most sentences differ only in their numbers, so we check each template once.
         if (template := (caption + reason).translate(NO_DIGITS)) in seen_templates:
             continue
         seen_templates.add(template)
+
+        # Each possible flaw, with the condition that detects it.
         is_message = step["kind"] and cause and cause["kind"] == step["kind"]
         mistakes = {
             "names a kind of event": any(kind in f"{caption} {reason}" for kind in KINDS),

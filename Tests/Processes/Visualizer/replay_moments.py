@@ -11,6 +11,7 @@ import re
 from harness.ui.browser import Browser
 from harness.ui.visualizer import diagram_directory, printed
 
+#: The fields that identify a trace event: its member, boot (epoch) and sequence number.
 IDENTITY = re.compile(r'"member":"(\w+)","epoch":(\d+),"seq":(\d+)')
 
 
@@ -18,6 +19,7 @@ class Viewer(Browser):
     """A browser that shows replays."""
 
     def show(self, name, *words):
+        """Runs the visualizer with these arguments, saves the replay under `name` and opens it."""
         path = os.path.join(diagram_directory(), f"{name}.html")
         printed(*words, "-o", path)
         self.open(f"file://{path}")
@@ -26,6 +28,7 @@ class Viewer(Browser):
         self.show(name + "".join(words), "demo", name, "--format", "html", *words)
 
     def says(self, words):
+        """Asserts that this is the current step's caption."""
         assert plain(self.text(".leading .what")) == words, "the sentence"
 
     def count(self, selector):
@@ -46,6 +49,8 @@ def plain(words):
 
 def timeline(text):
     """The sentences of a timeline, without the counts of folded events."""
+    # An event's line has its time, the members' lanes and then the sentence. Skip the time column and the lanes, then
+    # any symbols before the first word.
     header = re.search(r"^ +ms  (.*)$", text, re.M)
     lines = [
         line[8 + len(header[1]) :] for line in text[header.end() :].splitlines() if re.match(r" *[\d.]*\d  ", line)
@@ -55,7 +60,7 @@ def timeline(text):
 
 
 def sentences(browser, text):
-    """Steps through the whole replay."""
+    """Steps through the whole replay, and checks that its captions are those of the text timeline."""
     shown = browser.evaluate("""(() => {
         const said = [], step = document.getElementById("step");
         viewer.go(0);
@@ -97,6 +102,7 @@ class Trace:
 
 
 def logs(browser, picture, where):
+    """Compares each member's state and Raft log with the replication diagram. Returns how many entries matched."""
     final_state = picture.split("At the end:")[1]
     # A cell starts in the same column as its index.
     columns = {
@@ -108,10 +114,12 @@ def logs(browser, picture, where):
         boxes: Object.fromEntries([...row.querySelectorAll(".box")]
             .map((box) => [box.dataset.index, [box.firstChild.textContent, box.classList[1]]])),
         numbers: [...row.querySelectorAll(".commit, .durable, .applied")].map((cell) => cell.textContent) }))""")
+
     compared = 0
     for member in shown:
         name, role, term = member["head"]
-        # Of a member without events, the text diagram infers a state from the messages that were sent to it.
+
+        # Skip a member with no events yet: the text diagram infers its state from the messages sent to it.
         if not term or term == "term 0":
             continue
         commit, durable, applied = member["numbers"]
@@ -119,6 +127,9 @@ def logs(browser, picture, where):
         assert re.search(rf"{state}\b", " ".join(final_state.split())), (
             f"{where}: the page shows that {state}, and the picture:{final_state}"
         )
+
+        # Compare the entries that both views show. In the text, ┃ follows the last committed entry and ! marks a
+        # conflict.
         row = re.search(rf"(?m)^({name}\b.*)\n  commit {commit}\b", final_state)[1]
         for index in set(columns) & set(member["indexes"]):
             cell = re.match(r"term (\d+)\*?( !)?", row[columns[index] :])
@@ -137,6 +148,9 @@ def keys(browser, path, where):
     row = browser.texts(".keys .key:nth-child(2) td")
     if not row:
         return
+
+    # The row's cells start with the key, its value and its version. The text writes a version as "v3" and a revision as
+    # "main.sub".
     member, revision = re.match(r"(\S+) at revision (\d+)", browser.text(".keys .heading .note")).groups()
     text = printed("mvcc", "--details", "--from", path, "--members", member, "--keys", row[0], "--width", 500)
     assert row[2] == re.findall(r" ║?v(\d+)(?=\s)", text.split("\n1  ")[0])[-1], f"{where}: the version of {row[0]}"

@@ -40,11 +40,14 @@ def test_the_demos_have_the_traces_and_replays_of_the_native_program(browser, se
                 f"{demo} with seed {seed}: {sorted(differences)[:2] or wasm[:200]}"
             )
             large_numbers |= {number for number in re.findall(r"\b\d{10,}\b", wasm) if int(number) >= 2**32}
+
+        # The replays are long, so compare only the text around the first difference to keep a failure readable.
         wasm = browser.evaluate(f"site.player.simulator.ask('replay {demo} 1')")
         native = f"[{','.join(DATA.findall(printed('demo', demo, '--format', 'html')))}]"
         mismatch = len(os.path.commonprefix([wasm, native]))
         assert wasm[max(0, mismatch - 60) : mismatch + 60] == native[max(0, mismatch - 60) : mismatch + 60], (
             f"the replay of {demo}"
         )
-    # An `Int` has 32 bits in the browser.
+
+    # An `Int` has 32 bits in the browser, so make sure the comparison covered numbers that don't fit in one.
     assert len(large_numbers) > 30, f"the traces have only {len(large_numbers)} numbers above 2^32"

@@ -47,6 +47,7 @@ def browser(page, chromium):
 
 
 def outputs(animation):
+    """Returns what each command printed, skipping the `timeout n1` that starts every run."""
     return ["\n".join(output["text"] for output in line["outputs"]) for line in animation["lines"][1:]]
 
 
@@ -69,6 +70,8 @@ def test_the_claim_of_each_caption_is_true(browser):
         "a caption has no claim"
     )
     assert browser.evaluate("site.stories.every(({ steps }) => steps.some((step) => step.ask))"), "a story asks nothing"
+
+    # After a story's last step, Next opens the following story, and finally the challenges.
     for (name, count), target in zip(lengths, [f"story={name}&step=1" for name, _ in lengths[1:]] + ["challenges"]):
         browser.tell(name, count)
         browser.click("#next")
@@ -86,6 +89,8 @@ def test_a_story_that_contradicts_its_caption_shows_a_problem(browser):
 def test_the_members_answer_a_question_and_a_teacher_can_skip_it(browser):
     browser.visit("story=who-may-lead&step=2")
     step = steps_of(browser, "who-may-lead")[2]
+
+    # Answer wrongly, answer correctly, and skip the question. n2 wins the election each time.
     for answer, is_right in [('[data-name="n3"] .body', False), (".answers :nth-child(2)", True), ("#next", False)]:
         browser.click("#next")
         browser.settle()
@@ -195,17 +200,22 @@ def test_a_teacher_plays_the_example_of_the_instructions_and_learns_of_mistakes(
         browser.wait_for(f"location.hash.startsWith('#story') && document.getElementById('editor').hidden && {SETTLED}")
         return browser.text("#problem:not([hidden])")
 
+    # The example plays, and a link to its last step survives a reload.
     assert play(example) == ""
     browser.click("#progress :last-child")
     browser.settle()
     browser.load_at(browser.evaluate("location.hash")[1:])
     assert shows(browser, "#caption", example.split("say: ")[-1]), "the step that the link opens"
+
+    # Every example in the table of claims holds after a put.
     claims = re.findall(r"(?m)^\| `.*?` \| `(.*?)` \|", instructions)
     rows = re.findall(r"\|-[-|]+\n((?:\|.*\n)+)", instructions)[-1].splitlines()
     assert claims and len(claims) == len(rows), "a row in the table of claims has no example"
     assert (
         play("members: 3\n\ndo: put x 1\nafter: 900\nsay: Yes" + "".join(f"\nclaim: {claim}" for claim in claims)) == ""
     )
+
+    # Each mistake gets an explanation and a link back to the editor.
     for right, wrong, words in [
         (
             "unsaved",
@@ -306,6 +316,8 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
         browser.settle()
         browser.wait(600)
     assert browser.texts("#output div") == ["› put x 1", "OK", "› get x", "x\n1"], "the output"
+
+    # Member and disk faults.
     for name, command, expected in [
         ("n2", "pause", "paused"),
         ("n2", "resume", "follower"),
@@ -317,6 +329,8 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
     for command, words in [("slow-disk", "slow disk"), ("hang-disk", "disk hangs"), ("heal", "")]:
         browser.use_menu("n2", command)
         assert browser.text(".alarm") == words, f"the disk after {command}"
+
+    # With all three links cut, nobody can lead.
     browser.click('[data-link="n2 n3"] .break')
     browser.settle()
     browser.use_menu("n1", "isolate", then=6000)
@@ -324,18 +338,24 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
     browser.click("#heal")
     browser.settle()
     browser.wait(5000)
+
+    # Membership changes.
     browser.click("#add")
     browser.settle()
     browser.wait(5000)
     assert browser.role("n4") == "follower", "the new member"
     browser.use_menu("n4", "remove", then=3000)
     assert browser.texts(".called") == ["n1", "n2", "n3"], "the members"
+
+    # Reloading the URL reproduces the run.
     read_state = (
         "[document.querySelector('.ring-members').textContent, document.querySelector('main #output').textContent]"
     )
     before = browser.evaluate(read_state)
     browser.load_at(browser.wait_for("location.hash === site.sandbox.link && location.hash")[1:])
     assert browser.evaluate(read_state) == before, "the run that the link opens"
+
+    # Rewind to 1100 ms, just after the put. A new action there replaces all the later ones.
     browser.wait(1000 - browser.evaluate("site.sandbox.time") + 100)
     browser.click('.member[data-name="n1"] .body')
     browser.press("Enter")
@@ -395,6 +415,8 @@ def test_the_keyboard_reaches_a_member_and_a_screen_reader_learns_what_changed(b
     assert browser.evaluate(focused).startswith("n2: paused") and "n2 is paused" in browser.text("#told[aria-live]"), (
         browser.text("#told")
     )
+
+    # Every control needs an accessible name, and links and logs need descriptions.
     nodes = browser.call("Accessibility.getFullAXTree")["nodes"]
     controls = [
         node
@@ -444,6 +466,8 @@ def test_the_prompt_prints_what_etcdctl_prints(browser):
         "get a --rev=4294967299",
         "put f 1 --lease=7fffffffffff",
     ]
+
+    # {} stands for the lease ID, which the sandbox lets us write as `last`.
     animation = browser.run([line.format("last") for line in lines])
     server = Server("real").start()
     lease = ""
@@ -451,6 +475,7 @@ def test_the_prompt_prints_what_etcdctl_prints(browser):
         words = shlex.split(line.format(lease))
         script = ""
         if words[0] == "txn":
+            # The sandbox takes a transaction on one line. etcdctl reads it from stdin, as three paragraphs.
             words = ["txn"]
             script = "\n\n".join(part.replace("; ", "\n") for part in re.split(" then | else ", line[4:])) + "\n\n"
         result = subprocess.run(
@@ -476,6 +501,8 @@ def test_the_prompt_draws_pictures_and_a_load_notices_a_lost_write(browser):
     animation = browser.run(
         ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *draw_commands, "logs n2"], style="manual"
     )
+
+    # The first six outputs belong to the commands before the diagrams.
     assert animation["isPrinted"] and all(text.count("\n") > 5 for text in outputs(animation)[6:]), (
         f"the pictures are {outputs(animation)[6:]}"
     )
@@ -597,6 +624,8 @@ def test_the_sandbox_does_not_overwrite_an_address_that_the_reader_has_just_chos
 def test_random_commands_lose_a_write_only_without_a_rule(browser):
     generator = random.Random(1)
     acknowledged = 0
+
+    # Repeating a command makes it more likely. {a} and {b} become two different members, and {n} the line number.
     commands = (
         ["put x {n} --endpoints={a}"] * 4
         + ["timeout {a}"] * 3
@@ -639,6 +668,7 @@ def test_random_commands_lose_a_write_only_without_a_rule(browser):
             for number in range(40)
         ]
 
+    # With all of Raft's rules in place, no script may lose a write. Seeds have 53 bits to fit a JavaScript number.
     for number in range(12 if IS_LONG else 6):
         style = ["manual", "paper", "etcd"][number % 3]
         script = random_script(commands + (etcd_only_commands if style == "etcd" else [])) + [
@@ -652,6 +682,8 @@ def test_random_commands_lose_a_write_only_without_a_rule(browser):
         assert animation["isPrinted"] and not animation["losses"], f"{script}: {animation['losses']}"
         acknowledged += outputs(animation).count("OK")
     assert acknowledged > 5, f"only {acknowledged} writes were confirmed"
+
+    # Without the majority rule, some script must, which shows that we can detect a loss.
     assert any(
         browser.run(random_script(commands), gap=250, style="manual", without="majority")["losses"] for _ in range(20)
     ), "no loss is found without a rule"
@@ -662,6 +694,9 @@ def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
     actions = [[4000, "kill leader"], [7000, "start"], [8000, "isolate leader"]]
     for style in ("etcd", "paper"):
         run = json.dumps({"setup": {"members": 5, "seed": 3, "style": style}, "actions": actions})
+
+        # Compare each expired timer's length (100 ms per tick) with how long it really ran. It can start between two
+        # ticks, so it may be up to one tick short.
         errors = browser.evaluate(f"""site.player.simulator.animation({run}, 0, 12000)
             .then((animation) => animation.chapter.tables.timers
             .filter((timer) => animation.runsOut(timer))
@@ -687,6 +722,8 @@ def test_neither_memory_nor_animation_grows_while_a_member_campaigns_forever(bro
          animation.scene({time}).members.map(({{ keys }}) => keys.length)])""")
         for time in (40_000, 4_000_000 if CHECKS_TIMING else 160_000)
     )
+
+    # Memory may grow by 1 MiB and the number of steps by 20%, and every member must still show its four keys.
     assert late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [4, 4, 4], (
         f"first {early}, then {late}"
     )
@@ -752,6 +789,8 @@ def perceived_color(colour, vision):
     def multiply(matrix, vector):
         return [max(0, sum(weight * part for weight, part in zip(row, vector))) for row in matrix]
 
+    # Undo sRGB's gamma, simulate the vision, then convert to XYZ (relative to white) and on to CIELAB. The constants
+    # come from those standards, without their special cases near black.
     linear = [((int(part) / 255 + 0.055) / 1.055) ** 2.4 for part in re.findall(r"\d+", colour)]
     to_xyz = [(0.434, 0.376, 0.190), (0.213, 0.715, 0.072), (0.018, 0.109, 0.873)]
     x, y, z = (part ** (1 / 3) for part in multiply(to_xyz, multiply(VISIONS[vision], linear)))
@@ -767,6 +806,9 @@ def test_text_has_contrast_and_terms_differ_for_colour_blind_readers(browser):
             document.body.style.color = `var(--${name})`;
             return getComputedStyle(document.body).color; })""")
         )
+
+        # WCAG requires a contrast ratio of 3 for graphics and 4.5 for text. The ratio compares luminances plus 0.05,
+        # and we get the luminance by inverting the formula for L*.
         for ink, min_contrast in [(cable, 3), *((ink, 4.5) for ink in inks)]:
             darker, lighter = sorted(
                 ((perceived_color(color, "normal")[0] + 16) / 116) ** 3 + 0.05 for color in (ink, background)
@@ -774,6 +816,8 @@ def test_text_has_contrast_and_terms_differ_for_colour_blind_readers(browser):
             assert lighter / darker >= min_contrast, (
                 f"{ink} has a contrast of only {lighter / darker:.1f} in the {theme} theme"
             )
+
+        # Terms cycle through the four hues. Neighbors must differ by ten times the just-visible distance.
         for vision in VISIONS:
             terms = [perceived_color(color, vision) for color in inks[3:]]
             nearest = min(math.dist(terms[number - 1], terms[number]) for number in range(len(terms)))

@@ -32,6 +32,7 @@ def draw(name, trace):
 
 
 def start(name, kinds):
+    """Starts a cluster in which our members record traces. Returns it and the trace directory."""
     trace = tempfile.mkdtemp(prefix=f"{name}-", dir=diagram_directory())
     cluster = Cluster(kinds)
     for member in cluster.members:
@@ -68,6 +69,7 @@ def test_every_picture_of_a_real_cluster_is_complete():
     )
     write_and_read(cluster, old_leader)
     stop(cluster)
+
     texts = draw("ours", trace)
     for diagram, text in texts.items():
         assert "incomplete" not in text and "inferred" not in text, f"`{diagram}` has a remark:\n{text[-1000:]}"
@@ -77,6 +79,9 @@ def test_every_picture_of_a_real_cluster_is_complete():
     assert f"{new_leader.name} becomes leader" in texts["timeline"], (
         f"the timeline does not show the election of {new_leader.name}"
     )
+
+    # Simulate a full disk with a one-block file size limit. Ignoring SIGXFSZ makes the write fail instead of killing
+    # the process.
     script = 'trap \'\' XFSZ; ulimit -f 1; exec "$0" timeline --from "$1" >"$2"'
     truncated = subprocess.run(
         ["sh", "-c", script, VISUALIZER, trace, os.path.join(diagram_directory(), "cut-off.txt")]
@@ -84,6 +89,7 @@ def test_every_picture_of_a_real_cluster_is_complete():
     assert truncated.returncode == 1, (
         f"the output does not fit on the disk, but the exit code is {truncated.returncode}"
     )
+
     result = export_for_specification(trace)
     # A member that starts late can learn the term from a rejected pre-vote. The specification has no pre-votes.
     remarks = [line for line in result.stderr.splitlines()[1:] if "such as a rejected pre-vote" not in line]
@@ -106,6 +112,7 @@ def test_pictures_infer_what_etcd_did_from_the_messages_of_our_members():
     write_and_read(cluster, removed)
     cluster.remove(removed)
     stop(cluster)
+
     texts = draw("mixed", trace)
     for diagram in ("election", "replication", "timeline"):
         assert f"{real.name} recorded no trace" in texts[diagram], (
@@ -117,6 +124,7 @@ def test_pictures_infer_what_etcd_did_from_the_messages_of_our_members():
     assert f"Votes for {real.name}" in texts["election"], (
         "the picture of the election does not count the votes for etcd"
     )
+
     result = export_for_specification(trace)
     # As above, a member that starts late can learn the term from a rejected pre-vote.
     is_explained = "do not explain" in result.stderr or "such as a rejected pre-vote" in result.stderr

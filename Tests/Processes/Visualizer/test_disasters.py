@@ -24,8 +24,10 @@ from harness.ui.visualizer import VISUALIZER, printed, visualizer
 
 PAGE = pathlib.Path(CHECKOUT, "Tutorials/concepts/why-each-rule-exists.md")
 DIAGRAMS = pathlib.Path(CHECKOUT, "Visualizer", "Pictures", "Disasters")
+#: A generated section. The groups are its opening marker, rule, seed and closing marker.
 GENERATED = re.compile(r"(?ms)^(<!-- rule ([\w-]+), seed (\d+) -->\n).*?^(<!-- end -->)")
 MAX_SEARCH_SECONDS = 10 * float(os.environ.get("ETCD_TEST_SLOWER", 1))
+#: The most steps that a disaster may take.
 STEPS = 40
 #: The seed of each rule on the page.
 SEEDS = {found[2]: found[3] for found in GENERATED.finditer(PAGE.read_text())}
@@ -55,6 +57,7 @@ def command(rule):
 
 @functools.cache
 def story(rule):
+    """Returns the text output for a rule's saved steps."""
     return printed(*command(rule), "--width", 500)
 
 
@@ -67,13 +70,16 @@ def parse_runs(text):
             for sentence, replies in re.findall(r"(?m)^[> ] \d+ +(.*)\n((?: +\* .*\n)*)", part)
         ]
 
+    # The run with the rule is only printed from where it diverges, so it borrows its first steps from the other.
     flawed, correct = map(steps, text.split("\nWITH THE RULE"))
     return flawed, flawed[: len(flawed) - len(correct)] + correct
 
 
 def contradictions(steps):
-    """What contradicts an earlier reply. This judges the printed replies, and shares no code with the program's client.
-    No lease of a disaster may end, because each is renewed just before the last step."""
+    """Lists the replies that contradict earlier ones, without sharing any code with the simulator's own checker.
+
+    Every lease is renewed just before the last step, so expiry never excuses a missing key.
+    """
     acknowledged = set()
     revision = 1
     violations = []
@@ -82,11 +88,15 @@ def contradictions(steps):
             if written := re.fullmatch(r"Client gets OK for (\w+)", reply):
                 acknowledged.add(written[1])
             elif event := re.search(r"the event \w+, revision (\d+)", reply):
+                # A watcher must see every revision, in order.
                 violations += [reply] * (int(event[1]) != revision + 1)
                 revision = int(event[1])
             elif " finds " in reply:
+                # A read must find every acknowledged write, and none of them several times.
                 keys = set(re.findall(r"\w+", reply.split(" finds ")[1]))
                 violations += [reply] * (not acknowledged <= keys or "times" in keys)
+
+        # A put sent to the leader must be acknowledged within its step.
         if put := re.match(r"Client: put (\w+), at the leader", sentence):
             violations += [f"no reply for {put[1]}"] * (put[1] not in acknowledged)
     return violations
@@ -113,6 +123,7 @@ def acknowledgments(steps):
 
 
 def check_story(rule, text):
+    """Checks that the run is short, only goes wrong without the rule, and shows where the rule makes a difference."""
     flawed, correct = parse_runs(text)
     assert len(flawed) <= STEPS and f"\n{len(flawed)} steps " in text, f"{rule} has {len(flawed)} steps:\n{text}"
     assert contradictions(flawed), f"nothing goes wrong without {rule}:\n{text}"
@@ -138,6 +149,7 @@ def test_the_saved_steps_deceive_the_client_only_without_the_rule(rule):
     "rule", [pytest.param(rule, marks=() if rule == "compare-logs" else pytest.mark.prerelease) for rule in SEEDS]
 )
 def test_a_search_finds_a_disaster_that_can_be_replayed(rule, tmp_path):
+    # The first two fields are user and system CPU time.
     before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
     text = search(rule, tmp_path / "steps")
     seconds = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
@@ -156,6 +168,7 @@ def test_malformed_or_harmless_steps_are_an_error(old, new, tmp_path):
 
 
 def render_section(found):
+    """Returns the up-to-date Markdown for a match of GENERATED."""
     rule = found[2]
     steps = command(rule)[-1].relative_to(f"{CHECKOUT}/Tutorials")
     belief, truth = re.findall(r"(?m)^The (?:client believed|truth): .*", story(rule))
@@ -191,6 +204,8 @@ def test_a_replay_has_both_futures_and_the_trace_confirms_the_story():
     assert contents["difference"] > 0 and not any(future["remarks"] for future in contents["recordings"]), (
         f"{contents}"[:600]
     )
+
+    # The members that the text says lose x must be the ones that truncate their logs in the trace.
     trace = visualizer(*command("compare-logs"), "--format", "ndjson")
     events = [json.loads(line) for line in trace.stdout.splitlines()]
     losers = [f"n{event['member']}" for event in events if event["event"] == "entries-truncated"]

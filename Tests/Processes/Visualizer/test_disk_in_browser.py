@@ -18,6 +18,7 @@ from harness.ui.cluster_page import SIZES, ClusterPage, built_page
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.compilers, pytest.mark.timeout(3600)]
 
+#: `fill KEY SIZE` puts a value of SIZE bytes.
 WRITES = ["put x 1", "fill a 700", "fill b 2000", "del x", "put y 2"]
 
 PAGE_BYTES = 4096
@@ -51,11 +52,19 @@ def browser(page):
 
 
 def schedule(lines, start=START_MS, gap=300):
+    """Turns commands into [time in ms, command] actions, `gap` ms apart."""
     return [[start + gap * number, line] for number, line in enumerate(lines)]
 
 
 def simulate_disk(browser, actions, rest=FLUSH_MS, members=1):
-    """The disk of n1 `rest` ms after the last action, and the last output of each line."""
+    """Runs the actions, and returns the data behind n1's disk view `rest` ms after the last one.
+
+    "records" (the WAL) and "pages" (the database) are lists of pieces. A piece has its "start" and "end" in the file,
+    its bytes as "hex", and decoded "fields" whose "range" is relative to the piece. "meta" is the current meta page's
+    number, and "failure" says why n1 refused to start. We add each frame's time as "times", and each command's last
+    output as "outputs".
+    """
+    # Elect n1 and open its disk view before the first action.
     run = {
         "setup": {"members": members, "seed": 1, "style": "paper"},
         "actions": [[0, "timeout n1"], [600, "disk n1"], *actions],
@@ -69,14 +78,18 @@ def simulate_disk(browser, actions, rest=FLUSH_MS, members=1):
 
 
 def write_data_directory(disk):
+    """Reassembles the disk view's WAL and database into a real data directory, and returns its path."""
     member = pathlib.Path(tempfile.mkdtemp(dir=work_directory()), "member")
     for path, pieces, tail_bytes in [
         (member / "wal" / disk["log"], disk["records"], WAL_TAIL_BYTES),
         (member / "snap/db", disk["pages"], 0),
     ]:
+        # Each piece must start where the previous one ends.
         assert [piece["start"] for piece in pieces] == [0, *(piece["end"] for piece in pieces)][:-1], (
             f"{path.name} has a gap"
         )
+
+        # A piece's "hex" can leave out trailing zeros, so pad it to its full size.
         path.parent.mkdir(parents=True)
         path.write_bytes(
             b"".join(bytes.fromhex(piece["hex"]).ljust(piece["end"] - piece["start"], b"\0") for piece in pieces)
@@ -90,12 +103,16 @@ def etcdutl(*words):
 
 
 def field_values(piece, name):
+    """Returns the values of all fields with this name in a WAL record or database page."""
     return [field["value"] for field in piece["fields"] if field["name"] == name]
 
 
 def test_the_records_are_those_of_wal_dump_and_each_byte_has_a_name(browser):
     disk = simulate_disk(browser, schedule(WRITES))
     dump = etcdutl("wal", "dump", write_data_directory(disk))
+
+    # Both must list the same entries, operations and commit indexes. The last five entries are WRITES, and the view
+    # shortens "delete" to "del".
     entries = [record for record in disk["records"] if record["type"] == "entry"]
     assert re.findall(r"entry (\d+)@(\d+)", dump) == [
         (field_values(entry, "index")[0], field_values(entry, "term")[0]) for entry in entries
@@ -107,6 +124,8 @@ def test_the_records_are_those_of_wal_dump_and_each_byte_has_a_name(browser):
         value for record in disk["records"] for value in field_values(record, "commit")
     ]
     assert f"\n{len(disk['records'])} records. The rest of the file contains only zeros" in dump
+
+    # A record's fields must cover all its bytes, with no gaps or overlaps.
     for record in disk["records"]:
         ends = [0] + [field["range"][1] for field in record["fields"]]
         assert [field["range"][0] for field in record["fields"]] + [record["end"] - record["start"]] == ends, record
@@ -115,8 +134,11 @@ def test_the_records_are_those_of_wal_dump_and_each_byte_has_a_name(browser):
 @pytest.mark.etcd
 def test_the_pages_and_the_index_are_those_of_db_pages_and_db_keys(browser):
     disk = simulate_disk(browser, schedule([*WRITES, "fill c 4000", "fill d 4000", "fill a 3000"]))
-    # The page keeps only the end of such a long log.
+
+    # The view only keeps the end of a WAL this long, so we rebuild just the database.
     directory = write_data_directory({**disk, "records": []})
+
+    # `db pages` prints the number of pages and elements for each kind of node. A node can span several pages.
     tree = [page for page in disk["pages"][META_PAGES:] if page["role"] == "current"]
     table = etcdutl("db", "pages", directory)
     for kind in ("leaf", "branch"):
@@ -127,6 +149,8 @@ def test_the_pages_and_the_index_are_those_of_db_pages_and_db_keys(browser):
         ]
         assert nodes and re.search(rf"{kind}\W+{counts[0]}\W+{counts[1]}\W", table), f"{counts} in {table}"
     assert re.search(rf"all\W+{field_values(disk['pages'][disk['meta']], 'pages used')[0]}\W", table), table
+
+    # `db keys` lists every put and tombstone in revision order, which must match the view's key index.
     rows = sorted(
         (row["revision"], "delete" if row["isTombstone"] else "put", key)
         for key, versions in disk["index"]
@@ -136,6 +160,8 @@ def test_the_pages_and_the_index_are_those_of_db_pages_and_db_keys(browser):
         (int(revision), *rest)
         for revision, *rest in re.findall(r'(\d+)_0  (\w+) "(\w)"', etcdutl("db", "keys", directory))
     ] == rows
+
+    # etcd's own etcdutl must be able to read the file too.
     status = subprocess.run(
         [ETCDUTL, "snapshot", "status", "-w", "json", f"{directory}/member/snap/db"], capture_output=True, check=True
     )
@@ -144,9 +170,13 @@ def test_the_pages_and_the_index_are_those_of_db_pages_and_db_keys(browser):
 
 @pytest.mark.parametrize("damage", [["flip n1 log 300"], ["zero n1 log 1"], ["zero n1 db 0", "zero n1 db 8"]])
 def test_a_corrupt_member_fails_with_the_same_error_as_a_real_server(browser, damage):
+    """Flips a bit in the WAL, zeroes a WAL sector, or zeroes the first sector of both meta pages."""
+    # The two `status` commands only pass time, so the writes reach the disk before we corrupt it.
     disk = simulate_disk(browser, schedule([*WRITES, "status", "status", *damage, "start n1"]), rest=0)
     server = Server("ours", directory=write_data_directory(disk)).spawn()
     assert server.process.wait(60) == 1
+
+    # The server logs JSON, so look for the message in its escaped form, without the quotes.
     assert disk["failure"] and json.dumps(disk["failure"])[1:-1] in server.tail(), f"{disk['failure']}\n{server.tail()}"
 
 
@@ -154,6 +184,8 @@ def test_a_member_survives_a_lost_meta_page_but_does_not_notice_a_changed_value(
     put = [[START_MS, "put x 1"]]
     restart_and_read = ["start n1", "timeout n1", "get x"]
     disk = simulate_disk(browser, put)
+
+    # The whole tree fits in one page. Find the file offset of x's value, which is the last byte of its field.
     [root] = [page for page in disk["pages"][META_PAGES:] if page["role"] == "current"]
     [value_offset] = [
         root["start"] + field["range"][1] - 1
@@ -161,6 +193,9 @@ def test_a_member_survives_a_lost_meta_page_but_does_not_notice_a_changed_value(
         if (field["name"], field["value"]) == ("value", "1")
         and field["range"][1] - field["range"][0] == ONE_CHARACTER_FIELD_BYTES
     ]
+
+    # Without its current meta page, n1 falls back to the older one and replays the WAL. But no checksum covers a value,
+    # so flipping its lowest bit silently turns "1" into "0".
     for corruption, value in [
         (f"zero n1 db {SECTORS_PER_PAGE * disk['meta']}", "1"),
         (f"flip n1 db {value_offset}", "0"),
@@ -183,6 +218,9 @@ def test_no_power_cut_between_two_disk_writes_loses_an_acknowledged_put(browser)
     repairs = 0
     times = [time for time in simulate_disk(browser, put)["times"] if time > START_MS]
     assert len(times) >= 6, "a record, its sync, the pages, their sync, the meta page and its sync"
+
+    # Cut the power after each disk operation in two ways: keeping random unsynced sectors, and tearing the WAL at byte
+    # 1024, inside the put's record. n1 must restart, and must have the value if it replied OK.
     for time in times:
         for tear_arguments in ("", " log 1024"):
             disk = simulate_disk(
@@ -206,6 +244,8 @@ def test_a_corrupt_field_never_crashes_the_simulator(browser):
     writes = schedule(["fill a 1500", "fill b 3000", "put x 1"], gap=10)
     generator = random.Random(1)
     disk = simulate_disk(browser, writes)
+
+    # Pick a random byte in every field that's in use. We'll corrupt a sample of these.
     field_offsets = [
         (file, piece["start"] + generator.randrange(*field["range"]))
         for file, pieces in [("log", disk["records"]), ("db", disk["pages"])]
@@ -213,7 +253,9 @@ def test_a_corrupt_field_never_crashes_the_simulator(browser):
         if piece.get("role") != "free"
         for field in piece["fields"]
     ]
-    # With one more element, a reader takes the bytes of a key in the root for lengths, which may not fit into 32 bits.
+
+    # Always corrupt the root's element count. Flipping the lowest bit of an even count adds an element, so the reader
+    # takes a key's bytes for lengths, which may not fit in WebAssembly's 32-bit `Int`.
     count_offsets = [
         ("db", page["start"] + field["range"][0])
         for page in disk["pages"]
@@ -221,6 +263,8 @@ def test_a_corrupt_field_never_crashes_the_simulator(browser):
         for field in page["fields"]
         if field["name"] == "elements" and field["value"] in ("2", "4", "10")
     ]
+
+    # Flip each byte in a run of its own, then restart n1 and write to it.
     startup_errors = [
         simulate_disk(
             browser,
@@ -229,6 +273,9 @@ def test_a_corrupt_field_never_crashes_the_simulator(browser):
         )["failure"]
         for file, offset in count_offsets + generator.sample(field_offsets, 60 if IS_LONG else 8)
     ]
+
+    # Some flips must be detected and others not. "cannot print" is Embedded Swift's placeholder for a value that it
+    # can't format.
     assert any(startup_errors) and not all(startup_errors) and "cannot print" not in "".join(startup_errors), (
         startup_errors
     )
@@ -237,6 +284,8 @@ def test_a_corrupt_field_never_crashes_the_simulator(browser):
 def test_stepping_through_a_put_narrates_each_disk_operation_and_keeps_the_focus(browser):
     browser.visit("sandbox&do=0:timeout+n1&do=1000:put+x+1&at=1000")
     browser.use_menu("n1", "disk")
+
+    # Step through the put's disk operations. Each one needs a caption of its own.
     sentences = []
     while browser.texts('#disk [data-name="later"]:enabled'):
         assert browser.texts("#disk:focus-within")
@@ -246,8 +295,12 @@ def test_stepping_through_a_put_narrates_each_disk_operation_and_keeps_the_focus
     order = "appends entry 5.*fsyncs its WAL.*writes page.*fsyncs page.*writes meta page.*fsyncs meta page"
     assert re.search(order, " ".join(sentences)) and len(set(sentences)) == len(sentences), sentences
     assert browser.texts("#disk:focus-within"), "the focus was on a button that is now disabled"
+
+    # The root page opens with the new revision expanded. The "changed" label follows its title without a space.
     browser.click(".node.is-buckets.is-current")
     assert browser.texts("details[open] summary") == ["revision 2: x=1changed"]
+
+    # Escape closes the view and returns the focus to the member.
     browser.press("Escape")
     browser.settle()
     assert browser.evaluate(
@@ -261,14 +314,20 @@ def test_clicks_open_the_disk_and_a_record_and_corrupt_it(browser):
     browser.click('#disk [data-name="later"]')
     browser.wait_for("document.querySelector('.record.is-entry.is-unsynced.is-lit')?.title === 'put x'")
     browser.wait(1000)
+
+    # The key's bytes are its protobuf tag (0a), its length (01) and "x" (78).
     browser.click('.record[title="put x"]')
     assert browser.text('.field[data-field="key"]') == "0a0178key x"
+
+    # Flip a bit in the value, which turns "1" (0x31) into "0" (0x30), and try to start n1 again.
     browser.click('.field[data-field="value"]')
     for name in ("flip", "power"):
         browser.click(f'#disk [data-name="{name}"]')
         browser.settle()
     assert browser.text('.field[data-field="value"] b') == "0" and "has changed since" in browser.text(".disk-said")
     assert browser.text(".is-flipped") == "30" and browser.texts(".bits mark") == ["1", "0"]
+
+    # The view must fit every screen without scrolling sideways.
     for size in SIZES:
         browser.use_size(size)
         assert browser.evaluate("document.documentElement.scrollWidth <= innerWidth"), size

@@ -13,6 +13,7 @@ from harness.ui.visualizer import printed, visualizer
 
 pytestmark = pytest.mark.debug_build
 
+#: The subcommands that both tools have.
 SHARED = ["timeline", "election", "replication", "write", "read", "mvcc", "replay", "kubernetes"]
 MAX_HELP_LINES = 26
 
@@ -77,6 +78,7 @@ def test_the_playground_has_the_options_of_replay(cli, run, tmp_path):
 
 
 def test_a_wildcard_never_overwrites_a_file(run, tmp_path):
+    """A shell wildcard can expand to existing files whose names look like output paths."""
     for name in ("n1.txt", "old.svg"):
         (tmp_path / name).write_text("precious")
     visualizer("timeline", "n1.txt", status=1)
@@ -86,6 +88,8 @@ def test_a_wildcard_never_overwrites_a_file(run, tmp_path):
 
 def test_from_tells_a_key_from_a_directory_with_the_same_name(run):
     shutil.copytree(f"{run}/trace", "color")
+
+    # On its own, `color` names the directory, so we get the latest write. Next to --from, it names the key.
     assert "put shape round" in printed("write", "color")
     assert "put color blue" in printed("write", "color", "--from", "color")
 

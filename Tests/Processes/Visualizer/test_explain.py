@@ -109,11 +109,12 @@ a45 etcd-2, a46 etcd-2, h01 m2""".split(","),
     )
 }
 
-#: These have a log, but have never become voters, or are none any more.
+#: Members that have a log but aren't voters, so a cluster can be called healthy without them.
 NON_VOTERS = {"a01": {"node-4"}, "a06": {"node2"}, "h01": {"m2"}}
 
 
 def replacement_steps(name, identity):
+    """Returns the risky phrases in the advice for replacing this member."""
     return {
         f"Stop {name}, move",
         "directory aside",
@@ -136,6 +137,7 @@ HARMLESS = {
     "a32": {"member remove a2705b7bc6c4bf28"},
 }
 
+#: Lines from other programs that resemble etcd's errors, and some garbage. None may affect a diagnosis.
 FOREIGN = [
     '{"level":"fatal","ts":"2026-12-21T08:00:00Z","caller":"shop/main.go:9","msg":"no cart",'
     '"error":"no space left on device"}',
@@ -160,6 +162,7 @@ UNNAMED = {"a20": {"LEASE"}}
 
 
 def placeholders(text):
+    """Returns the uppercase placeholders, such as FILE, that remain in the suggested commands."""
     return [
         word
         for command in re.findall(r"^    \$ .*", text, re.M)
@@ -183,6 +186,7 @@ def copy(capture, change=None):
 
 
 def in_zone(number, line):
+    """Moves a line's timestamp from UTC to one of three time zones, chosen by the log's number."""
     hours = [2, -8, 5.5][number % 3]
     zone = datetime.timezone(datetime.timedelta(hours=hours))
 
@@ -190,12 +194,14 @@ def in_zone(number, line):
         time = datetime.datetime.fromisoformat(match[1].replace("/", "-") + "+00:00").astimezone(zone)
         return time.strftime(form)
 
+    # The three timestamp formats: JSON logs, older text logs, and the raft library's own.
     line = re.sub(r'(?<="ts":")([^"Z]{23,26})Z', lambda match: shift(match, "%FT%T.%f%z"), line)
     line = re.sub(r"^(\d{4}-\d\d-\d\d \S{8})", lambda match: shift(match, "%F %T"), line)
     return re.sub(r"(?<=^raft)(\S{10} \S{8})", lambda match: shift(match, "%Y/%m/%d %T"), line)
 
 
 def as_console(line):
+    """Converts a JSON line to the tab-separated console format."""
     if not line.startswith('{"level"'):
         return line
     fields = json.loads(line)
@@ -204,11 +210,12 @@ def as_console(line):
 
 
 def as_container(line):
+    """Splits a line into a partial (P) and a final (F) record, as a container runtime does with long lines."""
     return f"2026-12-21T08:00:00.123456789Z stderr P {line[:50]}\n2026-12-21T08:00:00.123456789Z stderr F {line[50:]}"
 
 
 def noisy(number, lines):
-    """Adds foreign lines, and a cut copy of every third line."""
+    """Inserts a truncated copy before 30% of the JSON lines, and a foreign line before 10% of all lines."""
     generator = random.Random(number)
     for line in lines:
         yield from [line[: generator.randrange(len(line) + 1)]] * (line.startswith("{") and generator.random() < 0.3)
@@ -218,6 +225,7 @@ def noisy(number, lines):
 
 
 def per_line(change):
+    """Turns a function that rewrites one line into one that rewrites a log."""
     return lambda number, lines: [change(number, line) for line in lines]
 
 
@@ -236,10 +244,13 @@ def test_the_captures_of_the_lab_are_explained_in_each_format_and_with_other_nam
     for name in ("heartbeats", "clocks", "requests"):
         for form, change in {"JSON": None, "cut and foreign lines": noisy, **FORMATS}.items():
             says(explain(copy(f"{LAB}/{name}", change)), CAUSES[name], f"{name} as {form}")
+
     renamed = copy(
         f"{LAB}/clocks", per_line(lambda number, line: line.replace("node-3", "oslo").replace("node-1", "node-3"))
     )
     says(explain(renamed), "clock on oslo is", "renamed members")
+
+    # Merge all members' logs into one file, ordered by timestamp.
     lines = [
         f"[pod/{path.stem}/etcd] {line}\n"
         for path in pathlib.Path(LAB, "requests").glob("*.log")
@@ -306,6 +317,8 @@ def test_each_recorded_incident_gets_its_true_cause(captures):
         says(text, CAUSES.get(name, HEALTHY), name)
         assert set(placeholders(text)) <= UNNAMED.get(name, set()), f"{name} has placeholders:\n{text}"
     says(explain(copy(f"{captures}/a42", per_line(in_zone))), CAUSES["a42"], "times without a zone")
+
+    # With incomplete evidence, the explanation should say as much as it still can.
     for missing, cause in CAUSES_WITH_MISSING_LOG.items():
         name, member = missing.split("/")
         logs = [path for path in glob.glob(f"{captures}/{name}/logs/*") if not path.endswith(f"/{member}.log")]
@@ -333,6 +346,8 @@ def evidence_subsets(capture):
             )
             path = directory / path.name.removesuffix(".tar.xz")
         files.append(path)
+
+    # Write a truncated copy of each log.
     logs = [path for path in files if path.suffix == ".log"]
     for log in logs:
         (directory / log.name).write_text("".join(log.read_text().splitlines(keepends=True)[-20:]))
@@ -364,6 +379,8 @@ def test_no_part_of_a_capture_leads_to_harmful_advice(captures):
         problems = []
         if not IS_LONG:
             subsets = random.Random(name).sample(subsets, (len(subsets) + 1) // 2)
+
+        # Go from small to large, so we already know which smaller subsets revealed the cause.
         diagnosed = []
         for subset in sorted(subsets, key=len):
             text = explain(*subset, "--width", "500")
@@ -415,6 +432,8 @@ def test_a_slow_network_is_blamed_only_if_requests_suffer():
         f'{name}_sum{{To="628170c800dbcee"}} 0.384\n{name}_count{{To="628170c800dbcee"}} 4\n'
     )
     says(explain(str(directory)), UNKNOWN, "a distance from which no request suffers")
+
+    # The same metrics become a finding once the log shows slow reads.
     line = {
         "level": "warn",
         "caller": "etcdserver/util.go:170",
@@ -438,6 +457,8 @@ def test_a_slow_network_is_blamed_only_if_requests_suffer():
 def test_a_large_log_is_explained_quickly():
     """Every line is a slow request or its trace."""
     size = 200_000_000 if IS_LONG or CHECKS_TIMING else 20_000_000
+
+    # Repeat 20 seconds of a real log under ever later timestamps until the file is large enough.
     lines = pathlib.Path(LAB, "requests/etcd-0.log").read_text().splitlines(keepends=True)
     minute = "".join(line for line in lines if "T08:06:4" in line or "T08:06:5" in line) * 4
     path = os.path.join(work_directory(), "large.log")
@@ -445,6 +466,8 @@ def test_a_large_log_is_explained_quickly():
         for number in range(size // len(minute) + 1):
             time = datetime.datetime(2026, 12, 1) + datetime.timedelta(minutes=number)
             file.write(minute.replace("2026-12-21T08:06", time.strftime("%FT%H:%M")))
+
+    # The first two fields are user and system CPU time.
     before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
     text = explain(path, f"{LAB}/requests/etcd-1.log")
     seconds = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before

@@ -77,7 +77,7 @@ def log_line(level, message, second=0, caller="etcdserver/server.go:1", **fields
 
 
 def check_pastes(cases):
-    """Each case is a paste, its explanation, and what that must not contain."""
+    """Checks cases of the form (paste, expected cause as for `says`, patterns that must not appear...)."""
     problems = []
     for paste, cause, *forbidden in cases:
         text = explain("-", "--width", "500", paste=paste + "\n")
@@ -106,6 +106,7 @@ def test_a_phrase_is_certain_or_harmless_only_in_a_whole_message_of_etcd():
 
     check_pastes(
         [
+            # The same error means different things depending on the message that carries it.
             (
                 log_line(
                     "warn",
@@ -136,6 +137,7 @@ def test_a_phrase_is_certain_or_harmless_only_in_a_whole_message_of_etcd():
                 f"{UNKNOWN} ... NOT EXPLAINED",
                 "Harmless",
             ),
+            # Other programs log similar phrases.
             ('10.0.0.9 - - [05/Mar/2026:10:00:00 +0000] "GET /v2/shop/cart HTTP/1.1" 404 Not Found', UNKNOWN),
             ("2026/03/05 10:00:00 [error] 7#7: *1 upstream replied: 404 page not found, client: 10.0.0.9", UNKNOWN),
             (
@@ -144,6 +146,7 @@ def test_a_phrase_is_certain_or_harmless_only_in_a_whole_message_of_etcd():
             ),
             ("Mar  5 10:00:00 web kafka[7]: Cluster ID mismatch", UNKNOWN),
             ("Mar  5 10:00:00 web containerd[7]: panic: freepages: failed to get all reachable pages", UNKNOWN),
+            # etcd's error is only quoted here: in a URL, a comment and a stored value.
             (f'10.0.0.9 - - [05/Mar/2026:10:00:00 +0000] "GET /search?q={quota} HTTP/1.1" 404 153', UNKNOWN, "Certain"),
             (f'# if you see "{quota}", run defrag', UNKNOWN, "Certain"),
             (f"$ etcdctl get /alerts/last\n/alerts/last\n{quota}", UNKNOWN, "Certain"),
@@ -163,6 +166,7 @@ def test_a_phrase_is_certain_or_harmless_only_in_a_whole_message_of_etcd():
                 'err="wal: crc mismatch"',
                 UNKNOWN,
             ),
+            # A generic error needs something that ties it to etcd.
             ("Error starting userland proxy: listen tcp 0.0.0.0:80: bind: address already in use", UNKNOWN),
             (
                 "Error starting userland proxy: listen tcp 0.0.0.0:2379: bind: address already in use",
@@ -212,6 +216,7 @@ def elections(member, others, rounds, form=lambda second, text: log_line("info",
     return "".join(form(second, f"{member} {text}") for second in range(rounds) for text in texts)
 
 
+#: Member IDs.
 A = "a10d8f7920cc71c7"
 B = "b2705b7bc6c4bf28"
 C = "c4b162836d3eaf3a"
@@ -259,9 +264,11 @@ def status(*members, indent=None):
 
 
 def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
+    # All three have applied entry 1400, yet C is at a different revision.
     diverged = [(A, 1300, 1400), (B, 1300, 1400), (C, 1100, 1400)]
 
     def hashes(*members):
+        """Fakes `endpoint hashkv -w json`. Each member is a (revision, hash) pair."""
         return json.dumps(
             [
                 {
@@ -277,7 +284,7 @@ def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
         )
 
     def raft_statuses(*members):
-        """Each member has a leader, a term, a committed and an applied index."""
+        """Fakes `endpoint status -w json`. Each member is (leader, term, commit index, applied index)."""
         return json.dumps(
             [
                 {
@@ -313,10 +320,12 @@ def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
     ]
     check_pastes(
         [
+            # Diverged revisions: as one array, truncated, one member per line, and with no majority to compare against.
             (status(*diverged), "10.0.0.3:2379 has different data ... revision 1100 at entry 1400 ... Certain"),
             (status(*diverged, indent=2)[:-8], "10.0.0.3:2379 has different data"),
             ("\n".join(map(status, diverged)), f"{C} has different data"),
             (status(*diverged[1:]), "The members have different data", "Not at fault"),
+            # A lower revision is only suspicious if the member isn't simply behind in applying.
             (status((A, 1300, 1400), (B, 1302, 1403), (C, 900, 1401)), "10.0.0.3:2379 has different data"),
             (
                 status((A, 1300, 1400), (B, 1302, 1403), (C, 900, 950)),
@@ -324,11 +333,14 @@ def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
                 "nothing about etcd",
             ),
             (status((A, 1300, 1400), (B, 1301, 1400)), "different data ... Possible"),
+            # Members that are empty, or that belong to cluster 8 instead of 7.
             (status((A, 1300, 1400), (B, 1, 1400), (C, 1, 1400)), "Only 10.0.0.1:2379 has data", "Not at fault"),
             (status((A, 1300, 1400), (B, 20, 30, 8), (C, 20, 30, 8)), "Only 10.0.0.1:2379 has data", "Not at fault"),
             (status((A, 1300, 1400), (B, 1300, 1400), (C, 1, 4, 8)), "2 different clusters"),
+            # Hashes are only comparable at the same revision.
             (hashes((9, 5), (9, 6), (9, 5)), "h2:2379 has different data"),
             (hashes((9, 5), (10, 6), (9, 5)), UNKNOWN),
+            # A later sample only clears a mismatch if it shows that the members agree.
             (hashes((9, 5), (9, 5), (9, 6)) + "\n" + hashes((10, 1), (11, 2), (12, 3)), "h3:2379 has different data"),
             (hashes((9, 5), (9, 5), (9, 6)) + "\n" + hashes((10, 1), (10, 1), (10, 1)), UNKNOWN),
             (
@@ -341,6 +353,7 @@ def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
                 "Only 10.0.0.1:2379 has data",
                 "Not at fault",
             ),
+            # Members that disagree about the leader, have none, or lag.
             (raft_statuses((1, 9, 9000, 9000), (2, 2, 38, 38), (2, 2, 38, 38)), "Only h1:2379 has data ... Possible"),
             (raft_statuses((1, 2, 38, 38), (2, 2, 38, 38), (2, 2, 38, 38)), "2 different clusters"),
             (raft_statuses((1, 3, 39, 39), (2, 2, 38, 38), (2, 2, 38, 38)), UNKNOWN),
@@ -354,10 +367,12 @@ def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
                 "h3:2379 is far behind ... Possible",
                 "h2:2379 is far",
             ),
+            # The same evidence as a table.
             (index_table % 5000, "Only h1:2379 has data ... Possible"),
             (index_table % 8, UNKNOWN),
             (leader_table % "true", "2 different clusters"),
             (leader_table % "false", UNKNOWN),
+            # Confidence grows with the number of failed election rounds.
             (elections(A, [B, C], 3), "cannot reach a quorum ... Likely"),
             (elections(A, [B, C], 3) + refused, "cannot reach a quorum ... is not running ... Likely"),
             (
@@ -468,9 +483,13 @@ def test_a_command_has_the_names_from_the_evidence_quoted_for_a_shell():
 def test_each_catalogue_phrase_leads_to_its_entry_without_risky_advice():
     page = visualizer("explain", "--list").stdout
     entries = pathlib.Path(CHECKOUT, "Visualizer/Incidents/Catalogue/Messages.txt").read_text()
+
+    # A `+` line refers to other entries, which must exist.
     origins = set(" ".join(re.findall(r"^\+ (.*)", entries, re.M)).split())
     assert origins, "found no `+` lines in the catalogue"
     assert origins <= set(re.findall(r"^(?:cause|hint) ([\w-]+)", entries, re.M)), f"one of {origins} is no entry"
+
+    # Paste each phrase that --list prints. Its last section holds the harmless messages.
     cases = [
         (title, phrase)
         for title, phrases in re.findall(r"^### (.*)\n\n```text\n([^`]*)```", page, re.M)

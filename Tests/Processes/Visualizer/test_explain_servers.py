@@ -23,6 +23,8 @@ def test_two_empty_members_are_never_preferred_to_the_last_copy():
     for number in range(20):
         cluster.ask("Put", pb.PutRequest(key=b"old%d" % number, value=b"1"))
     retry(lambda: survivor.ask("Range", pb.RangeRequest(key=b"old0")), "the first member has all keys")
+
+    # Wipe two members and let them start over without the survivor.
     for member in cluster.members:
         member.stop()
     for member in others:
@@ -33,6 +35,8 @@ def test_two_empty_members_are_never_preferred_to_the_last_copy():
     cluster.ask("Put", pb.PutRequest(key=b"new", value=b"1"))
     for member in others:
         retry(lambda member=member: member.ask("Range", pb.RangeRequest(key=b"new")), "both have the new key")
+
+    # Try each kind of evidence: live endpoints, logs and data directories.
     endpoints = "--endpoints=" + ",".join(member.address for member in others)
     texts = [explain(survivor.directory, endpoints)]
     for member in others:
@@ -59,6 +63,8 @@ def test_a_refused_directory_is_reported_in_the_words_of_the_server_and_never_re
             file.seek(offset)
             file.write(data)
 
+    # Each fault is a function of the WAL segment and the database file, with the expected headline. Byte 3001 is
+    # partway through the puts, and 8192 bytes cover both meta pages.
     faults = {
         "no log": (lambda log, _: shutil.rmtree(log.parent), "missing or incomplete"),
         "no file of the log": (lambda log, _: (log.unlink(), (log.parent / "notes").touch()), "missing or incomplete"),
@@ -77,6 +83,8 @@ def test_a_refused_directory_is_reported_in_the_words_of_the_server_and_never_re
             next(pathlib.Path(broken.directory).glob("member/wal/*.wal")),
             pathlib.Path(broken.directory, "member/snap/db"),
         )
+
+        # Explain the directory alone. The first piece of evidence must be the error that a server really exits with.
         text = explain(broken.directory, "--width", "500")
         assert re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not harm(text), f"{name}:\n{text}"
         assert broken.spawn().process.wait(120) != 0, f"the server starts with {name}"
@@ -84,6 +92,8 @@ def test_a_refused_directory_is_reported_in_the_words_of_the_server_and_never_re
         assert reason.partition(" ... ")[0] in broken.tail(), (
             f"{name}: `{reason}` is not the server's reason:\n{broken.tail()}"
         )
+
+        # Then explain that server's log, and finally everything together.
         text = explain(broken.log, "--width", "500")
         assert re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not RISKY.search(text), (
             f"the log after {name}:\n{text}"
@@ -132,6 +142,8 @@ def test_an_endpoint_that_refuses_the_client_is_not_called_down():
         ],
     ).start()
     plain = [Cluster(["ours"]).start() for _ in range(2)]
+
+    # TLS failures.
     endpoint = f"--endpoints=https://{secure.members[0].address}"
     authority = {"ETCDCTL_CACERT": f"{directory}/ca.pem"}
     all_certificates = {**authority, "ETCDCTL_CERT": f"{directory}/alice.pem", "ETCDCTL_KEY": f"{directory}/alice.key"}
@@ -139,11 +151,15 @@ def test_an_endpoint_that_refuses_the_client_is_not_called_down():
     says(explain(endpoint, variables=authority), "did not present a certificate", "no certificate")
     says(explain(endpoint, variables=all_certificates), HEALTHY, "all certificates")
     says(explain(endpoint.replace("https", "http")), "does not speak its protocol", "no TLS")
+
+    # Endpoints from two unrelated clusters.
     member = plain[0].leader()
     member.ask("Put", pb.PutRequest(key=b"a", value=b"1"))
     text = explain(f"--endpoints={member.address},{plain[1].members[0].address}")
     says(text, "2 different clusters", "unrelated clusters")
     assert not harm(text), text
+
+    # Authentication failures.
     member.ask("UserAdd", pb.AuthUserAddRequest(name="root", password="right"), timeout=60)
     member.ask("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"))
     member.ask("AuthEnable", pb.AuthEnableRequest())
@@ -167,6 +183,7 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
             )
         return f"{directory}/{name}"
 
+    # Compare snapshots from before and after some changes.
     lease = retry(lambda: leader.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=600)), "a lease").ID
     for key in (b"color", b"shape", b"size"):
         leader.ask("Put", pb.PutRequest(key=key, value=b"SECRET"))
@@ -182,11 +199,15 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
         f"THE DIFFERENCE ... 1 added, 1 deleted, 1 changed ... IN {new} weight ... IN {old} color ... CHANGED size",
         "two snapshots",
     )
+
+    # Query the live cluster, without and with an alarm.
     endpoints = "--endpoints=" + ",".join(member.address for member in cluster.members)
     says(explain(endpoints), f"{HEALTHY} ... m1-ours, m2-ours and m3-ours", "a live cluster")
     leader.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", alarm="NOSPACE", memberID=cluster.identity(leader)))
     says(explain(endpoints), "Space exceeded ... /metrics", "an alarm")
     leader.ask("Alarm", pb.AlarmRequest(action="DEACTIVATE", alarm="NOSPACE", memberID=cluster.identity(leader)))
+
+    # Reconstruct a key's history from a stopped member, without revealing its values.
     others = cluster.followers()
     leader_id = cluster.identity(leader)
     leader.stop()
@@ -198,6 +219,9 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
         "a key",
     )
     assert "SECRET" not in history, history
+
+    # Overwrite both meta pages (4096 bytes each). Replacing the member is only safe advice if a healthy quorum is
+    # visible.
     cluster.leader()
     with open(f"{leader.directory}/member/snap/db", "r+b") as database:
         database.write(b"x" * 8192)
@@ -208,6 +232,8 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
         "a healthy majority",
     )
     assert not harm(explain(leader.directory, f"--endpoints={others[0].address}")), "one healthy member is no majority"
+
+    # Lose quorum.
     others[0].kill()
     wait_for(lambda: others[1].ask("Status").leader == 0, "the last member has no leader")
     text = explain(endpoints)

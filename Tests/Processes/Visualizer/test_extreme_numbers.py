@@ -34,6 +34,7 @@ COMMANDS = [
     *(f"export --format {form} --from" for form in ("ndjson --redact", "tla")),
 ]
 NUMBERS = [0, 1, 2**31, 2**32, 2**53, 2**62, 2**63 - 1, 2**63, 2**64 - 2, 2**64 - 1, -1, -(2**63)]
+#: The earliest, zero and latest times in signed 64-bit nanoseconds, and one far beyond that range.
 TIMES = [
     "1677-09-21T00:12:43.145224192Z",
     "1970-01-01T00:00:00.000000000Z",
@@ -51,13 +52,14 @@ ADDRESS_SPACE_BYTES = 4 << 30
 
 @functools.cache
 def original_trace(number):
+    """Returns the trace of the demo at this index, or a real server's trace for any higher index."""
     if number < len(DEMOS):
         return visualizer("demo", DEMOS[number], "--format", "ndjson").stdout
     return pathlib.Path(CHECKOUT, "Tests/Modules/Visualizer/DiagramsTests/Golden/real-node.ndjson").read_text()
 
 
 def numeric_fields(value):
-    """Each number or time in a JSON value, as its list or object and its key there."""
+    """Yields (container, key) for every integer and timestamp nested in a JSON value."""
     for key, inner in value.items() if isinstance(value, dict) else enumerate(value):
         if isinstance(inner, (dict, list)):
             yield from numeric_fields(inner)
@@ -68,9 +70,13 @@ def numeric_fields(value):
 def corrupt_trace(seed):
     """Changes some fields in a few events, in many, or in all of them."""
     generator = random.Random(seed)
+
+    # Of every ten seeds, seven use a demo and three use the real trace.
     events = [json.loads(line) for line in original_trace(min(seed % 10, len(DEMOS))).splitlines()]
     if generator.random() < 0.3:  # The visualizer infers the events of a member without a trace.
         events = [event for event in events if event["member"] != events[0]["member"]] or events
+
+    # Pick some field names, and overwrite a fraction of each one's occurrences with one or two extreme values.
     fields = list(numeric_fields(events))
     names = sorted({key for _, key in fields}, key=str)
     for name in generator.sample(names, generator.choice([1, 3, 10, len(names) // 2])):
@@ -92,11 +98,14 @@ def assert_no_crash(text):
     path = pathlib.Path(work_directory(), "trace.ndjson")
     path.write_text(text)
     for command in COMMANDS:
-        # The limit is one of memory, because a loop over 2^62 indexes would otherwise take all that the machine has.
+        # Limit memory, because a loop over 2^62 indexes would otherwise use all that the machine has.
         limit = [] if SANITIZE else ["prlimit", f"--as={ADDRESS_SPACE_BYTES}"]
         result = subprocess.run(
             [*limit, VISUALIZER, *command.split(), path], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, timeout=120
         )
+
+        # The normal exit codes: 0 is success, 1 is no output, and 3 is a history that the TLA+ specification can't
+        # express. `explain` adds 4 (cause found) and 5 (inconclusive).
         explain_codes = (4, 5) if command == "explain" else ()
         assert result.returncode in (0, 1, 3, *explain_codes), (
             f"`{command}` ended with {result.returncode}:\n{result.stderr.decode(errors='replace')[:2000]}"

@@ -13,6 +13,7 @@ pytestmark = pytest.mark.slow
 
 
 def diagram_text(trace, *kinds):
+    """Draws these kinds of diagram, with and without --lecture, and returns all their text on one line."""
     path = pathlib.Path(work_directory(), "faulty.ndjson")
     path.write_text(trace)
     return flat(" ".join(printed(kind, *level, "--from", path) for kind in kinds for level in ([], ["--lecture"])))
@@ -27,6 +28,8 @@ def test_one_of_two_is_not_called_a_majority():
     correct = flat(printed("demo", "election")) + diagram_text(
         printed("demo", "read-index", "--format", "ndjson"), "write", "read"
     )
+
+    # Each claim must appear for a correct run, or a change of wording would make this check pass trivially.
     for claim in (
         "copies, a majority",
         "a majority has it",
@@ -57,6 +60,8 @@ def test_a_commit_that_comes_too_early_is_not_credited_to_a_later_leader():
     commit = next(
         event for event in leader_events if event["event"] == "commit-advanced" and event["commit"] == proposal["index"]
     )
+
+    # Move the commit into the place of the event just before the proposal, taking over its sequence number and times.
     earlier = leader_events[leader_events.index(proposal) - 1]
     events[events.index(earlier)] = {
         **commit,

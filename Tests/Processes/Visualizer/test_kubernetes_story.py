@@ -25,7 +25,7 @@ pytestmark = pytest.mark.prerelease
 
 FILES = pathlib.Path(CHECKOUT, "Tutorials/visualizer/kubernetes")
 TRACE = str(FILES / "conflict.ndjson")
-#: A lane, and the end of the name of the user with which that program calls the API server.
+#: For each lane, the suffix of the user name that its component has in the audit log.
 USERS = {
     "scheduler": "kube-scheduler",
     "garbage collector": "generic-garbage-collector",
@@ -50,7 +50,7 @@ def render(*words, **options):
 
 
 def steps(*words):
-    """The data of the replay."""
+    """Returns the steps that the HTML replay embeds as JSON."""
     return json.loads(
         re.search(r'<script id="steps" type="application/json">(.*?)</script>', render("--format=html", *words))[1]
     )
@@ -68,6 +68,8 @@ def test_each_revision_is_shown_or_counted_in_text_picture_and_replay(recording)
     shown = [int(number) for number in re.findall(r"(?m)^\W+(?:\d+ ⇢ )?(\d+): ", text)]
     omitted = sum(map(int, re.findall(r"\d+", re.search(r"Omitted: (.*)", text)[1])))
     newest = steps(recording, "--all")[-1]["revision"]
+
+    # An empty store is at revision 1, so there's one write fewer than the newest revision.
     assert len(shown) + omitted == newest - 1, f"{len(shown)} are shown and {omitted} counted, of {newest - 1}"
     assert replay_steps[0]["sentence"].startswith("kubectl creates Deployment"), "the startup is not folded"
     assert shown == [step["revision"] for step in replay_steps], "the replay has other revisions than the text"
@@ -104,6 +106,8 @@ def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recordi
     server.version = None
     url = f"http://{server.start().address}"
     assert steps(url, revisions_flag) == steps(recording, revisions_flag), f"{kind} tells another story than the file"
+
+    # Compact everything before the second kubectl command, and add a key with terminal and HTML escapes.
     etcdctl(server, "compact", "--physical", str(kubectl_revisions[1] - 1))
     etcdctl(server, "put", "/registry/pods/default/\x1b[31m</script>", "k8s")
     text = render(url)
@@ -112,6 +116,8 @@ def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recordi
     )
     assert "from nginx:1.27 to nginx:1.28" in text, f"{kind}: the value before the compaction is missing"
     assert "\x1b" not in text and "not an object" in steps(url)[-1]["sentence"], "a hostile key is not escaped"
+
+    # The stopped server's data directory must give the same steps as its endpoint did.
     remote = steps(url, "--keys=/registry/deployments,/registry/pods")
     server.stop()
     assert steps(directory, "--keys=/registry/deployments,/registry/pods") == remote, (
@@ -160,6 +166,8 @@ def test_the_playground_draws_the_last_command_and_its_replay_has_the_story():
 
 
 def run_workload(plane):
+    """Gives each component in USERS something to write, and waits for the deleted Deployment's pods to go."""
+
     def run(command):
         plane.kubectl(*command.split())
 
@@ -198,6 +206,8 @@ def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
         [url], [f"--audit-policy-file={policy}", f"--audit-log-path={log}", "--etcd-compaction-interval=0"]
     ) as plane:
         run_workload(plane)
+
+    # Whenever a step names a writer, the audit log must have a request from that user for the same object.
     requests = [json.loads(line) for line in log.read_text().splitlines() if line.endswith("}")]
     shown = steps(url)
     checked = 0
@@ -217,6 +227,7 @@ def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
         }
         assert any(user.endswith(USERS[lane]) for user in users), f"`{step['sentence']}`, but the audit log has {users}"
         checked += 1
+
     text = render(url)
     for sentence in (
         "the StatefulSet controller creates pod db-1",

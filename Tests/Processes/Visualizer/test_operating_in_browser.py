@@ -35,7 +35,8 @@ def browser():
 
 
 def printed(browser, lines):
-    """The output of each line, after the cluster has run for five seconds."""
+    """Runs the commands once the cluster is five seconds old. Returns their outputs and the machine inventories."""
+    # Seven `status` commands pass the time. We skip their output and that of the initial `timeout n1`.
     animation = browser.run(["status"] * 7 + lines, style="operated")
     assert animation["isPrinted"]
     outputs = ["\n".join(output["text"] for output in line["outputs"]) for line in animation["lines"][8:]]
@@ -85,7 +86,11 @@ def test_a_restore_gives_the_ids_that_etcd_gives(browser):
     ]
     outputs, inventories = printed(browser, lines)
     assert re.fullmatch(r"[0-9a-f]+, 2, \d+, \d+ kB", outputs[3]), outputs[3]
+
+    # Restoring with the default token reproduces the old IDs, while a new token changes them.
     assert ["same ID" in output for output in outputs[4:]] == [True] * 3 + [False] * 3, outputs
+
+    # etcd's own restore logs the member and cluster IDs that it derives.
     directory = work_directory()
     server = Server("real").start()
     subprocess.run(
@@ -123,6 +128,8 @@ def test_the_prompt_asks_each_endpoint_and_shows_a_long_error_whole(browser):
         browser.text("#output"),
     )
     assert re.findall(r"n\d is \w*healthy", browser.text("#output")) == ["n2 is healthy", "n3 is unhealthy"]
+
+    # Rewind to n3's startup error. It takes several lines (over 70 pixels), and must fit without scrolling.
     browser.wait(-5000)
     error_height, output_height = browser.evaluate(
         "['#output .is-error', '#output'].map((selector) => document.querySelector(selector).clientHeight)"
@@ -141,6 +148,7 @@ def test_mistakes_get_the_words_of_the_tools_and_of_the_server(browser):
         ("wipe n3", ""),
         ("start n3", "has already been bootstrapped"),
         (restore_commands("--bump-revision=5")[2], "--mark-compacted required"),
+        # The first 23 characters list only n1.
         (restore_commands("")[2].replace("$CLUSTER", INITIAL_CLUSTER[:23]), "couldn't find local name"),
         (restore_commands("")[2], "same ID"),
         ("start n3 --initial-cluster-state=existing", "n3 has stopped: member"),
@@ -165,6 +173,8 @@ def test_the_advice_for_a_wiped_majority_works(browser, style):
     ]
     lines = ["status", "put x 1", "wipe n1", "wipe n2", "start n1", *advice, "status", "status", "get x --endpoints=n1"]
     outputs = [line["outputs"] for line in browser.run(lines, style=style)["lines"]]
+
+    # Output 5 belongs to the first `start n1`, which fails and gives the advice.
     assert "--force-new-cluster" in outputs[5][0]["text"] and outputs[-1][0]["text"] == "x\n1", outputs
 
 
@@ -200,11 +210,15 @@ def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
 
     browser.visit("challenge=replace")
     assert not re.search("hang|leader|work", browser.text("#ring, #quorum-bar")), "the picture gives the fault away"
+
+    # Adding n4 before removing the broken member loses quorum.
     browser.click("#commands :nth-child(4)")
     browser.type("n4")
     browser.press("Enter")
     enter("#play", 1600)
     assert state(browser) == "failed" and "2 of 4 work, 3 needed" in browser.text("#quorum-bar"), browser.text("#goal")
+
+    # Start over and follow the hints.
     browser.click("#with-rule")
     browser.settle()
     enter("#hint", 600)
@@ -221,7 +235,7 @@ def challenge_variant(browser, name, seed):
 
 
 def play_challenge(browser, name, seed, lines):
-    """The lines are 700 ms apart, plus the numbers between them."""
+    """Plays a solution and returns the verdict's text. A number in `lines` is an extra delay in milliseconds."""
     time = challenge_variant(browser, name, seed)["setup"]["start"]
     address = f"challenge={name}&seed={seed}"
     for line in lines:
@@ -229,7 +243,8 @@ def play_challenge(browser, name, seed, lines):
         address += "" if isinstance(line, int) else f"&do={time}:{line}"
     browser.visit(f"{address}&at={time + SETTLE_MS}")
     browser.settle()
-    # A challenge plays by itself.
+
+    # A challenge starts playing on its own, so seek to the exact time that we want to check.
     browser.evaluate(f"site.sandbox.seek({time + SETTLE_MS}); site.sandbox.frame(0)")
     browser.settle()
     return browser.text("#goal")
@@ -272,7 +287,7 @@ def test_the_verdict_says_what_has_happened(browser, name, lines, words):
 
 
 def join_commands(generator, name):
-    """Two ways, for a cluster that can afford a voter that has not started."""
+    """Adds a member, either directly or as a learner. The cluster must tolerate a voter that hasn't started yet."""
     return generator.choice(
         [
             [f"member add {name}", f"start {name}", 1000],
@@ -282,7 +297,7 @@ def join_commands(generator, name):
 
 
 def replace_solutions(generator, past):
-    """Returns right and wrong solutions for the fault that the commands in `past` caused, as do the next two."""
+    """Returns right and wrong ways to replace a dead member. `past` holds the commands that set up the challenge."""
     fault, dead = re.search(r"(hang-disk|wipe) (n\d)", past).groups()
     healthy = generator.choice([name for name in NAMES if name != dead])
     removal = generator.choice([f"member remove {dead}", f"remove {dead}"])
@@ -293,6 +308,8 @@ def replace_solutions(generator, past):
     ]
     if fault == "hang-disk":
         right.append(["add", 2500, removal])
+
+    # The wrong ways: break a second member, add no replacement, add a voter before removing, or never promote.
     fault = generator.choice(["stop", "kill", "pause", "isolate", "hang-disk"])
     return right, [
         [f"{fault} {healthy}", 1000, f"heal {healthy}", f"start {healthy}", *right[0]],
@@ -303,17 +320,23 @@ def replace_solutions(generator, past):
 
 
 def two_disks_solutions(generator, past):
+    """Returns right and wrong ways to recover from the loss of two disks."""
     lost = generator.sample(re.findall(r"wipe (n\d)", past), 2)
     [survivor] = set(NAMES) - set(lost)
     forced = [f"stop {survivor}", f"start {survivor} --force-new-cluster", 1500, *join_commands(generator, lost[0])]
     flags = generator.choice(["", "--initial-cluster-token=new", "--bump-revision=1000 --mark-compacted"])
     restored = ["stop", *generator.sample(restore_commands(flags), 3), "start", 4000]
     from_survivor = [[*forced, 5000, *join_commands(generator, lost[1])], ["snapshot save backup.db", *restored]]
+
+    # The survivor has the newest data, unless it was isolated. In that case, the backup does.
     right, wrong = ([restored], from_survivor) if "isolate" in past else (from_survivor, [restored])
+
+    # It's also wrong to retype the lost write, to stop at two members, or to try a removal without quorum.
     return right, [*wrong, [*wrong[0], re.search(r"put b \d+", past)[0]], forced, ["start", f"member remove {lost[0]}"]]
 
 
 def undo_solutions(generator, past):
+    """Returns right and wrong ways to bring back a deleted key's last value."""
     key = re.search(r"del (\w+)", past)[1]
     *older, last = re.findall(rf"put {key} \d+", past)
     right = [
@@ -323,6 +346,8 @@ def undo_solutions(generator, past):
         [last, "compact 8"],
         ["restart leader", 3000, last],
     ]
+
+    # The wrong ways: write an old value, delete the key again, lose other keys, restore the backup, or stop a member.
     return right, [
         [generator.choice(older)],
         [last, f"del {key}"],
@@ -341,6 +366,7 @@ def test_random_solutions_win_if_they_are_right(browser, name, solutions):
         generator = random.Random(seed)
         past = "\n".join(line for _, line in challenge_variant(browser, name, seed)["setup"]["actions"])
         for is_right, ways in zip([True, False], solutions(generator, past)):
+            # Mix in two commands that mustn't affect the verdict, one of which may be a typo.
             lines = list(generator.choice(ways))
             for harmless in generator.sample(
                 ["put x 2", "put z 1", "del y", "get *", "endpoint health", "member list", "defrag", "kil n1"], 2

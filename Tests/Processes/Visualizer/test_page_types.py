@@ -39,6 +39,7 @@ def table_declaration(replay, type_name="Tables"):
 
 
 def check(*declarations):
+    """Type-checks the declarations as one module."""
     file = Path(work_directory(), "output.js")
     file.write_text("".join(declarations))
     check_types(file)
@@ -77,6 +78,7 @@ def test_the_live_page_data_matches_its_types():
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
 def test_the_sandbox_data_matches_its_types():
+    # Use a wide range of commands, so the optional parts of the data are filled in. They run 700 ms apart.
     requests = ["watch x", "put x 1", "lease grant 60", "del x", "snapshot save backup.db", "member list -w table"]
     faults = ["delay n2 10", "slow-disk n2 100", "isolate n3", "hang-disk n3", "wipe n3"]
     commands = ["timeout n1", "disk n1", *requests, "disk close", "nonsense", *faults]

@@ -38,17 +38,20 @@ def event_count(demo):
 
 
 def random_range(chance, limit):
-    """Mostly a short range below the limit."""
+    """Returns "FIRST-LAST": usually a short range that starts below `limit`, but sometimes with huge bounds."""
     first = chance.choice(INTEGER_LIMITS) if chance.random() < 0.03 else chance.randrange(limit)
     last = min(first + chance.choice([0, 0, 1, 3, 10, limit, chance.choice(INTEGER_LIMITS)]), INTEGER_LIMITS[-1])
     return f"{first}-{last}"
 
 
 def random_command(chance, names):
+    """Returns the arguments for a random diagram. `chance` is the random generator, and `names` lists the demos."""
     demo = chance.choice(names)
     diagram = chance.choice(DIAGRAMS + CLUSTER_DIAGRAMS)
     is_demo = chance.random() < 0.9
     arguments = ["demo", demo, "--diagram", diagram] if is_demo else [diagram, "--from", REAL_TRACE]
+
+    # One time in ten, add n4, which most demos don't have.
     members = chance.sample(["n1", "n2", "n3"], chance.choice([1, 1, 2])) + chance.choice([[]] * 9 + [["n4"]])
     options = [  # How often each option is given, and its value.
         (0.5 if is_demo else 0, "--members", ",".join(members)),
@@ -57,6 +60,7 @@ def random_command(chance, names):
         (0.1, "--indexes", random_range(chance, 10)),
         (0.1, "--keys", chance.choice(["x", "a", "k", "x,y", "/", ","])),
         (0.05, "--request", chance.randrange(120)),
+        # 40 and 500 are the smallest and largest widths allowed.
         (0.3, "--width", chance.choice([40, 41, 57, 500])),
         (0.1, "--color", "always"),
         (0.1, "--title", chance.choice(["", " ", "五" * 300, '"<\\\n'])),
@@ -65,6 +69,8 @@ def random_command(chance, names):
     ]
     for probability, option, value in options:
         arguments += [option, str(value)] if chance.random() < probability else []
+
+    # The event names come from the default seed, so they may not exist with another.
     if is_demo and "--seed" not in arguments and chance.random() < 0.15:
         arguments += ["--skip-event", chance.choice(skippable_events(demo))]
     arguments += chance.choice(
@@ -74,10 +80,13 @@ def random_command(chance, names):
 
 
 def assert_no_crash(commands):
+    """Checks that each command draws a diagram or reports an error. Returns how many drew one."""
     drawn = 0
     for words in commands:
         result = subprocess.run([VISUALIZER, *words], capture_output=True, text=True, errors="replace", timeout=120)
         is_drawn = result.returncode == 0 and bool(result.stdout)
+
+        # Exit code 1 means there was no output, and 2 is a usage error.
         is_explained = result.returncode in (1, 2) and result.stderr.startswith("visualizer: ")
         assert is_drawn or is_explained, f"{words} ended with {result.returncode}:\n{result.stderr[:2000]}"
         drawn += is_drawn

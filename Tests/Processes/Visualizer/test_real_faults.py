@@ -88,6 +88,7 @@ class Probe:
 
     @property
     def outage(self):
+        """The total length of all outages, in seconds."""
         return sum(
             end - start for start, end in itertools.pairwise(sorted(self.successes)) if end - start > MIN_OUTAGE_SECONDS
         )
@@ -97,6 +98,7 @@ class Lab:
     """A traced cluster. Each fault takes the members to break, and `repair` ends them all."""
 
     def __init__(self, name, size=3, flags=("--election-timeout=2000",), clock_step=0):
+        """`clock_step` is how many seconds each member's wall clock is ahead of the previous member's."""
         self.traces = Path(diagram_directory(), re.sub(r"\W+", "-", name))
         self.network = Network()
         self.cluster = Cluster(["ours"] * size, [f"--trace-dir={self.traces}", *flags], self.network)
@@ -165,14 +167,17 @@ class Lab:
 
 
 def outage_in(text):
+    """Returns the outage that a timeline or explanation reports, in seconds, or 0 if it reports none."""
     match = re.search(r"Writes were unavailable for ([\d.]+) (m?s)", flat(text))
     return float(match[1]) / (1000 if match[2] == "ms" else 1) if match else 0
 
 
+#: Patterns for the timeline's note about a faulty member.
 STALLS = "stalls"
 SILENT = "goes silent|gets no replies"
 DISK = "waits for its disk"
 CRASHES = "crashes"
+#: What `explain` must say for each note. An alarm has no faulty member, so it has no note.
 FINDINGS = {
     STALLS: "paused or stalled",
     SILENT: "partitioned",
@@ -180,6 +185,7 @@ FINDINGS = {
     CRASHES: "killed or crashed",
     None: "Space exceeded",
 }
+#: The cases whose outage may be shorter than a second.
 MAY_STAY_AVAILABLE = {
     "kill the leader",
     "reset the leader's connections",
@@ -236,6 +242,7 @@ def test_the_outage_is_what_a_client_measured(name, fault, victims, note, option
     outage = outage_in(timeline)
     print(f"\n{name}: the client measured {probe.outage:.2f} s, and the timeline says {outage:.2f} s")
 
+    # Both tools must name the broken members, and agree on the outage once it's over.
     names = {member.name for member in broken}
     assert names <= set(re.findall(rf"(m\d-ours) (?:{note})", timeline)), timeline
     assert FINDINGS[note] in explanation and all(one in explanation for one in names), explanation
@@ -291,6 +298,9 @@ def check_crash_time(lab, leader, leader_id, killed):
     events = read_events(lab.traces)
     won = [event for event in events if event["event"] == "role-changed" and event["role"] == "leader"][-1]
     assert won["member"] != leader_id, "nobody has taken over"
+
+    # The diagram's times are relative. The election is in both it and the trace, so use that to convert the crash to
+    # monotonic time.
     crash_seconds = (
         won["mono"] / 1e9 - time_of(election, f"won term {won['term']} ") + time_of(election, f"{leader.name} crashed")
     )
@@ -357,6 +367,8 @@ def test_a_connection_that_times_out_is_no_sign_of_a_crash():
     lab = Lab("partitioned and frozen", flags=[])
     follower = lab.leader_first()[1]
     lab.partition([follower])
+
+    # Freeze the follower shortly before its connections time out, so they close around the time its trace ends.
     time.sleep(4.2)
     lab.freeze([follower])
     time.sleep(FAULT_SECONDS)

@@ -37,6 +37,7 @@ def browser(chromium):
 
 
 def test_each_view_agrees_with_the_text_picture_of_its_moment(browser):
+    # The steps to compare for each demo. A step beyond the end stands for the last one.
     for name, steps in (
         ("leader-dies", (211, 300)),
         ("follower-repair", range(150, 700, 120)),
@@ -66,6 +67,8 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
         "commit": "m",
         "error": "r",
     }
+
+    # Do everything twice: with the buttons, then with their keyboard shortcuts. Shift searches backward.
     for activate in (
         lambda name, **how: browser.click(f"#{name}", **how),
         lambda name, **how: browser.press(shortcuts[name], **how),
@@ -110,6 +113,8 @@ def test_the_causes_of_an_election_lead_back_to_the_crash(browser):
     ]:
         browser.click('[data-name="cause"]')
         browser.says(words)
+
+    # The W key also follows the cause.
     for _ in range(20):
         if "election timeout" not in browser.text(".what"):
             browser.press("w")
@@ -126,6 +131,8 @@ def test_the_causes_of_an_election_lead_back_to_the_crash(browser):
 def test_playing_moves_the_messages_at_the_chosen_speed(browser):
     browser.demo("leader-dies")
     browser.search("text", "n3 sends to n2: Vote")
+
+    # Switch to the true-time axis and halve the speed.
     browser.press("t")
     browser.press("[")
     # Collects where the first message in flight is in each frame, until the moment has passed its arrival.
@@ -144,6 +151,8 @@ def test_playing_moves_the_messages_at_the_chosen_speed(browser):
     browser.evaluate("viewer.play(true), viewer.speed = 0")
     browser.click("#play")
     assert [browser.text("#play"), browser.evaluate("viewer.isPlaying")] == ["Play", False], "the state after a pause"
+
+    # Playback stops by itself at the end.
     browser.evaluate("viewer.go(viewer.pane.last - 60)")
     browser.choose("#speed", "16")
     browser.click("#play")
@@ -157,12 +166,16 @@ def test_filters_hide_members_and_kinds_and_searches_find_events(browser):
     assert browser.count(".message.lost") > 0 and browser.count(".message.notRecorded") == 0, (
         "the lost messages have no cross"
     )
+
+    # Hide a member.
     browser.click('#member-switches [data-name="n1"]')
     assert [browser.texts(".head .name"), browser.texts('.logs [scope="row"]')] == [["n2", "n3"]] * 2, "the members"
     assert browser.count(".message.lost") == 0, "the messages to a hidden member"
     # The button keeps the focus although it is drawn again.
     browser.press("Enter")
     assert browser.count(".head") == 3, "the members"
+
+    # Hide a kind of message.
     browser.click('#kind-switches [data-name="vote"]')
     browser.press("ArrowRight")
     browser.says("n3 ignores the vote request from n2: it heard from its leader recently")
@@ -173,6 +186,8 @@ def test_filters_hide_members_and_kinds_and_searches_find_events(browser):
         browser.press("ArrowRight")
     assert browser.evaluate("viewer.step") == 3, "the step after three of any kind"
     browser.press("a")
+
+    # Searching for a key follows it, so stepping only visits its events.
     browser.search("key", "x")
     browser.says("n1 receives the request: put x")
     browser.press("End")
@@ -198,6 +213,8 @@ def test_zooming_scales_both_kinds_of_axis(browser):
             return Math.round(y("n3 -> n2  Vote") - y("n2 -> n3  pre-vote granted"));
         })()""")
 
+    # A zoom step scales the causal axis by 1.3. The time axis starts at 12 pixels per millisecond, and a step doubles
+    # it.
     initial_distance = distance()
     browser.click("#zoom-in")
     assert distance() == round(initial_distance * 1.3), "the distance along causes"
@@ -212,6 +229,8 @@ def test_zooming_scales_both_kinds_of_axis(browser):
 
 def test_the_address_restores_the_page_without_the_network(browser):
     browser.demo("follower-repair")
+
+    # Jump ahead two elections, then change the theme, projector mode, axis and zoom.
     for key in "eedpt+":
         browser.press(key)
     browser.click('#member-switches [data-name="n3"]')
@@ -219,6 +238,8 @@ def test_the_address_restores_the_page_without_the_network(browser):
     before = browser.evaluate(page)
     browser.open(link := browser.evaluate("location.href"))
     assert browser.evaluate(page) == before, f"the link {link} shows another page"
+
+    # Invalid settings in the URL are ignored.
     browser.evaluate("""location.hash = 'view="details"&event=2&side=7&zoom="a"&hiddenKinds={'""")
     browser.wait_for("viewer.step === 1")
     assert browser.count(".head") == 3, "the members after a damaged address"
@@ -261,6 +282,9 @@ def test_the_page_has_looks_for_the_dark_a_projector_and_a_printer(browser):
 
 def test_predictions_are_asked_before_their_answers_and_graded(browser):
     browser.demo("leader-dies", "--predict")
+
+    # End stops at the next question. Always answer yes, alternating between keyboard and mouse, and record whether that
+    # was right.
     asked = []
     browser.press("End")
     while question := browser.text(".question b"):
@@ -279,6 +303,7 @@ def test_predictions_are_asked_before_their_answers_and_graded(browser):
         ("n1 learns that entry 4 is on n2's disk. Is the entry committed now?", True),
     ]:
         assert question in asked, f"{question} is not among {asked}"
+
     browser.demo("leader-dies", "--predict")
     browser.press("End")
     browser.press("n")
@@ -338,6 +363,8 @@ def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
                 )
             values[pb.PutResponse.FromString(reply).header.revision] = value
 
+    # Four boots write two revisions each, from 2 to 9. The first crashes before committing its database, and the third
+    # has no trace.
     run(f"--trace-dir={traces}")
     wait_for(
         lambda: printed("export", "--from", traces, "--format", "ndjson").count("revision-written") == 2,
@@ -350,6 +377,9 @@ def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
     browser.show("restarts", "replay", "--from", traces)
     views = browser.evaluate("""Array.from({ length: viewer.pane.last + 1 }, (_, step) => (viewer.go(step),
         [".keys", ".keys .key td:nth-child(2)"].map((part) => document.querySelector(part)?.innerText)))""")
+
+    # Every step must show the value at its revision. Inside a gap that the page admits to, that's the last recorded
+    # value.
     seen = set()
     for step, (text, shown) in enumerate(views):
         if found := re.search(r"at revision (\d+)", text):
@@ -358,6 +388,8 @@ def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
             known = int(gap[1]) - 1 if gap and revision <= int(gap[2]) else revision
             assert shown == values.get(known), f"step {step}, at revision {revision}"
             seen.add(revision)
+
+    # Revision 6 never appears: the last boot starts at 7.
     assert sorted(seen) == [1, 2, 3, 4, 5, 7, 8, 9], "the revisions"
 
 
@@ -367,6 +399,8 @@ def test_a_message_that_was_not_recorded_is_not_shown_as_lost(browser):
     events = [
         (json.loads(line), line) for line in printed("demo", "election", "--format", "ndjson").splitlines(keepends=True)
     ]
+
+    # Cut both traces at the first message that the member received.
     since, until = (
         min(
             event["seq"]

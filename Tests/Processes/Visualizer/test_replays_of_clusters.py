@@ -56,6 +56,8 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
     major = browser.evaluate("viewer.pane.chapter.steps.filter((step) => step.isMajor).map((step) => step.words)")
     events = printed("timeline", "--details", "--from", directory, "--width", 500)
     assert [plain(words) for words in major] == replay_moments.timeline(events), "the sentences"
+
+    # At the second watch event, the key shows its second value and its lease (cells 1 and 3).
     browser.press("Home")
     browser.search("text", "sends watcher")
     browser.search("text", "sends watcher")
@@ -69,6 +71,8 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
         f"the watcher: {browser.text('.watcher')}"
     )
     browser.keep_screenshot("three-watcher")
+
+    # Markup in keys and values must stay text, even after it has passed through the URL.
     for key, value in recorded_clusters.HOSTILE.items():
         browser.search("key", key.decode()[:12])
         browser.search("text", "writes " + key.decode()[:8])
@@ -88,6 +92,9 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
 @pytest.mark.benchmark
 def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
     _, load_ms = open_recording(browser, 5, events=105_000)
+
+    # Time jumps within the first chapter, alternating between the two axes. The large stride scatters them, and
+    # getBoundingClientRect forces a layout.
     browser.evaluate(f"window.moments = {12 if IS_LONG or CHECKS_TIMING else 4}")
     slowest_ms = browser.evaluate("""Math.max(...Array.from({ length: moments }, (_, number) => {
         const start = performance.now();
@@ -99,6 +106,8 @@ def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
     assert not CHECKS_TIMING or load_ms < MAX_LOAD_MS and slowest_ms < MAX_RENDER_MS, (
         f"it opens in {load_ms} ms, a moment takes {slowest_ms} ms"
     )
+
+    # Roles, commit indexes and keys must carry over from the chapter's last step into the next chapter.
     state = (
         "[...document.querySelectorAll('.head .role, .logs .commit')]"
         ".map((node) => node.className.baseVal ?? Number(node.textContent) > 0)"

@@ -37,6 +37,9 @@ def real():
 def script(cluster):
     """Pairs of a command and the output that this cluster should print."""
     text = pathlib.Path(__file__).with_name("shared_commands.txt").read_text()
+
+    # Keep this cluster's lines without their prefix, and drop comments and the other cluster's lines. Each step is then
+    # "> command" followed by its output.
     text = re.sub(r"(?m)^(#|real: |sandbox: ).*\n", "", text.replace(f"\n{cluster}: ", "\n"))
     return [tuple(step.rstrip("\n").partition("\n")[::2]) for step in text.split("\n> ")[1:]]
 
@@ -80,6 +83,8 @@ def test_the_real_cluster_follows_the_script(real):
         received = [row for row in rows[rows.index(f"› {command}") :] if row.startswith(WATCH_EVENTS)]
         return received and expected.endswith(normalized(received[-1:])) and received
 
+    # Watch events arrive during later commands, but the script lists them under the `watch`, so we collect them when it
+    # stops.
     for number, (command, _) in enumerate(steps):
         if command == "watch stop":
             outputs[watch_step] += wait_for(events, f"the events of `{steps[watch_step][0]}`")
@@ -139,6 +144,8 @@ def test_a_simulated_write_waits_for_two_delayed_followers_but_not_for_one(sandb
     assert [line["outputs"][0]["text"] for line in lines] == ["OK"] * len(faults)
     latencies = [line["outputs"][0]["time"] - line["time"] for line in lines]
     print(f"the writes take {latencies} ms")
+
+    # Only the third and fifth puts have both followers delayed, which adds 200 ms in each direction.
     assert [latency - latencies[0] for latency in latencies] == pytest.approx([0, 0, 400, 0, 400, 0], abs=20)
 
 

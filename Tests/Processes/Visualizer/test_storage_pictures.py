@@ -19,6 +19,7 @@ SECTOR_BYTES = 512
 
 
 def storage(source, *options, code=0):
+    """Runs `visualizer storage`, checks its exit code and returns all its output."""
     result = subprocess.run(
         [program("visualizer"), "storage", str(source), "--width=200", *options],
         capture_output=True,
@@ -41,6 +42,7 @@ def etcdctl(server, *words):
 
 
 def fill(server, prefix, count, size):
+    """Writes `count` keys with `size`-byte values, 100 per transaction."""
     with server.direct_channel() as channel:
         for start in range(0, count, 100):
             puts = [
@@ -52,6 +54,7 @@ def fill(server, prefix, count, size):
 
 @pytest.fixture(scope="module")
 def small():
+    """An etcd data directory with an overwritten key, a deleted key, and enough data for several pages."""
     server = Server("real").start()
     for words in [
         "put a secret",
@@ -83,6 +86,9 @@ def test_a_small_directory_shows_records_pages_and_the_index_but_no_value(small)
 def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space():
     server = Server("real").start()
     snapshot = f"{work_directory()}/large.db"
+
+    # Revisions 2 to 21 write these keys and 22 deletes them, so compacting at 23 frees their pages. The pods are
+    # written twice, which leaves 1100 values, 500 of them old.
     fill(server, b"/gone/key/", 2000, 1000)
     etcdctl(server, "del", "--prefix", "/gone/")
     for prefix, count in [
@@ -101,6 +107,8 @@ def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space(
         r"/registry/pods/ +500 keys, 5\d\d kB current, 5\d\d kB old\n +/registry/events/ +100 keys, .* 0 B old", text
     ), text
     assert re.search(r"free pages +(\S+ .B)", text)[1] == re.search(r"free\W+\d+\W+(\S+ .B)", table)[1], text + table
+
+    # The percentages add up to 100, apart from rounding.
     assert abs(sum(map(int, re.findall(r"B +(\d+)%", text))) - 100) <= 3, text
     assert "/registry/pods/" in svg_text(snapshot)
 
@@ -111,10 +119,14 @@ def test_corruption_is_reported_and_the_rest_is_still_drawn(small):
     )
     [log] = directory.glob("member/wal/*.wal")
     database = directory / "member/snap/db"
+
+    # Change one byte in the WAL. We only keep the start of each file, since the rest is preallocated space.
     log.write_bytes(log.read_bytes()[:65536].replace(b"secret", b"secres"))
     text = storage(directory)
     intact = database.read_bytes()[: 1 << 18]
     assert text.startswith("The WAL cannot be read") and "(changed-bytes)" in text and "current revisions" in text, text
+
+    # Zero the first sector of a meta page, then of a tree page.
     pages = [int(page) for page in re.findall(r"└ \w+ page (\d+)", text)]
     for page, words in [(0, "meta page 0 (corrupt)"), (pages[-1], f"page {pages[-1]} (cannot be read)")]:
         database.write_bytes(
@@ -122,6 +134,9 @@ def test_corruption_is_reported_and_the_rest_is_still_drawn(small):
         )
         assert words in storage(database), storage(database)
     assert "cannot be read" in svg_text(directory)
+
+    # Fuzz the first 64 bytes of the pages, where their headers are, and truncate one file in five. Writing page numbers
+    # can create cycles in the tree.
     generator = random.Random(1)
     for _ in range(30):
         corrupt = bytearray(intact[: generator.choice([len(intact)] * 4 + [generator.randrange(1, len(intact))])])
@@ -131,5 +146,6 @@ def test_corruption_is_reported_and_the_rest_is_still_drawn(small):
             )
         database.write_bytes(corrupt)
         storage(database, "--format=dot")
+
     assert storage(log).startswith("This is not a database") and "Space usage" not in storage(log)
     assert "neither a snapshot nor a data directory" in storage(directory / "member", code=1)

@@ -72,6 +72,7 @@ def row_of(prompt, pattern, is_numbered=False):
 
 
 def episode_of(prompt, pattern):
+    """Returns the episode number of the last numbered row that matches."""
     return row_of(prompt, pattern, is_numbered=True).episodes[-1]
 
 
@@ -192,11 +193,14 @@ def test_a_lease_outlives_its_ttl_because_a_new_leader_restarts_it(prompt):
         rf"lease …{lease[-4:]} expired after ([\d.]+) s "
         r"\(TTL 8 s, restarted by the new leader at [\d.]+ s\), deleting session"
     )
+
+    # The lease lived 2 s under the old leader, and then its full 8 s again.
     assert float(re.match(pattern, row_of(prompt, pattern).note)[1]) >= 10
     assert "TTL restarted" in printed("timeline", "--from", prompt.directory, "--format", "svg")
 
 
 def test_a_lock_passes_from_its_holder_to_the_waiter(prompt):
+    # etcdctl prints the lock's key once it holds it. The timeline names a client by that key's last four digits.
     holder = background(prompt, "n1", "lock", "--ttl=600", "job")
     holder_id = holder.stdout.readline().strip()[-4:]
     waiter = background(prompt, "n2", "lock", "--ttl=600", "job")
@@ -405,6 +409,7 @@ def test_long_traces_keep_their_episodes_and_a_deleted_file_is_unknown(prompt):
     drawn(prompt, f"draw {episode_of(prompt, 'put color red')}", "^`put color red` succeeded")
     drawn(prompt, f"draw {early}", "^`put color blue` succeeded")
 
+    # Delete n1's oldest trace file. Only its lane may become unknown, and not at the end.
     min(Path(prompt.directory, "trace").glob(f"*{prompt.truth.ids()['n1']}-*.ndjson")).unlink()
     diagram = drawn(prompt, "draw", "Unknown: that part of the trace is missing")
     rows = parse(diagram)

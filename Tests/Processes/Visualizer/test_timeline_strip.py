@@ -27,11 +27,13 @@ def open_demo(browser, name):
 
 
 def episodes(browser):
+    """Returns the title of each episode on the strip, by its number."""
     titles = browser.evaluate("[...document.querySelectorAll('[data-episode]')].map((badge) => badge.title)")
     return dict(re.fullmatch(r"Episode (\d+): (.*)", title).groups() for title in titles)
 
 
 def drawn_episodes(text):
+    """Returns the note of each episode in a text timeline, by its number."""
     return dict(re.findall(r"\[(\d+)\]\W+(.*)", text))
 
 
@@ -44,6 +46,8 @@ def test_a_replay_numbers_its_episodes_like_the_text_timeline(browser, name):
 
 def test_clicking_the_strip_moves_through_a_replay(browser):
     open_demo(browser, "leader-dies")
+
+    # Episode 3 is n1's crash, and episode 2 comes while it still leads.
     for number, role in ((3, "down"), (2, "leader")):
         browser.click(f'[data-episode="{number}"]')
         assert browser.role("n1") == role

@@ -17,10 +17,13 @@ from harness.members import STEADY, Cluster, retry
 from harness.servers import at_end
 from harness.ui.visualizer import diagram_directory, printed, visualizer
 
+#: The last key is long, and needs escaping in both JSON and HTML.
 KEYS = [b"/SECRET/%d" % number for number in range(12)] + [b'SECRET "}\n<b>\xff' * 5]
 
 
 def send_requests(member):
+    """Sends requests that put keys, range ends, values and hashes into the trace."""
+
     def put(key):
         retry(lambda: member.ask("Put", pb.PutRequest(key=key, value=b"SECRET of " + key)), "a put")
 
@@ -46,6 +49,7 @@ def send_requests(member):
 
 @pytest.fixture
 def traces():
+    """Records the run and returns its trace directory."""
     directory = tempfile.mkdtemp(prefix="exported-", dir=diagram_directory())
     cluster = Cluster(["ours"] * 3)
     for member in cluster.members:
@@ -55,6 +59,8 @@ def traces():
     follower.stop()
     follower.start()
     send_requests(leader)
+
+    # Stopping a member flushes its trace. The leader goes last.
     for member in sorted(cluster.members, key=lambda member: member is leader):
         member.stop()
     cluster.close()
@@ -67,6 +73,9 @@ def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(trac
     plain = printed(*export)
     redacted = printed(*export, "--redact")
     assert "SECRET" in plain and "SECRET" not in redacted
+
+    # Compare the exports event by event. Redaction must replace each secret with a number, and always with the same
+    # one. An empty string and a zero byte stay, since they have special meanings in a range.
     replacements = collections.defaultdict(dict)
     pairs = list(zip(map(json.loads, plain.splitlines()), map(json.loads, redacted.splitlines()), strict=True))
     # The two sides of a comparison are objects with values of their own.
@@ -78,10 +87,13 @@ def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(trac
                 continue
             replacement = replacements[field.replace("range_end", "key")].setdefault(old[field], new[field])
             assert new[field] == replacement != old[field] and replacement.isdigit(), f"{old} has become {new}"
+
+    # The numbers must be distinct and sort like the keys they replace, so ranges still cover the same keys.
     keys = [number for _, number in sorted(replacements["key"].items())]
     assert keys == sorted(set(keys)) and len(keys) > len(KEYS) and replacements["hash"], (
         f"the keys in their order are {keys}"
     )
+
     path = os.path.join(diagram_directory(), "redacted.ndjson")
     visualizer(*export, "--redact", "-o", path)
     kinds = ["election", "replication", "write", "read", "mvcc"]

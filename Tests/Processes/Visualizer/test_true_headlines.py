@@ -28,7 +28,10 @@ def headline(prompt, kind):
 
 
 def expect(prompt, kind, pattern):
-    """Both levels must begin with the pattern. A function makes it anew for each attempt."""
+    """Waits until the diagram's headline starts with the pattern, both with and without --lecture.
+
+    `pattern` can be a function, which is called again for each attempt.
+    """
     for level in ("", " --lecture"):
         headlines = []
         try:
@@ -48,6 +51,7 @@ def expect(prompt, kind, pattern):
 
 
 def roles(prompt):
+    """Waits for a leader, and returns its name and the other members' names."""
     leader = prompt.until("status", r"\n(n\d) +leader")[1]
     return leader, [name for name in prompt.names if name != leader]
 
@@ -63,6 +67,7 @@ def settle(prompt):
     prompt.type("start")
 
     def is_settled():
+        # Each row has a member's role, followed by its term and index.
         rows = re.findall(r"(?m)^n\d +(\w+) *(\d* *\d*)", prompt.type("status"))
         voter_roles = {role for role, _ in rows} - {"learner"}
         positions = {tuple(numbers.split()) for _, numbers in rows}
@@ -98,6 +103,8 @@ def test_a_write_without_a_majority_is_drawn_with_its_value_and_its_end():
         expect(prompt, "write", "`put color red` returned an error")
         # On a busy machine, the leader can step down before the write arrives.
         is_stored = any(b"red" in data for data in prompt.truth.stored(leader)[0].values())
+
+        # Let the followers elect a leader that never saw the write, so the old leader has to discard it.
         prompt.type(f"kill {leader}")
         prompt.type(f"start {followers[0]}")
         prompt.type(f"start {followers[1]}")
@@ -268,6 +275,8 @@ def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
         prompt.type("load")
         _, (removed, follower, *_) = roles(prompt)
         prompt.until(f"remove {removed}", "was removed")
+
+        # Let the load grow the traces on both sides of the restart, so a diagram only reads part of them.
         time.sleep(15)
         prompt.type(f"restart {follower}")
         time.sleep(15)
@@ -302,7 +311,7 @@ def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
 
 
 def random_request(prompt, choose, key):
-    """Returns the key and the value of a put that has failed."""
+    """Sends a random request and checks its headline. Returns (key, value) for a failed put, or else None."""
     value = str(choose.randrange(10**6))
     member = choose.choice(prompt.names)
     kind = choose.choice(["put", "put", "put", "get", "txn"])
@@ -310,6 +319,7 @@ def random_request(prompt, choose, key):
         succeeded = succeeds_quickly(prompt, f"get {key}", member)
         expect(prompt, "read", f"`get {key}` " + ("(returned|found)" if succeeded else "returned an error"))
     elif kind == "txn":
+        # The output starts with SUCCESS or FAILURE, both seven letters long. It's empty after a timeout.
         if result := prompt.transaction(f'version("{key}") > "0"\n\nput {key} {value}\n\n\n', seconds=1)[:7]:
             expect(prompt, "write", f"The transaction on `{key}` returned {result}")
     else:
@@ -320,6 +330,7 @@ def random_request(prompt, choose, key):
 
 
 def random_run(seed):
+    """Injects two random faults with a request after each, heals the cluster, and checks every kind of headline."""
     generator = random.Random(seed)
     with Prompt(f"headlines-{seed}", generator.choice([3, 3, 5])) as prompt:
         prompt.until("put a 0", "OK")
@@ -337,12 +348,16 @@ def random_run(seed):
                 )
             )
             failed_put = random_request(prompt, generator, key)
+
+        # Sometimes repair a single fault first, then repair everything.
         prompt.type(generator.choice([f"resume {leader}", f"heal {leader} {other}", "status"]))
         if has_load:
             for command in ["heal", "start", "load stop"]:
                 prompt.type(command)
         settle(prompt)
         check_timeline(prompt)
+
+        # A put that failed may have committed since. The headline must agree with what a read finds.
         if failed_put:
 
             def expected_headline():
@@ -352,6 +367,8 @@ def random_run(seed):
                 return ".*(took effect anyway|loaded traces)" if has_effect else "(?!.*took effect anyway)`put"
 
             expect(prompt, "write", expected_headline)
+
+        # A headline that mentions the "loaded traces" admits that it only read part of them, which we accept.
         expect(prompt, "replication", r"(?!.*not caught up).*(caught up|had to discard|was copied|loaded traces)")
         leader_pattern = r".*(elected {0}|{0} (was elected|elected|stayed leader|ended up as leader)|loaded traces)"
         expect(prompt, "election", lambda: leader_pattern.format(roles(prompt)[0]))

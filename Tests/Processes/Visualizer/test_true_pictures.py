@@ -122,6 +122,8 @@ def test_a_write_is_found_although_some_members_apply_it_much_later():
         wait_for(lambda: written(prompt) > size + 12e6, "more events than one picture reads", 5 * PATIENCE)
         prompt.type("heal")
         prompt.type("load stop")
+
+        # Wait until all five members report the same index.
         prompt.until("status", r"(?:\nn\d +\w+ +\d+ +(\d+) [^\n]*)(?:\nn\d +\w+ +\d+ +\1 [^\n]*){4}")
         diagram = prompt.type("draw write color --details")
         assert "put color" in diagram, f"the write should be drawn:\n{diagram}"
@@ -197,6 +199,8 @@ def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_disti
             lambda: "sends watcher" in drawn("timeline", "--keys", "/registry/pods/default/web-7d4b9c-3"),
             "the last watch event",
         )
+
+        # With --keys, the timeline, the MVCC table and the replay show only the pods' watcher and the three pods.
         timeline = drawn("timeline", "--keys", "/registry/pods")
         ((watcher, keys),) = re.findall(r"creates watcher (\S+) on (\S+)", timeline)
         assert keys == prefixes[0] and set(re.findall(r"sends watcher (\S+)", timeline)) == {watcher}, (
@@ -215,6 +219,7 @@ def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_disti
         )
         assert not (poor := poor_sentences(facts["steps"])), "\n".join(poor[:10])
 
+        # Without it, long keys are abbreviated with "…", but each must still identify exactly one stored key.
         table = drawn("mvcc")
         names = set(re.findall(r'(?m)^(\S+) +{"kind', table))
         stored = set(re.findall(r"(?m)^/\S+$", prompt.type("get /* --keys-only")))
@@ -310,6 +315,7 @@ def check_faults(picture, truth):
 
 
 def leaders_in_heading(picture):
+    """Returns (name, term) for each lane that's headed LEADER. The term is directly below that label."""
     return [
         (name, term)
         for left, name, below in re.findall(HEADING, picture)
@@ -325,6 +331,7 @@ def check_leader(name, term, truth, leaders):
 
 
 def check_election(prompt):
+    """Every vote in the election diagram must be in the voter's WAL, and every winner must really have led."""
     truth = prompt.truth
     diagram = check_plain("election --details", prompt)
     for candidate, term, replies in re.findall(TALLY, flat(diagram)):
@@ -335,11 +342,14 @@ def check_election(prompt):
 
 
 def check_write(key, prompt):
+    """Checks the faults, revision and quorum in the diagram of a key's write. Returns its text, or "" if none."""
     truth = prompt.truth
     path = f"{prompt.cli.directory}.svg"
     reply = prompt.type(f"draw write {key} {path} --details")
     svg = pathlib.Path(path).read_text() if "The diagram is" in reply else ""
     diagram = flat(html.unescape(" ".join(re.findall(r"<text[^>]*>([^<]*)", svg))))
+
+    # The diagram may only lack the request if the write failed or a member crashed.
     latest = [write for write in truth.writes if write.key == key][-1]
     if "returned an error. No member recorded its arrival" in diagram and not latest.is_acknowledged:
         return diagram
@@ -350,6 +360,7 @@ def check_write(key, prompt):
             f"the write of {key} is missing: {reply}"
         )
         return ""
+
     check_faults(diagram, truth)
     if match := re.search(r"creating revision (\d+)", diagram):
         assert truth.allows(int(match[1]), key), f"{key} does not have revision {match[1]}: {truth.writes}"
@@ -373,12 +384,17 @@ def check_times(steps, truth):
         member = step["member"]
         when = step["wall"]
         description = f"`{step['words']}` because `{step['reason']}`"
+
+        # A step that announces a fault must come when that fault began.
         for kind, words in EVENTS.items():
             if step["words"].startswith(f"{member} {words}"):
                 shown.append((member, kind, when))
                 assert truth.began(member, kind, when), (
                     f"`{step['words']}` at {when}, but the faults are {truth.faults}"
                 )
+
+        # A fault that's given as a reason must be active. If a member timed out on a silent leader, a crash anywhere in
+        # that silence counts, and the fault must be on one of those two members.
         if step["reason"] and not step["opening"].startswith("It is delayed"):
             silence = re.search(r"leader (n\d) for ([\d.]+) s", step["reason"])
             for kind, culprit in named_faults(step["reason"]):
@@ -389,6 +405,9 @@ def check_times(steps, truth):
                 assert not silence or culprit in (member, silence[1]), (
                     f"{description}: this fault separates other members"
                 )
+
+    # Conversely, every fault must be shown, unless the member's trace ends before it or a crash may have lost the
+    # event.
     last_event_time = {step["member"]: step["wall"] for step in steps}
     for fault in (fault for fault in truth.faults if fault.is_new):
         if fault.begun + CLOCK_ERROR < last_event_time.get(fault.member, 0) and (
@@ -406,14 +425,18 @@ def named_faults(reason):
 
 
 def check_replay(facts, prompt):
+    """Checks a replay's faults, roles, Raft logs, revisions and captions against what really happened."""
     truth = prompt.truth
     steps = facts["steps"]
     begin = prompt.begin()
     leaders = truth.leaders()
     stored = {name: truth.stored(name)[0] for name in truth.names}
+
+    # A step's time is in microseconds since the first event.
     for step in steps:
         step["wall"] = begin + step["time"] / 1e6
     check_times(steps, truth)
+
     for row in facts["roles"]:
         name = row["member"]
         role = row["role"]
@@ -422,6 +445,8 @@ def check_replay(facts, prompt):
             check_leader(name, row["term"], truth, leaders)
         elif kind := {"down": "crash", "paused": "pause"}.get(role):
             assert truth.had(name, kind, when, when), f"{name} is not {role} at {when}: {truth.faults}"
+
+    # Without a snapshot, nothing was compacted, so a complete log starts at index 1.
     has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
     for row in facts["logs"]:
         assert not row["isWhole"] or row["first"] == 1 or has_snapshots, (
@@ -430,6 +455,8 @@ def check_replay(facts, prompt):
         assert row["commit"] <= row["last"], (
             f"a log seems to lack committed entries: {row} at `{steps[row['from']]['words']}`"
         )
+
+    # An applied entry, which captions write as term/index, must be in a majority of the WALs.
     for entry in {
         tuple(map(int, step["words"].split()[-1].split("/"))) for step in steps if " applies entry " in step["words"]
     }:
@@ -437,6 +464,7 @@ def check_replay(facts, prompt):
         assert entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), (
             f"no majority has stored {entry}"
         )
+
     for row in facts["revisions"]:
         assert row["key"] in truth.keys and truth.allows(row["revision"], row["key"], row["value"]), (
             f"{row} is not in {truth.writes}"
@@ -449,6 +477,8 @@ def check_plain(kind, prompt):
     truth = prompt.truth
     diagram = prompt.type(f"draw {kind}")
     words = flat(diagram)
+
+    # A diagram with a "More:" footer must fit a screen of 80 columns and 46 lines.
     assert max(map(len, diagram.splitlines())) <= 80 and diagram.count("\n") <= 46 or "More:" not in diagram, (
         f"too large:\n{diagram}"
     )
@@ -470,6 +500,7 @@ def test_the_patterns_for_random_runs_match_real_diagrams():
     with Prompt("patterns") as prompt:
 
         def wait_for_matches(patterns, *kinds):
+            """Keeps writing and drawing these kinds of diagram until every pattern has matched once."""
             missing = set(patterns)
             values = itertools.count()
 
@@ -573,7 +604,7 @@ def random_run(seed, members):
 def test_pictures_of_random_faults_claim_nothing_false(members):
     count, first = wanted_seeds(1, 100)
     for number in range(first, first + count):
-        # Each size has seeds of its own.
+        # Three members get the even seeds, and five the odd ones.
         random_run(2 * number - (members == 5), members)
 
 

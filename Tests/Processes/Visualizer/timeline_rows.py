@@ -17,9 +17,11 @@ from playground_truth import LINK_COMMANDS, Truth, cuts, cuts_after, is_healed, 
 from harness.members import PATIENCE
 from harness.ui.visualizer import printed
 
+#: Parts of a request's note: what became of it after the reply, how it failed, and the request itself.
 EFFECT = r"committed anyway at \S+ s|never committed|no commit on record|stale, missed .+"
 FAILURE = r"failed.*?|client gave up|no reply before the member went down"
 COMMAND = r"(?P<command>(?:put|get|del|txn|lease grant|lease revoke)\b[^:]*?)(?: via n\d)?"
+#: The pattern for each kind of note.
 NOTES = {
     "fault": r"(?P<member>\S+?)(?: |'s )"
     r"(?P<verb>crashes|stopped|restarts|paused|resumes|disk (?:slows|hangs|recovers))(?: by \d+ ms)?",
@@ -55,19 +57,27 @@ class Row:
 
 
 def parse(text):
+    """Returns the rows of a text timeline with at least two members."""
     table = re.search(r"(?ms)^( *time   [^\n]+)\n(.+?)\n\n", text)
     assert table, f"not a timeline:\n{text}"
+
+    # The header gives the column positions. A lane starts one column left of its name, to leave room for a parenthesis.
     time_header, *lane_headers = re.finditer(r"\S+", table[1])
     lane_width = lane_headers[1].start() - lane_headers[0].start()
     rows = []
     for line in table[2].splitlines():
+        # A cell is a role or state symbol, with optional marks for faults and a term number.
         lanes = {header[0]: line[header.start() - 1 :][:lane_width].strip() for header in lane_headers}
         assert all(re.fullmatch(r"\(?[█│▓░┊×=?z -]?[)/]?[~#*]?[-da>]?\d*", cell) for cell in lanes.values()), (
             f"unknown symbol in: {line}"
         )
+
+        # After the lanes come the episode numbers, the brackets that join a request to its reply, and the note.
         numbers, note = re.fullmatch(
             r"(\[[-\d,]+\]|)[ ┌├│└]*(.*)", line[lane_headers[-1].start() - 1 + lane_width :].rstrip()
         ).groups()
+
+        # A line without a time continues the previous note.
         if timestamp := line[: time_header.end()].strip():
             rows.append(Row(timestamp, line[time_header.end() + 1] == "!", lanes, re.findall(r"\d+", numbers), note))
         else:
@@ -79,6 +89,9 @@ def read_rows(directory, start=0, end=None):
     """Returns one row per note, then one with the final state. Zooms in wherever rows were merged to fit the screen."""
     window = ["--time", f"{start:.9f}-" + (f"{end:.9f}" if end else "")] if start or end else []
     rows = parse(printed("timeline", "--from", directory, "--width", 400, *window))
+
+    # A merged row joins notes with semicolons or ends in "(+N more)". If there is one, read each half of the window
+    # separately, and drop the two edge rows where the halves meet.
     if any(re.search(rf"; (?!{EFFECT})|\(\+\d+ more\)", row.note) for row in rows):
         # Both windows include their boundary, so it shouldn't be a round number.
         middle = start + ((end or float(rows[-1].clock[:-2]) + 0.001) - start) * 0.4987654
@@ -105,8 +118,11 @@ def eventually(check):
 # The commands and the rows each become a series of states, such as {("crashes", "n1"), ("cut", "n2", "n3")}.
 
 DOWN = ("crashes", "stopped")
+#: The faults that each note ends.
 REPAIRS = {"restarts": DOWN, "resumes": ("paused",), "disk recovers": ("disk slows", "disk hangs")}
+#: How a lane shows each fault.
 SYMBOLS = {"crashes": "×", "stopped": "×", "paused": "=", "disk slows": "~", "disk hangs": "#"}
+#: The note that each command should produce.
 VERBS = {
     "kill": "crashes",
     "stop": "stopped",
@@ -119,6 +135,7 @@ VERBS = {
 
 
 def changed(state, verb, members):
+    """Returns the state after a fault or repair, named as in a note, happens to these members."""
     if verb in REPAIRS["disk recovers"]:
         # A disk fault replaces the previous one.
         state = changed(state, "disk recovers", members)
@@ -168,6 +185,8 @@ def drawn_states(rows):
             assert SYMBOLS.get(match["verb"], "") in row.lanes[match["member"]], f"the lane lacks the fault: {row}"
             yield row.note, state
         elif row.match("network"):
+            # A note can combine "n1 isolated", "partition n1 | n2 n3" and "link n1-n2 cut". One with no links is
+            # "network heals".
             isolated, _, rest = row.note.rpartition(" isolated")
             links = cuts(named(isolated), [name for name, cell in row.lanes.items() if cell]) | cuts(
                 *map(named, rest.split("|"))
@@ -184,6 +203,8 @@ def drawn_states(rows):
             assert shown == {(SYMBOLS[kind], name) for kind, name, *_ in state if kind != "cut"}, (
                 f"the faults are {state}, but: {row}"
             )
+
+        # When a request arrives, and in the last row, at least one end of every cut link must be marked.
         if row.match("arrival") or not next_row:
             marked = {name for name, cell in row.lanes.items() if re.search("[(/]", cell)}
             assert all(marked & set(link) for kind, *link in state if kind == "cut"), (
@@ -192,6 +213,7 @@ def drawn_states(rows):
 
 
 def check_faults(prompt, rows):
+    """Checks that the timeline goes through the same fault states as the commands, in order, and no others."""
     drawn = drawn_states(rows)
     before = set()
     for command, after in typed_states(prompt):
@@ -227,6 +249,9 @@ def check_requests(prompt, rows):
     """Every put, del, transaction and single-key get has its own row."""
     unclaimed = [match for row in rows if (match := row.match("reply"))]
     writes = iter(prompt.truth.writes)
+
+    # Each request claims the first row with its command and result, and with a possible revision if it's an
+    # acknowledged write.
     for command, reply in prompt.transcript:
         words = [word for word in command.removeprefix("etcdctl ").split() if not word.startswith("--")]
         write = next(writes) if command.startswith(("put ", "del ")) else None
@@ -261,6 +286,7 @@ def leaders(rows):
 
 
 def check_last_row(status, rows):
+    """Checks that every lane ends with the role and term that `status` prints, and that writes are available."""
     table = re.findall(r"(?m)^(n\d) +(\S+) +(\S+)", status)
     assert [name for name, _, _ in table] == list(rows[-1].lanes), status
     for name, role, term in table:
