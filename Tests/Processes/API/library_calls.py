@@ -16,6 +16,8 @@ def use_etcd3(port):
     import etcd3
 
     client, other = (etcd3.client(port=port, timeout=60) for _ in range(2))
+
+    # Keys and transactions.
     yield "put", client.put("a", "1").header.revision, client.put("a", "2", prev_kv=True).prev_kv.value
     value, metadata = client.get("a")
     yield "get", value, metadata.key, metadata.version, metadata.mod_revision, client.get("nothing")
@@ -33,6 +35,8 @@ def use_etcd3(port):
         failure=[client.transactions.delete("a")],
     )
     yield "transaction", succeeded, responses[1][0][0]
+
+    # Watches, leases and locks.
     events, cancel = client.watch_prefix("w/")
     client.put("w/1", "x")
     client.delete("w/1")
@@ -47,12 +51,16 @@ def use_etcd3(port):
         second = other.lock("jobs", ttl=200)
         yield "lock", lock.is_acquired(), second.acquire(timeout=1), second.is_acquired()
     yield "unlock", second.acquire(timeout=60), second.release()
+
+    # Deletion and compaction. Watching from a compacted revision must fail.
     yield "delete", client.delete("a"), client.delete("a"), client.delete_prefix("p/").deleted
     client.compact(10, physical=True)
     try:
         next(client.watch_prefix("w/", start_revision=2)[0])
     except etcd3.exceptions.RevisionCompactedError as error:
         yield "compact", error.compacted_revision
+
+    # Cluster maintenance.
     member = next(client.members)
     yield "members", member.name, list(member.peer_urls), member.id, client.status().leader.id
     yield (
@@ -63,10 +71,12 @@ def use_etcd3(port):
     file = io.BytesIO()
     client.snapshot(file)
     client.defragment()
+    # A snapshot is whole database pages plus a SHA-256 digest, so the remainder is the digest's length.
     yield "snapshot", len(file.getvalue()) % 512, client.hash() != 0
 
 
 async def use_aetcd(port):
+    """Like `use_etcd3`, for the asyncio library."""
     import aetcd
 
     async with aetcd.Client(port=port, timeout=60) as client:
@@ -75,8 +85,8 @@ async def use_aetcd(port):
             (await client.put(b"a", b"1")).header.revision,
             (await client.put(b"a", b"2", prev_kv=True)).prev_kv.value,
         )
-        found = await client.get(b"a")
-        yield "get", found.value, found.version, found.mod_revision, await client.get(b"nothing")
+        entry = await client.get(b"a")
+        yield "get", entry.value, entry.version, entry.mod_revision, await client.get(b"nothing")
         for number in range(5):
             await client.put(b"p/%d" % number, b"%d" % (number % 3))
         yield "get a prefix", [(pair.key, pair.value) for pair in await client.get_prefix(b"p/", sort_order="descend")]
@@ -85,6 +95,8 @@ async def use_aetcd(port):
             compare=[client.transactions.value(b"a") == b"3"], success=[client.transactions.get(b"a")], failure=[]
         )
         yield "transaction", succeeded, responses[0][0][0]
+
+        # Watches, leases and locks.
         watch = await client.watch_prefix(b"w/")
         await client.put(b"w/1", b"x")
         await client.delete(b"w/1")
@@ -105,6 +117,8 @@ async def use_aetcd(port):
         yield "lock", await lock.acquire(), await lock.is_acquired(), await second.acquire(timeout=1)
         waiting = asyncio.create_task(second.acquire(timeout=60))
         yield "unlock", await lock.release(), await waiting, await second.release()
+
+        # Deletion, compaction and maintenance.
         yield "delete", (await client.delete_prefix(b"p/")).deleted
         await client.compact(10, physical=True)
         error = await client.watch_once(b"a", timeout=60, start_revision=2)  # The library returns this error.

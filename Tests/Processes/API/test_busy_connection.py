@@ -20,6 +20,7 @@ from harness.idle import wait_idle
 from harness.members import PATIENCE, wait_for
 from harness.servers import ETCDCTL, Server, at_end, work_directory
 
+#: How many of each operation the tests send over one connection.
 EVENTS = 400
 WATCHES = 3000
 LISTS = 300
@@ -29,6 +30,7 @@ CANCELS = 4000
 FILES = 300
 #: HTTP/2 frame types.
 DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 7, 8
+#: HTTP/2 frame flags.
 END_STREAM, END_HEADERS = 1, 4
 #: The payload of an RST_STREAM frame with the error code CANCEL.
 CANCEL = b"\0\0\0\x08"
@@ -54,6 +56,7 @@ def put(server):
 
 
 def with_few_files(kind):
+    """Starts a server that may open at most FILES file descriptors."""
     server = Server(kind)
     server.under = ["prlimit", f"--nofile={FILES}:{FILES}"]
     return server.start()
@@ -69,7 +72,7 @@ class Connection:
         at_end(self.socket.close)
         at_end(self.received.close)
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
-        # The initial window of each stream is 1 MiB, and that of the connection 64 KiB.
+        # Raise each stream's flow-control window (setting 4) to 1 MiB. The connection's stays at 64 KiB.
         self.send(SETTINGS, 0, 0, b"\0\4\0\x10\0\0")
 
     def send(self, kind, flags, stream, payload):
@@ -80,6 +83,7 @@ class Connection:
         self.send(WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4, "big"))
 
     def start(self, stream, name):
+        """Opens a stream for the RPC `name` by sending its headers. A client's stream IDs must be odd."""
         fields = {
             b":method": b"POST",
             b":scheme": b"http",
@@ -87,20 +91,24 @@ class Connection:
             b"te": b"trailers",
             b"content-type": b"application/grpc",
         }
+        # Each field is an uncompressed HPACK literal: a zero byte, then the length-prefixed name and value.
         block = b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items())
         self.send(HEADERS, END_HEADERS, stream, block)
 
     def call(self, stream, name, message, is_end):
+        """Opens a stream and sends one request. With `is_end`, it also closes our side of the stream."""
         self.start(stream, name)
         body = message.SerializeToString()
+        # A gRPC message starts with a compression flag and a 4-byte length.
         self.send(DATA, is_end, stream, b"\0" + len(body).to_bytes(4, "big") + body)
 
     def receive(self):
         """The type, flags and payload of the next frame. The type is None at the end of the connection."""
-        start = self.received.read(9)
-        if len(start) < 9:
+        # A frame header has the payload length (3 bytes), the type, the flags and the stream ID (4 bytes).
+        header = self.received.read(9)
+        if len(header) < 9:
             return None, 0, b""
-        return start[3], start[4], self.received.read(int.from_bytes(start[:3], "big"))
+        return header[3], header[4], self.received.read(int.from_bytes(header[:3], "big"))
 
     def skip_to(self, wanted, flag=0):
         """Reads frames until one has this type and this flag. The server must not end the connection before it."""
@@ -144,6 +152,7 @@ def test_thousands_of_streams_may_be_reset_after_an_error(server):
     """Clients written in Go do that if they have not closed their side of the stream."""
     connection = Connection(server)
     for stream in range(1, 2 * ERRORS, 2):
+        # A range without a key is invalid. Once the error arrives, we reset the stream with NO_ERROR (0).
         connection.call(stream, "Range", pb.RangeRequest(), is_end=False)
         connection.skip_to(HEADERS, END_STREAM)
         connection.send(RST_STREAM, 0, stream, bytes(4))
@@ -171,6 +180,7 @@ def test_hundreds_of_lists_may_wait_until_the_client_opens_its_window(server, pu
         connection.call(2 * count + 1, "Range", pb.RangeRequest(key=b"list/", range_end=b"list0"), is_end=True)
     connection.open_window()
     complete = 0
+    # A response is complete when its trailers arrive.
     while complete < LISTS:
         kind, flags, _ = connection.receive()
         assert kind not in (None, RST_STREAM), f"only {complete} lists have arrived"
@@ -198,6 +208,7 @@ def test_large_json_replies_may_be_requested_without_waiting(server, put):
 def test_a_crowd_of_clients_leaves_the_server_files_for_its_data(kind):
     server = with_few_files(kind)
     with contextlib.ExitStack() as clients:
+        # Connect more clients than there are descriptors. The server must keep at least 100 in reserve.
         for _ in range(FILES + 100):
             clients.enter_context(socket.create_connection(("127.0.0.1", server.client_port), 60))
         time.sleep(0.5)

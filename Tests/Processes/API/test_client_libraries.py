@@ -25,16 +25,17 @@ def library(request):
 @pytest.fixture(scope="module")
 def results_of_etcd(library):
     server = Server("real").start()
-    found = results(library, server)
+    expected = results(library, server)
     server.stop()
-    return found
+    return expected
 
 
 def results(library, server):
-    folder = Path(CHECKOUT, ".venv/clients", library)
-    assert (folder / library).is_dir(), f"There is no {library} in {folder}. `bash Tests/run.sh all` installs it."
+    """Runs library_calls.py against a server, and returns the results by step name."""
+    directory = Path(CHECKOUT, ".venv/clients", library)
+    assert (directory / library).is_dir(), f"There is no {library} in {directory}. `bash Tests/run.sh all` installs it."
     command = [sys.executable, Path(__file__).with_name("library_calls.py"), library, str(server.port)]
-    return json.loads(subprocess.check_output(command, env=os.environ | {"PYTHONPATH": str(folder)}, timeout=600))
+    return json.loads(subprocess.check_output(command, env=os.environ | {"PYTHONPATH": str(directory)}, timeout=600))
 
 
 def test_a_library_gets_the_results_of_etcd(library, results_of_etcd, server):
@@ -46,5 +47,6 @@ def test_a_library_gets_them_through_the_proxy_after_a_member_is_killed(library,
     cluster.members[0].kill()
     for member in cluster.members[1:]:
         member.wait_until_ready()
+    # Overwrite the steps that can't match with the same placeholder on both sides.
     ignored = dict.fromkeys(["members", "alarms", "leader"], "contains the IDs of members")
     assert results(library, proxy) | ignored == results_of_etcd | ignored

@@ -3,7 +3,7 @@
 As in test_etcdctl_output.py, each line of client_tls.txt runs with two servers, and the output must be equal. Here the
 servers use TLS. The script configures them with these commands:
 
-    servers FLAGS         restarts both servers with these flags, on the same data. CERTS is a folder of certificates,
+    servers FLAGS         restarts both servers with these flags, on the same data. CERTS is a certificate directory,
                           one per server, and PORT is the port for clients
     ours PATTERN ; COMMAND
                           checks only our server's output; Tutorials/reference/differences.md explains why it differs
@@ -68,6 +68,7 @@ class SecureServer(Server):
         self.certificates = shutil.copytree(originals, tempfile.mkdtemp(dir=work_directory()), dirs_exist_ok=True)
 
     def command(self):
+        """The server's command line, with the CERTS and PORT placeholders filled in."""
         flags = [flag.replace("CERTS", self.certificates).replace("PORT", str(self.client_port)) for flag in self.flags]
         if "advertise" not in " ".join(flags):
             flags.append("--advertise-client-urls=https://127.0.0.1:2379")
@@ -133,6 +134,7 @@ class Side:
 
 @pytest.fixture(scope="module")
 def originals():
+    """The generated certificates that each server copies."""
     return certificates()
 
 
@@ -141,24 +143,24 @@ def originals():
 def test_clients_with_tls_get_the_same_from_our_server_as_from_etcd(originals, version):
     sides = [Side(kind, ORIGINALS[version], originals) for kind in ("real", "ours")]
     our_server = sides[1].server
-    wrong = []
-    with ThreadPoolExecutor(2) as both:
+    mismatches = []
+    with ThreadPoolExecutor(2) as pool:
         for line in script(SCRIPT, version):
-            word, _, rest = line.text.partition(" ")
-            if word == "servers":
-                list(both.map(lambda side: side.restart(rest), sides))
-            elif word == "log":
+            directive, _, rest = line.text.partition(" ")
+            if directive == "servers":
+                list(pool.map(lambda side: side.restart(rest), sides))
+            elif directive == "log":
                 wait_for(lambda: our_server.has_logged(rest), f"line {line.number} in our log: {rest}")
-            elif word == "ours":
+            elif directive == "ours":
                 pattern, command = rest.split(" ; ", 1)
-                _, ours = both.map(lambda side: side.run(command), sides)
+                _, ours = pool.map(lambda side: side.run(command), sides)
                 if not re.search(pattern, ours.output + ours.errors, re.DOTALL):
-                    wrong.append((line, ours))
-            elif word != "mistake":
-                real, ours = both.map(lambda side: side.run(line.text), sides)
+                    mismatches.append((line, ours))
+            elif directive != "mistake":
+                real, ours = pool.map(lambda side: side.run(line.text), sides)
                 if real != ours:
-                    wrong.append((line, f"   etcd:\n{real}   ours:\n{ours}"))
-    fail_if_any(wrong)
+                    mismatches.append((line, f"   etcd:\n{real}   ours:\n{ours}"))
+    fail_if_any(mismatches)
 
 
 @pytest.mark.parametrize("name, pattern, flags", MISTAKES, ids=[name for name, _, _ in MISTAKES])

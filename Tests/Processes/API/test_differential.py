@@ -33,6 +33,7 @@ def compare(workload, seeds, steps=3000):
 
 
 def chosen_seeds():
+    """The seeds to run, which ETCD_TEST_SEEDS and ETCD_TEST_FIRST_SEED can override."""
     count, first = wanted_seeds(2 if IS_LONG else 1, 100)
     return range(first, first + count)
 
@@ -60,8 +61,8 @@ def summary(raws):
     """Describes each watch response. Repeats are collapsed, since the timing of progress notifications varies."""
     responses = map(pb.WatchResponse.FromString, raws)
     lines = (
-        f"{'created' if one.created else 'event' if one.events else 'progress'} at {one.header.revision}"
-        for one in responses
+        f"{'created' if response.created else 'event' if response.events else 'progress'} at {response.header.revision}"
+        for response in responses
     )
     return [line for line, _ in itertools.groupby(lines)]
 
@@ -70,10 +71,13 @@ def summary(raws):
 def test_only_watchers_that_ask_get_periodic_progress_notifications(kind):
     side = Side(Server(kind, flags=["--experimental-watch-progress-notify-interval=200ms"]).start())
     watch = WatchCall(side.channel)
-    for watch_id, wants in ((1, True), (2, False)):
-        create = pb.WatchCreateRequest(key=b"a", watch_id=watch_id, progress_notify=wants)
+    # Both watchers watch the key "a", but only watcher 1 asks for progress notifications.
+    for watch_id, wants_progress in ((1, True), (2, False)):
+        create = pb.WatchCreateRequest(key=b"a", watch_id=watch_id, progress_notify=wants_progress)
         watch.outgoing.put(pb.WatchRequest(create_request=create).SerializeToString())
     watch.wait(lambda: watch.by_watcher[2])
+
+    # Wait for a notification at each revision. In between, write an unwatched key and then the watched one.
     for revision, key in enumerate((b"b", b"a", None), 1):
         watch.wait(lambda: f"progress at {revision}" in summary(watch.by_watcher[1]))
         if key:

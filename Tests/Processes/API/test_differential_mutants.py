@@ -10,6 +10,7 @@ pytestmark = [pytest.mark.prerelease, pytest.mark.etcd, pytest.mark.slow]
 
 
 def test_the_proxy_itself_causes_no_difference():
+    # "real!NAME" is etcd behind a proxy that injects the bug NAME. Each run uses seed 1.
     Run(["real", "real!nothing"], 1, Coverage()).go(300)
 
 
@@ -17,9 +18,9 @@ def test_the_proxy_itself_causes_no_difference():
 def test_a_planted_mistake_is_detected(mistake, monkeypatch):
     monkeypatch.setattr(comparison, "PATIENCE", 5)  # One of the mistakes loses events, for which the comparison waits.
     run = Run(["real", f"real!{mistake}"], 1, Coverage())
-    with pytest.raises(Difference) as found:
+    with pytest.raises(Difference) as raised:
         run.go(getattr(MISTAKES[mistake], "steps", 3000))
-    print(f"a server that {MISTAKES[mistake].__doc__}: {found.value!s:.150}")
+    print(f"a server that {MISTAKES[mistake].__doc__}: {raised.value!s:.150}")
 
 
 @pytest.mark.releases

@@ -3,15 +3,15 @@
     # Only these tests, with their output:
     ETCD_END_TO_END="TestCtlV3Put TestGateway" pytest Tests/Processes/API/test_end_to_end.py -s
     # With other binaries, such as etcd's:
-    ETCD_PROGRAMS=FOLDER pytest Tests/Processes/API/test_end_to_end.py
+    ETCD_PROGRAMS=DIR pytest Tests/Processes/API/test_end_to_end.py
 
 Debian has the sources of etcd 3.5.16 with almost 300 tests, which start `etcd`, `etcdctl` and `etcdutl` and compare
 their output. They are compiled once, and kept in $ETCD_DEBIAN. All of them use the same ports, and some leave processes
-and files, so each one runs in namespaces and a folder of its own, several at the same time:
+and files, so each one runs in its own namespaces and directory, several at the same time:
 
-    folder/TEST/e2e/        where the test starts
-    folder/TEST/fixtures    certificates, which it finds at ../fixtures
-    folder/TEST/tmp/        its temporary files
+    work/TEST/e2e/        where the test starts
+    work/TEST/fixtures    certificates, which it finds at ../fixtures
+    work/TEST/tmp/        its temporary files
 
 end_to_end.txt lists the expected failures and their reasons. It's also an error if a listed test passes.
 
@@ -87,7 +87,9 @@ def compiled():
     """The path of the test binary. Compiling it takes minutes of CPU time, so it's cached."""
     # Some tests compare the version of the server with their own one.
     build = ["test", "-c", "-vet=off", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={SERVER_VERSION}"]
-    changed = {}
+
+    # Patch the sources in memory. The cached binary is named after a digest of the patches and build flags.
+    patched = {}
     for name in [*sorted(glob.glob("tests/e2e/*.go", root_dir=SOURCES)), "client/pkg/testutil/leak.go"]:
         with open(f"{SOURCES}/{name}") as file:
             text = file.read()
@@ -95,27 +97,30 @@ def compiled():
         for pattern, replacement in CORRECTIONS:
             corrected = re.sub(pattern, replacement, corrected)
         if corrected != text:
-            changed[name] = corrected
+            patched[name] = corrected
     # The directory is replaced when its packages change, which also discards the cached binary.
-    digest = hashlib.sha256(json.dumps([build, changed]).encode()).hexdigest()[:12]
-    result = f"{RELEASE}/endtoend-{digest}"
-    if os.path.exists(result):
-        return result
+    digest = hashlib.sha256(json.dumps([build, patched]).encode()).hexdigest()[:12]
+    binary = f"{RELEASE}/endtoend-{digest}"
+    if os.path.exists(binary):
+        return binary
+
+    # Go's -overlay flag substitutes the patched files without touching Debian's sources.
     replaced = {}
-    for name, text in changed.items():
+    for name, text in patched.items():
         replaced[f"{SOURCES}/{name}"] = path = os.path.join(work_directory(), os.path.basename(name))
         with open(path, "w") as file:
             file.write(text)
     overlay = os.path.join(work_directory(), "overlay.json")
     with open(overlay, "w") as file:
         json.dump({"Replace": replaced}, file)
-    go(*build, "-overlay", overlay, "-o", f"{result}.incomplete", ".", folder=f"{SOURCES}/tests/e2e")
-    os.rename(f"{result}.incomplete", result)
-    return result
+    go(*build, "-overlay", overlay, "-o", f"{binary}.incomplete", ".", folder=f"{SOURCES}/tests/e2e")
+    os.rename(f"{binary}.incomplete", binary)
+    return binary
 
 
 @pytest.fixture(scope="module")
 def names(compiled):
+    """The names of all tests in the binary."""
     listed = subprocess.check_output([compiled, "-test.list=."], cwd=f"{SOURCES}/tests/e2e", text=True)
     return [name for name in listed.split() if name.startswith("Test")]
 
@@ -127,6 +132,7 @@ class Exceptions:
     """The content of end_to_end.txt."""
 
     def __init__(self):
+        #: The reason for each listed test, by category: expected to fail, only in long runs, or never run.
         self.reasons = {"fails": {}, "long": {}, "never": {}}
         with open(LIST) as file:
             for line in file:
@@ -135,6 +141,7 @@ class Exceptions:
                     self.reasons[kind][name] = reason.strip()
 
     def leaves_out(self, name):
+        """Whether this run skips the test."""
         patterns = [*self.reasons["never"], *([] if IS_LONG else self.reasons["long"])]
         return any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)
 
@@ -168,25 +175,25 @@ class Result:
 
 def make_programs():
     """Creates the directory of binaries to test. `etcd-last-release` is the release to upgrade from."""
-    folder = os.path.join(work_directory(), "programs")
-    os.mkdir(folder)
+    directory = os.path.join(work_directory(), "programs")
+    os.mkdir(directory)
     # At the default bcrypt cost, the auth tests would spend most of their time hashing passwords.
     variables = "ETCD_CLUSTER_VERSION=3.5" + ("" if IS_LONG else " ETCD_BCRYPT_COST=4")
-    with open(f"{folder}/etcd", "w") as script:
+    with open(f"{directory}/etcd", "w") as script:
         script.write(f'#!/bin/sh\n{variables} exec {shlex.quote(os.path.abspath(program("etcd")))} "$@"\n')
-    os.chmod(f"{folder}/etcd", 0o755)
+    os.chmod(f"{directory}/etcd", 0o755)
     for name in ("etcdctl", "etcdutl"):
-        os.symlink(os.path.abspath(program(name)), f"{folder}/{name}")
-    os.symlink(PROGRAMS["old"], f"{folder}/etcd-last-release")
-    return folder
+        os.symlink(os.path.abspath(program(name)), f"{directory}/{name}")
+    os.symlink(PROGRAMS["old"], f"{directory}/etcd-last-release")
+    return directory
 
 
 def run(compiled, name, programs, seconds):
     """Runs one test in its own namespaces and directory, with a timeout of `seconds`."""
-    folder = os.path.join(work_directory(), name)
+    directory = os.path.join(work_directory(), name)
     for part in ("e2e", "tmp"):
-        os.makedirs(f"{folder}/{part}")
-    os.symlink(f"{SOURCES}/tests/fixtures", f"{folder}/fixtures")
+        os.makedirs(f"{directory}/{part}")
+    os.symlink(f"{SOURCES}/tests/fixtures", f"{directory}/fixtures")
     environment = {key: os.environ[key] for key in ("PATH", "HOME") if key in os.environ}
     # When the first process of a PID namespace ends, the kernel kills all others.
     command = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -196,13 +203,13 @@ def run(compiled, name, programs, seconds):
     command += [compiled, "-test.v", f"-test.run=^{name}$", f"-test.timeout={seconds}s", f"-bin-dir={programs}"]
     result = subprocess.run(
         KILLED_WITH_SCRIPT + command,
-        cwd=f"{folder}/e2e",
-        env={**environment, "TMPDIR": f"{folder}/tmp"},
+        cwd=f"{directory}/e2e",
+        env={**environment, "TMPDIR": f"{directory}/tmp"},
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
     )
-    shutil.rmtree(folder, ignore_errors=True)
+    shutil.rmtree(directory, ignore_errors=True)
     return Result(name, result.stdout.decode(errors="replace"), result.returncode)
 
 
@@ -214,8 +221,8 @@ def test_the_list_names_only_tests_that_exist(names):
 def test_the_tests_of_etcd_pass_except_those_on_the_list(compiled, names):
     programs = make_programs()
     exceptions = Exceptions()
-    named = os.environ.get("ETCD_END_TO_END", "").split()
-    chosen = named or [name for name in names if not exceptions.leaves_out(name)]
+    requested = os.environ.get("ETCD_END_TO_END", "").split()
+    chosen = requested or [name for name in names if not exceptions.leaves_out(name)]
     assert chosen and set(chosen) <= set(names)
 
     def run_one(name):
@@ -225,10 +232,14 @@ def test_the_tests_of_etcd_pass_except_those_on_the_list(compiled, names):
         # The tests of etcdctl are short, so they keep all workers busy until the end.
         results = list(workers.map(run_one, sorted(chosen, key=lambda name: name.startswith("TestCtl"))))
     for result in results:
-        if named or exceptions.unexpected(result):
+        if requested or exceptions.unexpected(result):
             print(f"---- {result.name}\n{result.output[-8000:]}")
     failed = [part for result in results for part in exceptions.unexpected(result)]
     assert not failed, f"these fail: {' '.join(failed)}"
-    met = {exceptions.expected(part) for result in results for part in result.failed + result.skipped}
-    passed = [name for name in exceptions.reasons["fails"] if name.partition("/")[0] in chosen and name not in met]
+
+    # Keep the list current: every listed test that ran must still fail or skip itself.
+    still_failing = {exceptions.expected(part) for result in results for part in result.failed + result.skipped}
+    passed = [
+        name for name in exceptions.reasons["fails"] if name.partition("/")[0] in chosen and name not in still_failing
+    ]
     assert not passed, f"these pass, so they do not belong in end_to_end.txt: {' '.join(passed)}"

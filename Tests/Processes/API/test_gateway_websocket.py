@@ -21,14 +21,23 @@ from harness.idle import wait_idle
 from harness.members import wait_for
 from harness.servers import CHECKS_TIMING, Server
 
+#: The sample Sec-WebSocket-Key from RFC 6455.
 KEY = "dGhlIHNhbXBsZSBub25jZQ=="
+#: WebSocket opcodes. A continuation frame has opcode 0.
 TEXT, BINARY, CLOSE, PING, PONG = 1, 2, 8, 9, 10
 UPGRADE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Key": KEY, "Sec-WebSocket-Version": "13"}
+#: How many events pile up for a watcher that doesn't read. At 50 kB each, buffering them would take 75 MB.
+BACKLOG_EVENTS = 1500
+#: How many batches of 1,000 requests a client tries to send without reading the responses.
+FLOOD_BATCHES = 1500
 
 
 def frame(payload, kind=TEXT, is_last=True, has_mask=True):
+    """Encodes a WebSocket frame (RFC 6455, section 5.2). Clients are required to mask their payloads."""
     payload = payload.encode() if isinstance(payload, str) else payload
     size = len(payload)
+
+    # The length field has 7 bits. The values 126 and 127 mean that a 2-byte or an 8-byte length follows.
     if size < 126:
         length = size
         extended_length = b""
@@ -41,6 +50,8 @@ def frame(payload, kind=TEXT, is_last=True, has_mask=True):
     mask = os.urandom(4) if has_mask else b""
     if has_mask:
         payload = bytes(byte ^ mask[index % 4] for index, byte in enumerate(payload))
+
+    # The top bits of the first two bytes are the FIN and MASK flags.
     return bytes([is_last << 7 | kind, has_mask << 7 | length]) + extended_length + mask + payload
 
 
@@ -48,6 +59,7 @@ class WebSocket:
     """A hand-written WebSocket client, so that tests can also violate the protocol."""
 
     def __init__(self, server, path="/v3/watch", fields=None, tls=None):
+        """Connects and performs the handshake. `fields` overrides its headers, and a None value omits one."""
         self.socket = socket.create_connection(("127.0.0.1", server.client_port), 60)
         if tls:
             self.socket = tls.wrap_socket(self.socket)
@@ -62,18 +74,20 @@ class WebSocket:
         self.fields = {line.partition(": ")[0].lower(): line.partition(": ")[2] for line in lines[1:]}
 
     def send(self, *messages):
+        """Sends each string as a text frame. Bytes are sent unchanged, as an already encoded frame."""
         for message in messages:
             self.socket.sendall(message if isinstance(message, bytes) else frame(message))
 
     def receive(self):
         """The kind and the payload of the next frame. None at the end of the connection."""
-        start = self.received.read(2)
-        if len(start) < 2:
+        header = self.received.read(2)
+        if len(header) < 2:
             return None
-        size = start[1]
+        # The layout is the same as in `frame`, but servers don't mask. The opcode is the first byte's low 4 bits.
+        size = header[1]
         if size > 125:
             size = int.from_bytes(self.received.read(2 if size == 126 else 8), "big")
-        return start[0] & 15, self.received.read(size)
+        return header[0] & 15, self.received.read(size)
 
     def until_silent(self, seconds=0.1):
         """All frames until nothing arrives for this time.
@@ -100,6 +114,7 @@ class WebSocket:
 
 
 def call(server, path, **fields):
+    """Calls the gateway with a plain HTTP POST."""
     request = urllib.request.Request(f"http://127.0.0.1:{server.client_port}/v3/{path}", json.dumps(fields).encode())
     with urllib.request.urlopen(request, timeout=60) as reply:
         return json.load(reply)
@@ -135,6 +150,7 @@ SAME = {
     "an empty message": ("/v3/watch", {}, ["", watch()]),
     "a malformed message after a correct one": ("/v3/watch", {}, [watch(), '{"x":}', watch("b")]),
     "a ping": ("/v3/watch", {}, [frame("hello", PING)]),
+    # A close frame starts with a 2-byte status code. 0x03e8 is 1000, a normal closure.
     "a close frame": ("/v3/watch", {}, [watch(), frame(b"\x03\xe8bye", CLOSE)]),
     "a close frame without a code": ("/v3/watch", {}, [frame("", CLOSE)]),
     "a close frame with a wrong code": ("/v3/watch", {}, [frame(b"\0\1", CLOSE)]),
@@ -153,6 +169,7 @@ SAME = {
 
 
 def readable(one):
+    """Describes a received frame, without the details that may differ between the servers."""
     if one is None:
         return "end"
     kind, payload = one
@@ -168,6 +185,7 @@ def readable(one):
 
 
 def transcript(server, path, fields, messages):
+    """Sends the messages on a new WebSocket. Returns the handshake response and the received frames as lines."""
     with WebSocket(server, path, fields) as client:
         names = ("upgrade", "connection", "sec-websocket-accept", "sec-websocket-protocol", "sec-websocket-version")
         lines = [client.status] + [f"{name}: {client.fields[name]}" for name in names if name in client.fields]
@@ -177,7 +195,7 @@ def transcript(server, path, fields, messages):
             client.send(message)
             wait_idle(0.05, server.pid)  # Otherwise, etcd may mix the responses to different requests.
         wait_idle(0.3, server.pid)
-        frames = [readable(one) for one in client.until_silent()]
+        frames = [readable(received) for received in client.until_silent()]
     # etcd just closes the connection after the last response, while we send a normal close frame first.
     if frames[-2:] == ["close 1000", "end"] and not any(isinstance(message, bytes) for message in messages):
         del frames[-2]
@@ -215,15 +233,16 @@ def test_a_client_learns_why_its_first_message_cannot_be_read(server):
         assert b"too many values" in client.receive()[1]
     with WebSocket(server) as client:
         client.send(frame(b"x" * 70_000))
+        # 0x03f1 is close code 1009, "message too big".
         assert client.until_silent(60) == [(CLOSE, b"\x03\xf1the message exceeds 65536 bytes"), None]
 
 
 def test_a_client_that_does_not_read_fills_no_memory_and_misses_no_event(server):
-    def memory():
+    def memory_kib():
         with open(f"/proc/{server.pid}/status") as status:
             return next(int(line.split()[1]) for line in status if line.startswith("RssAnon"))
 
-    def pending():
+    def pending_events():
         with urllib.request.urlopen(f"http://127.0.0.1:{server.client_port}/metrics", timeout=60) as page:
             return next(
                 int(line.split()[1])
@@ -234,39 +253,45 @@ def test_a_client_that_does_not_read_fills_no_memory_and_misses_no_event(server)
     def write(key):
         request = pb.PutRequest(key=key, value=b"x" * 50_000).SerializeToString()
         with server.channel() as channel:
-            for _ in range(1500):
+            for _ in range(BACKLOG_EVENTS):
                 channel.unary_unary(METHODS["Put"].path)(request, timeout=60)
 
-    # The writes themselves need memory, too, because the newest entries of the log stay there.
-    start = memory()
+    # Measure what the writes cost without a watcher, since the newest Raft log entries stay in memory.
+    start = memory_kib()
     write(b"small")
-    before = memory()
-    usual = before - start
-    with WebSocket(server) as client, WebSocket(server) as eager:
+    before = memory_kib()
+    write_cost_kib = before - start
+    with WebSocket(server) as client, WebSocket(server) as flooder:
+        # The first client stops reading its events. The server may only queue some of them.
         client.send(watch("big"))
         assert client.receive()
         write(b"big")
-        assert 0 < pending() < 1500
-        # A response for each of these requests would need 200 MB.
+        assert 0 < pending_events() < BACKLOG_EVENTS
+
+        # The second floods the server with requests. Buffering all the responses would take 200 MB.
         request = frame('{"progress_request":{}}') * 1000
-        sent = 0
-        eager.send(watch("nothing"))
-        eager.socket.settimeout(1)
+        batches_sent = 0
+        flooder.send(watch("nothing"))
+        flooder.socket.settimeout(1)
         try:
-            while sent < 1500:
-                eager.socket.sendall(request)
-                sent += 1
+            while batches_sent < FLOOD_BATCHES:
+                flooder.socket.sendall(request)
+                batches_sent += 1
         except TimeoutError:
             pass
-        assert sent < 1500, "the server has read all requests of a client that does not read the responses"
-        grown = (memory() - before - usual) // 1024
-        assert grown < 25, f"the memory has grown by {grown} MB"
+        assert batches_sent < FLOOD_BATCHES, (
+            "the server has read all requests of a client that does not read the responses"
+        )
+        growth_mib = (memory_kib() - before - write_cost_kib) // 1024
+        assert growth_mib < 25, f"the memory has grown by {growth_mib} MB"
+
+        # Once the first client reads again, it gets every event exactly once.
         versions = []
-        while len(versions) < 1500:
+        while len(versions) < BACKLOG_EVENTS:
             events = json.loads(client.receive()[1])["result"].get("events", [])
             versions += [int(event["kv"]["version"]) for event in events]
         assert versions == list(range(1, 1501)), "the watcher has missed events, or received some twice"
-        assert pending() == 0
+        assert pending_events() == 0
 
 
 @pytest.mark.benchmark
@@ -325,6 +350,7 @@ def test_a_token_is_accepted_as_a_protocol_and_a_wrong_one_is_not(server):
     ):
         with WebSocket(server, fields={"Sec-WebSocket-Protocol": protocol}) as client:
             client.send(watch())
+            # Ignore the error's prefix. Both expected reasons are 18 characters long.
             assert json.loads(client.receive()[1])["result"].get("cancel_reason", "")[-18:] == reason
 
 

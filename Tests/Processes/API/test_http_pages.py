@@ -135,10 +135,12 @@ def ask(ports, port, path, arguments):
             text += line
             if '"events"' in line:
                 curl.kill()  # A watch does not end by itself.
+
+    # Keep the status code, the sorted headers with lowercase names, and the body. Then mask what may differ.
     head, _, body = text.partition("\n\n")
     status, *fields = head.split("\n")
-    names = sorted(field.partition(":")[0].lower() + ":" + field.partition(":")[2] for field in fields)
-    text = "\n".join([status.split(" ")[1] if " " in status else status, *names, "", body])
+    headers = sorted(field.partition(":")[0].lower() + ":" + field.partition(":")[2] for field in fields)
+    text = "\n".join([status.split(" ")[1] if " " in status else status, *headers, "", body])
     for pattern, replacement in DIFFERENCES + [row[:2] for row in GATEWAY]:
         text = re.sub(pattern, replacement, text)
     return text
@@ -148,15 +150,16 @@ def test_pages_and_the_gateway_respond_to_curl_as_in_etcd():
     """The order matters, because some requests write."""
     ports = []
     for kind in ("ours", "real"):
-        (monitoring,) = free_ports(1)
-        server = Server(kind, flags=[f"--listen-metrics-urls=http://127.0.0.1:{monitoring}"]).start()
-        ports.append({"client": server.port, "peer": server.peer_port, "metrics": monitoring, "gateway": server.port})
+        (metrics_port,) = free_ports(1)
+        server = Server(kind, flags=[f"--listen-metrics-urls=http://127.0.0.1:{metrics_port}"]).start()
+        ports.append({"client": server.port, "peer": server.peer_port, "metrics": metrics_port, "gateway": server.port})
+    # ports[0] is our side and ports[1] is etcd's, where `gateway` requests go to etcd 3.4.
     ports[1]["gateway"] = Server("old").start().port
     wait_for(lambda: "not_decided" not in ask(ports[1], "client", "/version", []), "the version of etcd's cluster")
     differences = []
     for line in REQUESTS.strip().splitlines():
         port, path, *arguments = line.split()
-        ours, real = (ask(one, port, path, arguments) for one in ports)
+        ours, real = (ask(server_ports, port, path, arguments) for server_ports in ports)
         if ours != real:
             differences.append(f"==== {line}\n---- ours\n{ours}\n---- etcd\n{real}")
     assert not differences, "\n".join(differences)

@@ -1,10 +1,10 @@
 """test_newer_releases.py: compares our server and tools with recorded output from etcd 3.6 and 3.7.
 
 These versions aren't packaged, so the tests can't run them. Instead, newer_releases/ has the output of each line of
-commands.txt, and the names of all flags and metrics. To record them again from the binaries in FOLDER/3.6 and
-FOLDER/3.7:
+commands.txt, and the names of all flags and metrics. To record them again from the binaries in DIR/3.6 and
+DIR/3.7:
 
-    ETCD_REFRESH=1 ETCD_RELEASES=FOLDER pytest Tests/Processes/API/test_newer_releases.py
+    ETCD_REFRESH=1 ETCD_RELEASES=DIR pytest Tests/Processes/API/test_newer_releases.py
 """
 
 import re
@@ -51,6 +51,7 @@ class Side:
         self.run("await sh -c 'curl -s $AT/version | grep storage.:.3'")
 
     def masked(self, line):
+        """Runs a command line. Returns its output, errors and exit status, with MASKS applied."""
         output, errors, status = self.run(line)
         text = output + differences.only_errors(errors)
         for pattern, replacement in MASKS:
@@ -59,27 +60,31 @@ class Side:
 
     def tool_names(self, command):
         """The names of a command, its flags and, recursively, its subcommands and their flags."""
-        text = self.run(f"{command} --help" + ("; etcdctl options" if command == "etcdctl" else ""))
-        listed = "".join(re.findall(r"(?im)^[\w -]*commands:?\n((?:[ \t].*\n)+)", text[0]))
-        below = set(re.findall(r"(?m)^\s+([a-z][a-z-]+)\s", listed)) - {"help", "completion"}
-        own = re.split(r"(?i)global (?:options|flags):", text[0] + text[1])[0]
-        flags = set(re.findall(r"(?m)^\s+(?:-\w, )?(--[a-z][a-z0-9-]*)", own)) - {"--help"}
+        printed = self.run(f"{command} --help" + ("; etcdctl options" if command == "etcdctl" else ""))
+        # Subcommands are the first words of the indented lines under a "Commands:" heading.
+        command_sections = "".join(re.findall(r"(?im)^[\w -]*commands:?\n((?:[ \t].*\n)+)", printed[0]))
+        subcommands = set(re.findall(r"(?m)^\s+([a-z][a-z-]+)\s", command_sections)) - {"help", "completion"}
+        # The command's own flags come before the inherited ones. Search both stdout and stderr.
+        own_help = re.split(r"(?i)global (?:options|flags):", printed[0] + printed[1])[0]
+        flags = set(re.findall(r"(?m)^\s+(?:-\w, )?(--[a-z][a-z0-9-]*)", own_help)) - {"--help"}
         return {command, *(f"{command} {flag}" for flag in flags)}.union(
-            *(self.tool_names(f"{command} {name}") for name in below)
+            *(self.tool_names(f"{command} {name}") for name in subcommands)
         )
 
     def names(self):
         """Every binary's flags, the server's flag defaults, and the metrics with their types."""
-        found = self.tool_names("etcdctl") | self.tool_names("etcdutl") | self.tool_names("etcd grpc-proxy start")
+        names = self.tool_names("etcdctl") | self.tool_names("etcdutl") | self.tool_names("etcd grpc-proxy start")
+        # A help line looks like `--name 'default'`. Normalize Go's durations: 2h0m0s is 2h, and 0s is no default.
         for name, default in re.findall(r"(?m)^ +--([a-z0-9-]+)(?: '(.*?)')?", "".join(self.run("etcd --help")[:2])):
             default = re.sub(r"(?<=[hm])(0m)?0s$|^0s$", "", default.replace("math.MaxUint32", "4294967295"))
-            found.add(f"etcd --{name}")
+            names.add(f"etcd --{name}")
             if default and name not in OWN_DEFAULTS:
-                found.add(f"etcd --{name}={default}")
+                names.add(f"etcd --{name}={default}")
         types = re.findall(r"(?m)^# TYPE (.*)", self.run("curl -s $AT/metrics")[0])
-        return found | {f"metric {name}" for name in types if not name.startswith(tuple(differences.ABSENT_METRICS))}
+        return names | {f"metric {name}" for name in types if not name.startswith(tuple(differences.ABSENT_METRICS))}
 
     def outputs(self):
+        """A transcript of commands.txt. Lines that end in `# 3.7` only run at that version."""
         lines = [
             line.text
             for line in script(FOLDER / "commands.txt")
@@ -109,17 +114,17 @@ def test_the_endpoint_with_the_lowest_version_decides_about_the_columns(command,
     old = Side("ours", "3.5")
     new = Side("ours", "3.7")
     new.wait_for_storage_version()
-    for sides, wanted in ([old], few), ([new], many), ([new, old], few), ([old, new], few):
+    for sides, columns in ([old], few), ([new], many), ([new, old], few), ([old, new], few):
         endpoints = ",".join(side.server.address for side in sides)
         output = new.run(f"etcdctl endpoint {command} --endpoints={endpoints}").output
-        assert [row.count(",") + 1 for row in output.splitlines()] == [wanted] * len(sides), output
+        assert [row.count(",") + 1 for row in output.splitlines()] == [columns] * len(sides), output
 
 
 def test_a_removed_command_works_and_names_its_replacement_once():
     side = Side("ours", "3.7")
     side.wait_for_storage_version()
     side.run("etcdctl snapshot save a.db")
-    for removed, today in [
+    for removed, replacement in [
         ("etcdctl snapshot status a.db", "etcdutl snapshot status"),
         ("etcdctl snapshot restore a.db --data-dir d", "etcdutl snapshot restore"),
         ("etcdctl defrag --data-dir d", "etcdutl defrag --data-dir"),
@@ -129,7 +134,7 @@ def test_a_removed_command_works_and_names_its_replacement_once():
     ]:
         output, errors, status = side.run(removed)
         warnings = re.findall(r"(?m)^Warning: etcd 3\.6 has removed .*", errors)
-        assert status == 0 and len(warnings) == 1 and today in warnings[0] and "removed" not in output, (
+        assert status == 0 and len(warnings) == 1 and replacement in warnings[0] and "removed" not in output, (
             f"{removed}: {output}{errors}"
         )
     assert side.run("etcdutl snapshot status a.db").errors == ""
@@ -138,6 +143,7 @@ def test_a_removed_command_works_and_names_its_replacement_once():
 def test_etcdutl_waits_for_the_lock_until_its_timeout():
     side = Side("ours", "3.7")
     errors = side.run(f"TIMEFORMAT=%0R; time etcdutl --timeout=1s hashkv {side.server.directory}/member/snap/db").errors
+    # The last line is the elapsed time in whole seconds, which must be at least 1.
     assert re.search(r"in use(.|\n)*\n[1-9]\d*\n$", errors)
 
 

@@ -17,8 +17,10 @@ from harness.clients.v2 import send, v3
 from harness.members import PATIENCE, wait_for
 from harness.servers import Server, free_ports, work_directory
 
+#: "Kate" with an ASCII K, and with the Kelvin sign.
 KATE = "Kate"
 KELVIN = "\u212aate"
+#: An accented e as one code point, and as an e followed by a combining accent.
 COMPOSED = "\u00e9"
 DECOMPOSED = "e\u0301"
 
@@ -26,16 +28,17 @@ DECOMPOSED = "e\u0301"
 def test_a_certificate_with_a_similar_common_name_is_rejected():
     """Checks both user authentication on the client port and --peer-cert-allowed-cn."""
 
-    def create(name, *more):
+    def create_certificate(name, *more):
+        """Returns the path of a new certificate with this common name. Its private key is at PATH.key."""
         path = os.path.join(work_directory(), name.encode().hex())
         command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -utf8".split()
         command += ["-subj", f"/CN={name}", "-keyout", path + ".key", "-out", path, *more]
         subprocess.run(command, check=True, capture_output=True)
         return path
 
-    ca = create("ca")
+    ca = create_certificate("ca")
     files = {
-        name: create(name, "-CA", ca, "-CAkey", ca + ".key", "-addext", "subjectAltName=IP:127.0.0.1")
+        name: create_certificate(name, "-CA", ca, "-CAkey", ca + ".key", "-addext", "subjectAltName=IP:127.0.0.1")
         for name in (KATE, KELVIN)
     }
     server = Server("ours", flags=["--enable-v2", "--bcrypt-cost=4"])
@@ -45,16 +48,17 @@ def test_a_certificate_with_a_similar_common_name_is_rejected():
         f"--listen-peer-urls=https://127.0.0.1:{peer_port}",
         "--peer-cert-allowed-cn=Kate",
     ]
-    for side in ("--", "--peer-"):
+    for prefix in ("--", "--peer-"):
         server.flags += [
-            f"{side}cert-file={files[KATE]}",
-            f"{side}key-file={files[KATE]}.key",
-            f"{side}trusted-ca-file={ca}",
-            f"{side}client-cert-auth",
+            f"{prefix}cert-file={files[KATE]}",
+            f"{prefix}key-file={files[KATE]}.key",
+            f"{prefix}trusted-ca-file={ca}",
+            f"{prefix}client-cert-auth",
         ]
     server.start()
 
     def statuses(port, path):
+        """Requests the path with Kate's certificate and then with the lookalike. Yields each outcome."""
         for name in (KATE, KELVIN):
             context = ssl.create_default_context(cafile=ca)
             context.verify_flags = 0
@@ -93,14 +97,14 @@ def test_a_member_publishes_a_new_name_that_looks_like_its_old_one():
 
 @pytest.mark.etcd
 def test_first_members_with_similar_names_get_the_ids_that_etcd_gives_them():
-    found = []
+    member_lists = []
     for kind in ("ours", "real"):
         server = Server(
             kind,
             flags=[f"--name={KELVIN}", f"--initial-cluster={KATE}=http://127.0.0.1:1,{KELVIN}=http://127.0.0.1:2380"],
         ).spawn()
 
-        def listed():
+        def both_members():
             assert server.process.poll() is None, server.tail()
             with (
                 contextlib.suppress(OSError),
@@ -109,9 +113,9 @@ def test_first_members_with_similar_names_get_the_ids_that_etcd_gives_them():
                 members = json.load(response)
                 return len(members) == 2 and [(member["id"], member["name"]) for member in members]
 
-        found.append(wait_for(listed, "two members"))
+        member_lists.append(wait_for(both_members, "two members"))
         server.kill()
-    assert found[0] == found[1]
+    assert member_lists[0] == member_lists[1]
 
 
 def test_etcdctl_changes_no_key_and_its_tree_joins_no_directories(server, run):

@@ -28,6 +28,8 @@ def test_each_part_of_etcd3gw_works(cluster):
 
     client = etcd3gw.client(host="127.0.0.1", port=cluster.members[0].port, api_path="/v3/")
     other = etcd3gw.client(host="127.0.0.1", port=cluster.members[1].port, api_path="/v3/")
+
+    # Keys and watches. A background thread collects the first two events.
     events, cancel = client.watch("color")
     seen = []
     reader = threading.Thread(
@@ -42,6 +44,8 @@ def test_each_part_of_etcd3gw_works(cluster):
     assert seen == [b"blue", b"red"], seen
     assert client.create("shape", "round") and not client.create("shape", "square")
     assert [pair[0] for pair in client.get_prefix("sha")] == [b"round"]
+
+    # Leases and locks.
     lease = client.lease(ttl=60)
     client.put("temporary", "x", lease=lease)
     assert lease.refresh() == 60 and lease.keys() == [b"temporary"]
@@ -82,7 +86,7 @@ def test_a_removed_member_reports_to_systemd_before_it_ends(cluster, request):
     wait_for(removed.status, "the learner's status")
     removed.stop()
     cluster.ask("MemberRemove", pb.MemberRemoveRequest(ID=cluster.identity(removed)))
-    # Only now, so that the report cannot come from an earlier start.
+    # Create the socket only now, so the notification can't come from an earlier start.
     systemd = request.getfixturevalue("systemd")
     assert removed.spawn().process.wait(PATIENCE) == 0
     assert systemd.recv(100) == b"READY=1"
@@ -94,8 +98,8 @@ def test_systemd_accepts_our_unit_file():
     unit.write_text(
         Path(CHECKOUT, "Tutorials/deploy/etcd.service").read_text().replace("/usr/local/bin/etcd", program("etcd"))
     )
-    done = subprocess.run(["systemd-analyze", "verify", unit], capture_output=True, text=True)
-    assert (done.returncode, done.stderr) == (0, "")
+    result = subprocess.run(["systemd-analyze", "verify", unit], capture_output=True, text=True)
+    assert (result.returncode, result.stderr) == (0, "")
 
 
 def test_patroni_promotes_the_replica_when_the_primary_server_and_the_leader_crash(cluster):

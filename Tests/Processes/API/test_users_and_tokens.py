@@ -26,6 +26,12 @@ FAST_LOGINS = "--bcrypt-cost=4"
 INVALID = "etcdserver: invalid auth token"
 NO_USER = "etcdserver: user name is empty"
 DENIED = "etcdserver: permission denied"
+#: Permission types.
+READ_ONLY = 0
+WRITE_ONLY = 1
+READ_WRITE = 2
+#: The AlarmRequest action that clears an alarm.
+DEACTIVATE = 2
 #: The commands that create a key pair.
 KEYS = {
     "RS": "openssl genrsa -out KEY 2048 && openssl rsa -in KEY -pubout -out PUB",
@@ -38,7 +44,7 @@ KEYS = {
     "ES512": "openssl ecparam -name secp521r1 -genkey -noout -out KEY && openssl ec -in KEY -pubout -out PUB",
     "HS": "openssl rand -hex 32 >KEY && cp KEY PUB",
 }
-#: All methods with which tokens can be signed, and their key pairs.
+#: Each JWT signing method and its entry in KEYS. Only the ES methods need a different key for each size.
 SIGNATURES = {
     family + size: pair or family + size
     for family, pair in (("RS", "RS"), ("PS", "RS"), ("ES", None), ("HS", "HS"))
@@ -65,6 +71,7 @@ def call(server, *request):
 
 
 def succeed(server, name, *request):
+    """Like `call`, but fails the test on an error."""
     response = call(server, name, *request)
     assert not isinstance(response, str), f"{name} on {server.name}: {response}"
     return response
@@ -98,12 +105,12 @@ CHANGES = [
     ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="web")),
     ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="gone")),
     ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="web")),
-    ("RoleGrantPermission", permission(0, b"b", b"c")),
-    ("RoleGrantPermission", permission(2, b"b")),
-    ("RoleGrantPermission", permission(1, b"b", b"c")),
-    ("RoleGrantPermission", permission(2, b"b", b"\0")),
-    ("RoleGrantPermission", permission(0, b"a")),
-    ("RoleGrantPermission", permission(0, b"b", b"c")),
+    ("RoleGrantPermission", permission(READ_ONLY, b"b", b"c")),
+    ("RoleGrantPermission", permission(READ_WRITE, b"b")),
+    ("RoleGrantPermission", permission(WRITE_ONLY, b"b", b"c")),
+    ("RoleGrantPermission", permission(READ_WRITE, b"b", b"\0")),
+    ("RoleGrantPermission", permission(READ_ONLY, b"a")),
+    ("RoleGrantPermission", permission(READ_ONLY, b"b", b"c")),
     ("RoleRevokePermission", pb.AuthRoleRevokePermissionRequest(role="web", key=b"b", range_end=b"\0")),
     ("RoleDelete", pb.AuthRoleDeleteRequest(role="gone")),
     ("UserDelete", pb.AuthUserDeleteRequest(name="gone")),
@@ -121,23 +128,25 @@ def enable_auth(server):
 
 
 def create(kind, *flags):
+    """Starts a server with the users in CHANGES and auth enabled."""
     return enable_auth(Server(kind, flags=flags).start())
 
 
 def buckets(server):
     """The records about users, without the random bytes of the password hashes."""
     with open(os.path.join(server.directory, "member", "snap", "db"), "rb") as file:
-        found = {
+        records = {
             path: value
             for path, value in boltfile.contents(memoryview(file.read())).items()
             if path[0].startswith(b"auth")
         }
-    for path, value in found.items():
+    for path, value in records.items():
         if path[0] == b"authUsers" and len(path) == 2:
             user = pb.User.FromString(value)
+            # The first 7 bytes of a bcrypt hash are its version and cost, such as $2a$10$. The salt follows.
             user.password = user.password[:7] if user.password else b""
-            found[path] = user.SerializeToString()
-    return found
+            records[path] = user.SerializeToString()
+    return records
 
 
 @pytest.mark.etcd
@@ -157,6 +166,7 @@ def test_both_servers_write_the_same_records_and_know_the_users_of_the_other():
 def test_a_token_from_before_the_first_tick_of_raft_outlives_that_tick():
     server = create("ours", FAST_LOGINS, "--heartbeat-interval=3000", "--election-timeout=15000")
     token = log_in(server, "root", "r")
+    # Raft ticks once per heartbeat interval, which is 3 s here.
     time.sleep(3.5)
     succeed(server, *READ, token)
 
@@ -186,6 +196,7 @@ def test_a_member_whose_snapshot_skips_a_new_password_rejects_the_old_token():
     cluster.network.close_links([late], [leader, other])
     cluster.network.close_links([leader, other], [late])
     succeed(leader, *NEW_PASSWORD, root)
+    # Write well past --snapshot-count, so the leader compacts that entry out of its log.
     for _ in range(150):
         call(leader, "Put", pb.PutRequest(key=b"a"), root)
     time.sleep(1)
@@ -205,9 +216,9 @@ def test_a_client_that_may_not_write_cannot_raise_the_alarm_that_stops_all_write
     alice = log_in(server, "alice", "new")
     # Each put counts as at least 256 bytes, so this small message seems to need more space than there is.
     request = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"z"))] * 70_000)
-    for token, wanted in ((None, NO_USER), (alice, DENIED)):
+    for token, expected in ((None, NO_USER), (alice, DENIED)):
         error = call(server, "Txn", request, token)
-        assert error == wanted
+        assert error == expected
         succeed(server, "Put", pb.PutRequest(key=b"a"), root)
 
 
@@ -219,9 +230,11 @@ def test_a_full_member_raises_no_alarm_for_a_forbidden_write_through_another_mem
     enable_auth(other)
     root = log_in(other, "root", "r")
     alice = log_in(other, "alice", "new")
+
+    # Exceed the quota and clear the resulting alarm. The database stays too large.
     succeed(other, "Put", pb.PutRequest(key=b"a", value=bytes(1 << 20)), root)
     (alarm,) = wait_for(lambda: succeed(other, "Alarm", pb.AlarmRequest(), root).alarms, "the alarm for root's put")
-    succeed(other, "Alarm", pb.AlarmRequest(action=2, memberID=alarm.memberID, alarm=alarm.alarm), root)
+    succeed(other, "Alarm", pb.AlarmRequest(action=DEACTIVATE, memberID=alarm.memberID, alarm=alarm.alarm), root)
     for _ in range(3):
         assert call(other, "Put", pb.PutRequest(key=b"z"), alice) == DENIED
         time.sleep(0.5)  # the member compares the size with its quota when it writes pages
@@ -272,6 +285,7 @@ def test_debug_pages_are_for_root_and_not_for_web_sites():
     pause = b'{"fault":"pause"}'
 
     def statuses(**headers):
+        """The distinct HTTP statuses that the debug endpoints return for these headers."""
         requests = (
             ("/debug/trace",),
             ("/debug/faults",),
@@ -303,26 +317,28 @@ def test_abandoned_logins_do_not_delay_the_next_one():
 
     def cpu_seconds():
         with open(f"/proc/{server.pid}/stat") as file:
+            # These two fields are the user and system time, in clock ticks.
             return sum(map(int, file.read().split()[13:15])) / os.sysconf("SC_CLK_TCK")
 
-    def measure():
+    def login_cpu_seconds():
         """The server's CPU time until a login succeeds. Nearly all of it goes into comparing password hashes."""
         begin = cpu_seconds()
         log_in(server, "root", "r")
         return cpu_seconds() - begin
 
-    usual = measure()
+    baseline = login_cpu_seconds()
     request = pb.AuthenticateRequest(name="root", password="r").SerializeToString()
     with grpc.insecure_channel(server.address) as channel:
         authenticate = channel.unary_unary(METHODS["Authenticate"].path)
-        for one in [authenticate.future(request, timeout=0.2) for _ in range(60)]:
-            one.exception()
-    assert measure() <= 20 * usual
+        for login in [authenticate.future(request, timeout=0.2) for _ in range(60)]:
+            login.exception()
+    # Checking the passwords of all 60 abandoned logins would cost about 60 times the baseline.
+    assert login_cpu_seconds() <= 20 * baseline
 
 
 @pytest.fixture(scope="module")
 def keys():
-    """A folder with NAME.key and NAME.pub for each of KEYS, and an empty file."""
+    """A directory with NAME.key and NAME.pub for each of KEYS, and an empty file."""
     for name, command in KEYS.items():
         command = command.replace("KEY", f"{name}.key").replace("PUB", f"{name}.pub")
         subprocess.run(command, shell=True, check=True, capture_output=True, cwd=work_directory())
@@ -342,9 +358,10 @@ def test_each_server_accepts_the_signed_tokens_of_the_other_and_no_damaged_one(k
         for token in tokens:
             succeed(server, *READ, token)
         with grpc.insecure_channel(server.address) as channel:
+            # Change every fifth character of the signature. Skip its end, where base64 can have unused bits.
             for index in range(token.rindex(".") + 1, len(token) - 4, 5):
-                damaged = token[:index] + ("A" if token[index] != "A" else "B") + token[index + 1 :]
-                assert send(channel, *READ, damaged) == INVALID, server.name
+                corrupted = token[:index] + ("A" if token[index] != "A" else "B") + token[index + 1 :]
+                assert send(channel, *READ, corrupted) == INVALID, server.name
 
 
 @pytest.mark.etcd
@@ -379,6 +396,7 @@ def test_a_signed_token_is_invalid_in_the_second_in_which_it_expires(keys, kind)
         return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
     def token(seconds):
+        """A copy of Alice's token that expires `seconds` from now, signed with the server's secret."""
         changed = json.loads(base64.urlsafe_b64decode(claims + "==")) | {"exp": int(time.time()) + seconds}
         text = f"{header}.{encode(json.dumps(changed).encode())}"
         return f"{text}.{encode(hmac.digest(Path(keys, 'HS.key').read_bytes(), text.encode(), 'sha256'))}"

@@ -60,6 +60,7 @@ def watch(**fields):
     return pb.WatchRequest(create_request=pb.WatchCreateRequest(**fields))
 
 
+#: Requests given as bytes are hand-encoded protobuf with an enum field set to the undefined value 99 (0x63).
 ROWS = [
     Row("Range", "no key", pb.RangeRequest()),
     Row("Range", "a future revision", pb.RangeRequest(key=KEY, revision=99)),
@@ -179,6 +180,7 @@ ROWS = [
     Row("Leader", "an unknown election", pb.LeaderRequest(name=b"none")),
     Row("Resign", "no leader", pb.ResignRequest()),
 ]
+# Every RPC also gets a truncated varint, which isn't valid protobuf.
 ROWS += [
     Row(
         name,
@@ -239,7 +241,7 @@ def answer(channel, row, timeout):
 
 
 def prepare(server):
-    """Creates what some requests need."""
+    """Starts a server, creates the lease, role and user that the rows refer to, and returns a channel to it."""
     channel = server.start().channel()
     at_end(channel.close)
     for name, request in (
@@ -266,7 +268,7 @@ def test_wrong_requests_get_the_answers_of_etcd():
     server = Server("ours")
     to_etcd = prepare(etcd)
     to_ours = prepare(server)
-    wrong = []
+    mismatches = []
     for row in ROWS:
         # A server that does not reply by design is given only a moment.
         is_silent = (row.call, row.what) in UNANSWERED
@@ -282,8 +284,8 @@ def test_wrong_requests_get_the_answers_of_etcd():
             line += f"\n{'':55}ours: {ours}" + (f" ({row.why})" if row.why else "")
         print(line)
         if ours != (row.ours or real) or real == "(did not crash)":
-            wrong.append(line)
-    assert not wrong, "\n".join(wrong)
+            mismatches.append(line)
+    assert not mismatches, "\n".join(mismatches)
     to_ours.unary_unary(METHODS["Put"].path)(pb.PutRequest(key=KEY).SerializeToString(), timeout=PATIENCE)
     assert server.process.poll() is None
 
@@ -303,6 +305,7 @@ def corrupt(message, random):
 def send_all(cluster, credentials, random):
     """Sends each request and two corrupted copies, each to a different member, with or without credentials."""
     channels = [member.channel() for member in cluster.members]
+    # Start all calls at once, leaving out the oversized put. Any status is fine, as long as each call ends.
     calls = [
         channel.stream_stream(METHODS[row.call].path)(
             iter([message]), timeout=2, metadata=random.choice([None, credentials])
@@ -322,18 +325,23 @@ def send_all(cluster, credentials, random):
 def send_snapshot(cluster, database):
     """Sends a follower a snapshot as if from the leader. Returns the status of the response."""
     receiver = cluster.followers()[0]
-    to = receiver.ask("Status", timeout=PATIENCE).header
+    receiver_header = receiver.ask("Status", timeout=PATIENCE).header
     status = cluster.leader().ask("Status", timeout=PATIENCE)
     voters = [member.ask("Status", timeout=PATIENCE).header.member_id for member in cluster.members]
     metadata = pb.SnapshotMetadata(index=1 << 40, term=status.raftTerm, conf_state=pb.ConfState(voters=voters))
     message = pb.Message(
         type=pb.Message.DESCRIPTOR.fields_by_name["type"].enum_type.values_by_name["MsgSnap"].number,
-        to=to.member_id,
+        to=receiver_header.member_id,
         term=status.raftTerm,
         snapshot=pb.Snapshot(data=b'{"Root":{"Children":{"0":{}}}}', metadata=metadata),
         **{"from": status.leader},
     ).SerializePartialToString()
-    fields = {"X-Etcd-Cluster-ID": f"{to.cluster_id:x}", "X-Server-Version": "3.5.0", "X-Min-Cluster-Version": "3.0.0"}
+    fields = {
+        "X-Etcd-Cluster-ID": f"{receiver_header.cluster_id:x}",
+        "X-Server-Version": "3.5.0",
+        "X-Min-Cluster-Version": "3.0.0",
+    }
+    # The body is the message's 8-byte length, the message, and then the database file.
     request = urllib.request.Request(
         f"{receiver.peer_url}/raft/snapshot", struct.pack(">Q", len(message)) + message + database, fields
     )

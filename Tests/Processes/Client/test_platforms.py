@@ -17,13 +17,17 @@ pytestmark = pytest.mark.compilers
 TOP = Path(CHECKOUT)
 CHECKSUM = TOP / "Sources/Base/CChecksum"
 ARM64_HEADERS = ("-nostdlibinc", "-isystem", "/usr/aarch64-linux-gnu/include")
+#: The layers that do no I/O, and so should build on any platform.
 PURE = ("Base", "Wire", "Consensus", "Storage", "StateMachine", "Member", "Simulation", "Recovery")
 
 
 def clang(target, *arguments):
-    swift = json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]
+    """Runs the Swift toolchain's clang for a target triple. Any warning fails the test."""
+    swift_resources = json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"][
+        "runtimeResourcePath"
+    ]
     subprocess.run(
-        [Path(swift).parents[1] / "bin/clang", f"--target={target}", "-O2", "-Wall", "-Werror", *arguments],
+        [Path(swift_resources).parents[1] / "bin/clang", f"--target={target}", "-O2", "-Wall", "-Werror", *arguments],
         cwd=work_directory(),
         check=True,
     )
@@ -35,10 +39,12 @@ def test_on_other_systems_the_manifest_has_the_pure_layers_and_tests_that_need_n
     targets = {target["name"]: target for target in package["targets"]}
     assert [product["name"] for product in package["products"]] == ["Raft"]
     assert [platform["platformName"] for platform in package["platforms"]] == ["macos"]
-    pure = {folder.name for layer in PURE for folder in TOP.glob(f"Sources/{layer}/*/")}
+    pure = {directory.name for layer in PURE for directory in TOP.glob(f"Sources/{layer}/*/")}
     libraries = {name for name, target in targets.items() if target["type"] != "test"}
     assert libraries == pure | {"TraceModel", "Diagrams", "TestSupport"}
     assert {"RaftTests", "BoltFileTests", "StateMachineTests", "MemberTests", "SimulationTests"} <= targets.keys()
+
+    # No remaining target may import a module that was left out.
     for target in targets.values():
         for file in (TOP / target["path"]).rglob("*.swift"):
             imported = set(re.findall(r"(?m)^(?:\w+ )?import (\w+)", file.read_text()))

@@ -44,6 +44,7 @@ with_both_servers = pytest.mark.parametrize("kind", ["ours", pytest.param("real"
 
 
 def run(*command, **variables):
+    """Runs a command that must succeed, with extra environment variables. Returns its output."""
     result = subprocess.run(command, capture_output=True, text=True, env={**os.environ, **variables})
     assert result.returncode == 0, (result.stdout + result.stderr)[-3000:]
     return result.stdout.strip()
@@ -56,7 +57,8 @@ def tag_dependency():
     Identical files get the same tag, so they aren't rebuilt.
     """
     repository = SCRATCH.parent / "tags/etcd.git"
-    when = "2026-01-01T00:00Z"
+    # With a fixed author and date, the commit hash depends only on the files. The version is derived from it.
+    date = "2026-01-01T00:00Z"
     run("git", "init", "--bare", repository)
     git = functools.partial(
         run,
@@ -69,8 +71,8 @@ def tag_dependency():
         "user.name=test",
         "-c",
         "user.email=test@example.org",
-        GIT_AUTHOR_DATE=when,
-        GIT_COMMITTER_DATE=when,
+        GIT_AUTHOR_DATE=date,
+        GIT_COMMITTER_DATE=date,
     )
     git("add", "Package.swift", "Sources")
     commit = git("commit-tree", "-m", "A release", git("write-tree"))
@@ -88,6 +90,8 @@ def copy_as_dependent(package):
         package, Path(work_directory(), "packages", package.name), ignore=shutil.ignore_patterns(".build")
     )
     manifest = (copy / "Package.swift").read_text()
+
+    # Replace the path or URL dependency with the tag, and the product with its aliased form.
     dependency = re.search(r'\.package\((?:name: "etcd", path: "(.*?)"|url: .*?)\)', manifest)
     assert not dependency[1] or (package / dependency[1]).resolve() == TOP.resolve(), dependency[0]
     manifest = manifest.replace(dependency[0], tag_dependency())
@@ -96,6 +100,8 @@ def copy_as_dependent(package):
         manifest = manifest.replace('.product(name: "EtcdClient", package: "etcd")', for_client)
     else:
         manifest = manifest.replace('.product(name: "Raft", package: "etcd")', for_raft)
+
+    # These names collide with our own modules, so the build only succeeds if the aliases work.
     for name in "Files", "JSON":
         (copy / name).mkdir()
         (copy / name / "Own.swift").write_text("public struct Own {}\n")
@@ -109,6 +115,7 @@ def copy_as_dependent(package):
 
 @functools.cache
 def built(package):
+    """Builds a package once, and returns the path of its executable."""
     sanitizer = [f"--sanitize={SANITIZE}", "-Xswiftc", "-use-ld=lld"] if SANITIZE else ["-debug-info-format", "none"]
     # Otherwise the package manager would reuse the plan of the package that it has built before.
     flags = ["--disable-build-manifest-caching", "--disable-dependency-cache", "--disable-index-store", *sanitizer]
@@ -136,13 +143,15 @@ class Program:
         at_end(self.process.kill)
 
     def wait_for_output(self, pattern):
+        """Waits until the output matches, and returns the match. Fails if the process exits without printing it."""
         wait_for(
             lambda: self.process.poll() is not None or re.search(pattern, self.log.read_text()), pattern, 5 * PATIENCE
         )
-        assert (found := re.search(pattern, self.log.read_text())), self.log.read_text()[-3000:]
-        return found
+        assert (match := re.search(pattern, self.log.read_text())), self.log.read_text()[-3000:]
+        return match
 
     def finish(self):
+        """Closes stdin, waits for a successful exit, and returns the last line of output."""
         self.process.stdin.close()
         assert self.process.wait(5 * PATIENCE) == 0, self.log.read_text()[-3000:]
         return self.log.read_text().splitlines()[-1]
@@ -156,7 +165,13 @@ def test_the_example_on_raft_counts_through_a_crash_and_needs_no_c_library():
     for _ in range(2):
         lines = run(built(EXAMPLES / "counter")).splitlines()
         assert lines[-2:] == ["after adding 1, the counts are [13, 13, 13]", "a linearizable read returns 13"], lines
-    pure = {"Raft", *(folder.name for folder in TOP.glob("Sources/Base/*")), "EtcdJSON", "Protobuf", "RaftMessages"}
+    pure = {
+        "Raft",
+        *(directory.name for directory in TOP.glob("Sources/Base/*")),
+        "EtcdJSON",
+        "Protobuf",
+        "RaftMessages",
+    }
     used = modules(EXAMPLES / "counter")
     assert "Raft" in used and used <= pure, used
     libraries = run("ldd", built(EXAMPLES / "counter"))
@@ -173,9 +188,9 @@ def test_the_examples_are_short():
 
 def test_the_example_on_the_client_contains_neither_the_server_nor_the_visualizer():
     allowed = {
-        folder.name
+        directory.name
         for layer in ("Base", "Wire", "System", "Net", "Client")
-        for folder in TOP.glob(f"Sources/{layer}/*")
+        for directory in TOP.glob(f"Sources/{layer}/*")
     }
     used = modules(EXAMPLES / "job-service")
     assert "EtcdClient" in used and used <= allowed | {"EtcdFiles", "EtcdJSON"}, used
@@ -204,12 +219,15 @@ def test_a_service_records_each_job_once_while_members_are_killed_and_frozen(kin
         )
 
     def survives(fault):
+        """Submits jobs before and after a fault, and waits until all of them are done."""
         submit()
         fault()
         submit()
         wait_for(lambda: len(keys_under(b"done")) == len(jobs), f"{len(jobs)} results", 5 * PATIENCE)
 
     wait_for(lambda: len(keys_under(b"workers")) == 3, "all workers")
+
+    # Kill one etcd leader and pause another. Then kill the service's leader, which has the oldest election key.
     victim = cluster.leader()
     survives(victim.kill)
     victim.spawn()
@@ -222,6 +240,7 @@ def test_a_service_records_each_job_once_while_members_are_killed_and_frozen(kin
     )
     survives(workers.pop(oldest.value.decode()).process.kill)
 
+    # A key's version counts its writes, so version 1 means that the result was recorded only once.
     results = {
         int(entry.key.split(b"/")[-1]): (entry.version, json.loads(entry.value)["square"])
         for entry in keys_under(b"done")
@@ -234,31 +253,35 @@ def test_a_service_records_each_job_once_while_members_are_killed_and_frozen(kin
 
 def test_three_processes_on_raft_elect_leaders_over_udp_and_their_traces_are_drawn():
     program = built(EXAMPLES / "election")
-    folder = f"{work_directory()}/nodes"
+    directory = f"{work_directory()}/nodes"
     ports = [*map(str, free_ports(3))]
-    nodes = {node: Program(program, node, folder, *ports) for node in "123"}
-    first = nodes["1"].wait_for_output(r"the leader is (\d)")[1]
-    nodes[first].wait_for_output(f"the leader is {first}")
-    nodes[first].process.kill()
-    nodes[first].process.wait()
-    nodes[min(nodes.keys() - {first})].wait_for_output(f"the leader is (?!{first})")
-    nodes[first] = Program(program, first, folder, *ports)
-    nodes[first].wait_for_output("the leader is")
+    nodes = {node: Program(program, node, directory, *ports) for node in "123"}
+
+    # Kill the first leader, wait for its successor, and restart it.
+    first_leader = nodes["1"].wait_for_output(r"the leader is (\d)")[1]
+    nodes[first_leader].wait_for_output(f"the leader is {first_leader}")
+    nodes[first_leader].process.kill()
+    nodes[first_leader].process.wait()
+    nodes[min(nodes.keys() - {first_leader})].wait_for_output(f"the leader is (?!{first_leader})")
+    nodes[first_leader] = Program(program, first_leader, directory, *ports)
+    nodes[first_leader].wait_for_output("the leader is")
     for node in nodes.values():
         node.process.kill()
         node.process.wait()
+
+    # In the merged trace, a connection and an ordinal identify a message at both its sender and its receiver.
     events = [
         json.loads(line)
-        for line in run(our_program("visualizer"), "export", "--from", folder, "--format", "ndjson").splitlines()
+        for line in run(our_program("visualizer"), "export", "--from", directory, "--format", "ndjson").splitlines()
     ]
-    names = {
-        kind: {(one["conn"], one["ord"]) for one in events if one["event"] == f"raft-message-{kind}"}
+    message_ids = {
+        kind: {(event["conn"], event["ord"]) for event in events if event["event"] == f"raft-message-{kind}"}
         for kind in ("transmitted", "received")
     }
     # A node that is killed loses the events of its last turn, in which it may have sent messages.
-    assert len(names["received"] & names["transmitted"]) > len(names["received"]) / 2
-    assert {one["epoch"] for one in events if one["member"] == first} == {1, 2}
-    diagram = run(our_program("visualizer"), "election", "--from", folder)
+    assert len(message_ids["received"] & message_ids["transmitted"]) > len(message_ids["received"]) / 2
+    assert {event["epoch"] for event in events if event["member"] == first_leader} == {1, 2}
+    diagram = run(our_program("visualizer"), "election", "--from", directory)
     print(diagram)
     assert all(word in diagram for word in ("n1", "n2", "n3", "leader")), diagram
 
@@ -307,10 +330,11 @@ def test_a_function_that_computes_keeps_its_lease_until_it_is_revoked():
     begin = time.monotonic()
 
     def is_renewed():
-        passed = time.monotonic() - begin
+        elapsed = time.monotonic() - begin
         state = cluster.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease))
         assert state.TTL >= 0, "the lease has expired"
-        return state.TTL > 0 and passed + state.TTL > state.grantedTTL + 1
+        # Without a renewal, the elapsed and remaining time would add up to at most the granted TTL.
+        return state.TTL > 0 and elapsed + state.TTL > state.grantedTTL + 1
 
     wait_for(is_renewed, "a renewal")
     cluster.ask("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), already="etcdserver: requested lease not found")
@@ -395,31 +419,37 @@ def test_no_lease_of_ten_seconds_is_lost_while_the_leader_is_frozen(kind):
 
 def test_a_canceled_task_resets_its_stream_and_a_closed_client_says_which_write_may_have_happened():
     program = built(TRIALS)
-    port, closed = free_ports(2)
+    port, closed_port = free_ports(2)
     with socket.create_server(("127.0.0.1", port)) as server:
-        trial = Program(program, "silence", f"127.0.0.1:{port}", f"127.0.0.1:{closed}")
+        trial = Program(program, "silence", f"127.0.0.1:{port}", f"127.0.0.1:{closed_port}")
         server.settimeout(PATIENCE)
         connection = server.accept()[0]
         connection.settimeout(PATIENCE)
         connection.sendall(bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))  # An empty SETTINGS frame.
         incoming = connection.makefile("rb")
         incoming.read(24)  # The HTTP/2 connection preface.
+
+        # Act as a server that only answers pings. The client sends a put and a get (two HEADERS frames). Each None step
+        # sends it a line on stdin: the first cancels the get, which must reset its stream, and the second closes the
+        # client.
         headers, reset, ping = 1, 3, 6
-        for wanted in headers, headers, None, reset, None:
-            if wanted is None:
+        for awaited_type in headers, headers, None, reset, None:
+            if awaited_type is None:
                 trial.process.stdin.write(b"\n")
-            while wanted is not None:
+            while awaited_type is not None:
+                # A frame header has the payload length (3 bytes), the type, the flags and the stream ID.
                 head = incoming.read(9)
                 body = incoming.read(int.from_bytes(head[:3], "big"))
                 if head[3] == ping:
+                    # Echo the ping with the ACK flag set.
                     connection.sendall(head[:4] + b"\1" + head[5:] + body)
-                if head[3] == wanted:
+                if head[3] == awaited_type:
                     break
         trial.finish()
 
 
 def secure_cluster(folder):
-    """One member with authentication, which requires the certificates in this folder."""
+    """One member with authentication, which requires the certificates in this directory."""
     flags = [
         f"--cert-file={folder}/server.pem",
         f"--key-file={folder}/server.key",
@@ -440,8 +470,8 @@ def secure_cluster(folder):
 
 def test_a_hundred_tasks_share_a_login_over_tls_and_a_wrong_ca_is_reported():
     program = built(TRIALS)
-    folder = certificates()
-    trial = Program(program, "secure", *endpoints(secure_cluster(folder)), folder)
+    directory = certificates()
+    trial = Program(program, "secure", *endpoints(secure_cluster(directory)), directory)
     trial.finish()
     trial.wait_for_output("etcd client: cannot connect to .*certificate")
     trial.wait_for_output("observed: .*certificate")
@@ -456,6 +486,7 @@ def documented(language):
     sources = [*sorted(TOP.glob("Sources/Client/EtcdClient/**/*.swift")), TOP / "Sources/Consensus/Raft/RaftNode.swift"]
     comments = ["".join(re.findall(r"^ */// ?(.*\n)", file.read_text(), re.M)) for file in sources]
     for text in pages + comments:
+        # A block is fenced or indented. If it names no language, it's Swift in a comment and shell on a page.
         for fence, fenced, indented in re.findall(r"^```(\w*)\n((?s:.*?))^```$|(?<=\n\n)((?: {4}.*\n)+)", text, re.M):
             if (fence or ("swift" if text in comments else "sh")) == language:
                 yield fenced or indented
@@ -466,6 +497,7 @@ def package_of_examples():
     manifest, program, *fragments = (block for block in documented("swift") if "moduleAliases" not in block)
     manifest += """package.targets.append(.executableTarget(
         name: "fragments", dependencies: ["EtcdClient", "Raft"].map { .product(name: $0, package: "etcd") }))"""
+    # The executable's arguments are a plaintext endpoint, a TLS endpoint, and the number of the fragment to run.
     # An example can declare its own `etcd`, which connects only when it is used.
     cases = "".join(
         f'if CommandLine.arguments[3] == "{number}" {{\n{code}try await etcd.put("done", "")\nprint("done")\n}}\n'
@@ -491,18 +523,18 @@ def package_of_examples():
 def test_each_documented_example_runs_twice_against_the_same_cluster():
     package, count = package_of_examples()
     hello = built(package)
-    folder = certificates()
+    certificate_directory = certificates()
     plain = Cluster(["ours"]).start()
-    tls = secure_cluster(folder)
-    for ending in "pem", "key":
-        shutil.copy(f"{folder}/alice.{ending}", f"{folder}/client.{ending}")
+    tls = secure_cluster(certificate_directory)
+    for extension in "pem", "key":
+        shutil.copy(f"{certificate_directory}/alice.{extension}", f"{certificate_directory}/client.{extension}")
     for _ in range(2):
         lines = []
         for program, number in [(hello, 0)] + [(hello.parent / "fragments", number) for number in range(count)]:
-            example = Program(program, *endpoints(plain), *endpoints(tls), str(number), folder=folder)
+            example = Program(program, *endpoints(plain), *endpoints(tls), str(number), folder=certificate_directory)
             example.finish()
             lines += example.log.read_text().splitlines()
-        wanted = {
+        expected = {
             "config/color is now blue",
             "written under the lock: true",
             "the next job is jobs/b",
@@ -514,7 +546,7 @@ def test_each_documented_example_runs_twice_against_the_same_cluster():
             "more mail: true deleted: 2",
             "compacted: listing again",
         }
-        assert wanted <= set(lines) and lines.count("done") == count, lines
+        assert expected <= set(lines) and lines.count("done") == count, lines
     for key, value in (b"color", b"green"), (b"owner", b"me"):
         assert [entry.value for entry in plain.ask("Range", pb.RangeRequest(key=key)).kvs] == [value], (
             f"no example has written {key}"
@@ -565,14 +597,15 @@ def test_the_speed_of_the_client_can_be_compared_with_that_of_the_go_client():
     go("build", "-o", f"{work_directory()}/go-speed", ".", folder=TOP / "Tests/Processes/Client/go-speed")
     programs = {"Swift": [built(TRIALS), "speed"], "Go": [f"{work_directory()}/go-speed"]}
     cluster = Cluster(["ours"], flags=STEADY).start()
-    for call, tasks, each in ("put", 1, 3000), ("put", 1000, 60), ("get", 1, 10_000), ("get", 1000, 60):
+    for call, tasks, calls_per_task in ("put", 1, 3000), ("put", 1000, 60), ("get", 1, 10_000), ("get", 1000, 60):
         for name, program in programs.items():
+            # The first two fields are the user and system CPU time.
             before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
             begin = time.monotonic()
-            run(*program, *endpoints(cluster), call, str(tasks), str(each))
+            run(*program, *endpoints(cluster), call, str(tasks), str(calls_per_task))
             seconds = time.monotonic() - begin
             cpu = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
             print(
-                f"{call}, {tasks:4} tasks, {name:5}: {tasks * each / seconds:6.0f} per second, "
-                f"{cpu / tasks / each * 1e6:4.0f} us of CPU time each"
+                f"{call}, {tasks:4} tasks, {name:5}: {tasks * calls_per_task / seconds:6.0f} per second, "
+                f"{cpu / tasks / calls_per_task * 1e6:4.0f} us of CPU time each"
             )

@@ -18,23 +18,27 @@ def lead(cluster, load, member):
     Repeats this if it loses an election meanwhile.
     """
 
-    def applied():
+    def applied_as_leader():
+        """The member's applied index, or 0 if it isn't the leader."""
         status = member.status()
         return status.raftAppliedIndex if status and status.leader == status.header.member_id else 0
 
     def lead_long_enough():
+        """Makes one attempt, which succeeds if the member leads at both its start and its end."""
         cluster.move_leader(member)
-        first = applied()
+        start_index = applied_as_leader()
         load.wait_for_replies(REPLIES_PER_STEP)
         wait_for(
-            lambda: not (now := applied()) or now >= first + ENTRIES, f"{ENTRIES} entries while {member.name} leads"
+            lambda: not (index := applied_as_leader()) or index >= start_index + ENTRIES,
+            f"{ENTRIES} entries while {member.name} leads",
         )
-        return first and applied()
+        return start_index and applied_as_leader()
 
     wait_for(lead_long_enough, f"a term of {member.name}")
 
 
 def crash_and_recover(load, member):
+    """Kills a member, waits for clients to make progress without it, and restarts it."""
     member.kill()
     load.wait_for_replies(REPLIES_PER_STEP)
     member.spawn().wait_until_ready()
@@ -60,6 +64,7 @@ def fall_behind(cluster, load, member):
         before = cluster.network.snapshots[member.advertised_port]
         member.pause()
         cluster.network.close_links([member], [other for other in cluster.members if other is not member])
+        # Write enough for the leader to take a snapshot and compact past the member's last entry, plus a margin.
         load.write_many(CATCHUP_ENTRIES + SNAPSHOT_COUNT + 200)
         cluster.network.heal()
         member.resume()

@@ -22,9 +22,11 @@ class Holder(threading.Thread):
         self.key = key
         self.stopping = False
         self.renewals = 0
+        #: Set if the cluster expires the lease too early.
         self.error = None
         begin = time.monotonic()
         self.lease = retry(lambda: self.random_member().ask("LeaseGrant", pb.LeaseGrantRequest(TTL=ttl)), "a lease").ID
+        #: The lease can't expire before this time. It counts from when the request was sent, not from the reply.
         self.alive_until = begin + ttl
         retry(lambda: self.random_member().ask("Put", pb.PutRequest(key=key, lease=self.lease)), "a key with a lease")
         self.start()
@@ -38,6 +40,7 @@ class Holder(threading.Thread):
             begin = time.monotonic()
             try:
                 reply = self.random_member().ask("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=self.lease), timeout=2)
+                # A TTL of 0 means that the lease no longer exists.
                 if reply.TTL:
                     self.alive_until = begin + reply.TTL
                     self.renewals += 1
@@ -54,6 +57,7 @@ class Holder(threading.Thread):
         return self.alive_until
 
     def exists(self):
+        """Whether the key attached to the lease still exists."""
         reply = retry(lambda: self.random_member().ask("Range", pb.RangeRequest(key=self.key)), "a read")
         return reply.count > 0
 
@@ -64,8 +68,10 @@ class Worker(threading.Thread):
     def __init__(self, cluster, turns):
         super().__init__(daemon=True)
         self.cluster = cluster
+        #: A queue shared by all clients, which receives the start and end of each turn.
         self.turns = turns
         self.holder = Holder(cluster, 10, b"worker/%d" % id(self))
+        #: The number of completed turns.
         self.done = 0
         self.stopping = False
         self.error = None
@@ -88,6 +94,7 @@ class Worker(threading.Thread):
         self.holder.stop()
 
     def turn(self):
+        """Acquires the lock, increments the counter, records when it held the lock, and releases it."""
         key = self.ask("Lock", pb.LockRequest(name=b"counter", lease=self.holder.lease)).key
         begin = time.monotonic()
         pairs = self.ask("Range", pb.RangeRequest(key=b"count")).kvs
@@ -130,12 +137,12 @@ class Candidate(Worker):
 
 def wait_for_turns(clients, what):
     """Waits until each client has had three more turns."""
-    least = {client: client.done + 3 for client in clients}
+    targets = {client: client.done + 3 for client in clients}
 
     def all_had_turns():
         errors = [error for client in clients if (error := client.error or client.holder.error)]
         assert not errors, "; ".join(errors)
-        return all(client.done >= least[client] for client in clients)
+        return all(client.done >= targets[client] for client in clients)
 
     wait_for(all_had_turns, what)
 
@@ -155,11 +162,13 @@ def take_turns(cluster, kind, failures=2):
         wait_for_turns(clients, "a turn of every client after a failure")
         old.spawn().wait_until_ready()
         wait_for_turns(clients, "a turn of every client after a recovery")
+
+    # Signal every client before waiting for any, so they all stop together.
     for client in clients:
         client.stopping = True
     for client in clients:
         client.stop()
     turns = sorted(turns.get() for _ in range(turns.qsize()))
-    for one, other in zip(turns, turns[1:]):
-        assert one[1] <= other[0], f"two clients had their turn at the same time: {one} and {other}"
+    for earlier, later in zip(turns, turns[1:]):
+        assert earlier[1] <= later[0], f"two clients had their turn at the same time: {earlier} and {later}"
     return turns

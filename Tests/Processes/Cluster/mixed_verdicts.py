@@ -23,12 +23,16 @@ from harness.members import PATIENCE, STEADY, Cluster
 from harness.servers import PROGRAMS
 from harness.workloads.auth_workload import AuthWorkload, token
 
+#: Alarm types and actions, as numbered in AlarmRequest.
 NOSPACE, CORRUPT = 1, 2
 RAISE, CLEAR = 1, 2
+#: A version that's later than any release.
 NEVER = (9,)
 
 
 class Row(NamedTuple):
+    """A request, the user who sends it, and the members that should execute it."""
+
     what: str
     user: str
     request: object
@@ -62,6 +66,7 @@ def nested(*operations):
 
 
 def alarm(action, kind):
+    """An alarm request for an arbitrary member ID."""
     return pb.AlarmRequest(action=action, memberID=5, alarm=kind)
 
 
@@ -156,6 +161,7 @@ class Table:
         version = subprocess.run([PROGRAMS["newest"], "--version"], capture_output=True, text=True, check=True).stdout
         self.version = tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", version).groups()))
         self.users = AuthWorkload(0)
+        #: The current auth revision, which tokens have to carry.
         self.revision = 1
         self.cluster = Cluster(["newest", "newest", "ours"], flags=STEADY + self.users.flags)
         self.first, self.follower, self.ours = self.cluster.members
@@ -174,6 +180,7 @@ class Table:
         self.revision = self.send(pb.AuthStatusRequest()).authRevision
         for lease in (7, 8):
             self.send(pb.LeaseGrantRequest(ID=lease, TTL=1_000_000))
+        # Every key starts as "old", so `changed` can detect a write. Only two keys have a lease.
         keys = {row.key: 0 for row in RULES + DISAGREEMENTS if isinstance(row, Row)} | {b"secret": 7, b"leased": 8}
         for key, lease in keys.items():
             self.send(pb.PutRequest(key=key, value=b"old", lease=lease))
@@ -185,6 +192,7 @@ class Table:
     def send(self, request, user="root", member=None):
         """Returns the reply, or None if the request is rejected."""
         member = member or self.first
+        # The user "outdated" is root with a token from the previous auth revision.
         member.metadata = token("alice" if user == "alice" else "root", self.revision - (user == "outdated"))
         try:
             return member.ask(NAMES[type(request)], request)
@@ -206,14 +214,18 @@ class Table:
     def mismatch(self, row):
         """Sends a row's request. Returns an error message, or None if the expected members execute it."""
         self.send(row.request, row.user, self.ours if row.is_ours else self.first)
-        wanted = "none" if self.version >= row.until else row.executed_by
-        found = self.changed(row.key)
-        how = (
+        expected = "none" if self.version >= row.until else row.executed_by
+        executors = self.changed(row.key)
+        outcome = (
             "the members have different users"
-            if found is None
-            else f"it was executed by {[member.name for member in found]}"
+            if executors is None
+            else f"it was executed by {[member.name for member in executors]}"
         )
-        return None if found == self.groups[wanted] else f"{row.what} should be executed by {wanted}, but {how}"
+        return (
+            None
+            if executors == self.groups[expected]
+            else f"{row.what} should be executed by {expected}, but {outcome}"
+        )
 
     def check_restart(self):
         """Checks that our server rejects the same entries when it replays etcd's WAL.
@@ -224,7 +236,7 @@ class Table:
         for row in rejected:
             self.send(row.request, row.user)
         self.follower.become("ours").wait_until_ready(PATIENCE)
-        found = [self.changed(row.key) for row in rejected]
+        executors = [self.changed(row.key) for row in rejected]
         self.follower.become("newest").wait_until_ready(PATIENCE)
-        wrong = [row.what for row, members in zip(rejected, found) if members is None or self.follower in members]
+        wrong = [row.what for row, members in zip(rejected, executors) if members is None or self.follower in members]
         assert not wrong, f"this server has executed these requests in the log of etcd: {wrong}"

@@ -110,6 +110,8 @@ def test_a_member_without_a_majority_closes_the_connections_of_clients_that_gave
 
     wait_for(connect, "a member that listens")
     time.sleep(1)
+
+    # Open and close 300 connections. At most a tenth of them may still hold a descriptor afterward.
     before = descriptors()
     for _ in range(300):
         connect()
@@ -199,7 +201,7 @@ def test_a_suspended_leader_that_wakes_up_without_a_network_does_not_renew_a_rev
     sleeper.pause()
     cluster.network.isolate(sleeper, cluster.running)
     cluster.ask("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), already="etcdserver: requested lease not found")
-    time.sleep(1)  # A leader may trust its last confirmation for one election timeout.
+    time.sleep(1)  # A leader may trust its last quorum check for one election timeout.
     sleeper.resume()
     with pytest.raises(grpc.RpcError):
         sleeper.ask("LeaseKeepAlive", renewal, timeout=1)
@@ -208,8 +210,10 @@ def test_a_suspended_leader_that_wakes_up_without_a_network_does_not_renew_a_rev
 class Expected(NamedTuple):
     """How a member without a quorum must reply to a request, and after how many seconds."""
 
+    #: The RPC's name.
     name: str
     request: object
+    #: The acceptable gRPC status codes, and the exact error message.
     codes: tuple
     text: str
     earliest: float
@@ -229,10 +233,10 @@ class Expected(NamedTuple):
             code = error.code().name
             text = error.details()
         seconds = time.monotonic() - begin
-        wanted = f"{' or '.join(self.codes)} {self.text!r} after {self.earliest} to {self.latest} s"
-        found = f"{self.name} ended after {seconds:.1f} s with {code} {text!r} instead of {wanted}"
-        assert code in self.codes and text == self.text and seconds >= self.earliest - 0.1, found
-        return found if seconds > self.latest + SLACK else None
+        expected = f"{' or '.join(self.codes)} {self.text!r} after {self.earliest} to {self.latest} s"
+        description = f"{self.name} ended after {seconds:.1f} s with {code} {text!r} instead of {expected}"
+        assert code in self.codes and text == self.text and seconds >= self.earliest - 0.1, description
+        return description if seconds > self.latest + SLACK else None
 
 
 def read_while_there_is_a_leader(member, name, request):
@@ -253,13 +257,13 @@ def read_while_there_is_a_leader(member, name, request):
 def health_delay(member, limit):
     """Runs `etcdctl endpoint health` with a timeout. Returns a message if it overruns, and None otherwise."""
     begin = time.monotonic()
-    done = subprocess.run(
+    result = subprocess.run(
         [program("etcdctl"), f"--endpoints={member.address}", f"--command-timeout={limit}s", "endpoint", "health"],
         capture_output=True,
         text=True,
     )
     seconds = time.monotonic() - begin
-    assert "is unhealthy" in done.stderr, done.stdout
+    assert "is unhealthy" in result.stderr, result.stdout
     return f"`etcdctl endpoint health` took {seconds:.1f} s instead of {limit} s" if seconds > limit + SLACK else None
 
 
@@ -274,16 +278,17 @@ def test_a_member_without_a_quorum_replies_like_etcd_and_recovers_when_another_r
 
 def lose_quorum(cluster, load):
     """Kills two members, checks the survivor's replies and restarts them. Returns a message per late reply."""
-    key = pb.RangeRequest(key=b"marker")
+    read = pb.RangeRequest(key=b"marker")
     add = pb.MemberAddRequest(peerURLs=["http://127.0.0.1:1"])
     watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"nothing"))
+    # The replies to requests sent after the leader is gone. 7 s is the server's request timeout.
     expected = [
         # etcd 3.6 changed the code of this error.
         Expected(
             "Put", pb.PutRequest(key=b"rejected"), ("UNKNOWN", "DEADLINE_EXCEEDED"), "context deadline exceeded", 7, 7
         ),
         # A read waits for the reads before it, which can take as long.
-        Expected("Range", key, ("UNAVAILABLE",), TIMED_OUT, 7, 14),
+        Expected("Range", read, ("UNAVAILABLE",), TIMED_OUT, 7, 14),
         Expected("Range", pb.RangeRequest(key=b"marker", serializable=True), ("OK",), "", 0, 0),
         Expected("MemberAdd", add, ("UNAVAILABLE",), "etcdserver: unhealthy cluster", 0, 0),
         *(
@@ -308,6 +313,7 @@ def lose_quorum(cluster, load):
         )
     ]
     with ThreadPoolExecutor(len(expected) + len(streams) + 1) as pool:
+        # Open the streams while there's still a leader, and send the other requests once there isn't.
         watchers = metric(survivor, WATCHERS)
         calls = [pool.submit(stream.delay, survivor) for stream in streams]
         wait_for(lambda: metric(survivor, WATCHERS) >= watchers + 2, "the watcher and the observer")
@@ -316,7 +322,9 @@ def lose_quorum(cluster, load):
         wait_for(
             lambda: (status := survivor.status()) and status.leader == 0, "a member that knows that there is no leader"
         )
-        calls += [pool.submit(one.delay, survivor) for one in expected] + [pool.submit(health_delay, survivor, 4)]
+        calls += [pool.submit(expectation.delay, survivor) for expectation in expected] + [
+            pool.submit(health_delay, survivor, 4)
+        ]
         delays = [delay for call in calls if (delay := call.result())]
     # HTTP clients ask for the same behavior with a header.
     body = '{"create_request":{"key":"YQ=="}}'

@@ -50,10 +50,12 @@ def kill(process):
 
 
 def text(process):
+    """Everything that a process has logged so far."""
     return Path(process.log).read_text(errors="replace")
 
 
 def member(kind, name, address, *flags):
+    """Starts a member on the default ports of its own loopback address."""
     client_url = f"http://{address}:2379"
     peer_url = f"http://{address}:2380"
     command = [PROGRAMS[kind], "--name", name, "--data-dir", os.path.join(work_directory(), name)]
@@ -89,14 +91,16 @@ def wait_for_names(endpoint, expected):
 
 
 def assert_fails(process, reason):
+    """Checks that the process exits with status 1 and logs the reason."""
     assert process.wait(PATIENCE) == 1 and reason in text(process), text(process)[-1500:]
 
 
 @pytest.fixture(autouse=True)
 def dns():
-    settings = Path(work_directory(), "resolv.conf")
-    settings.write_text("nameserver 127.0.0.1\noptions timeout:30\n")
-    subprocess.run(["mount", "--bind", settings, "/etc/resolv.conf"], check=True)
+    """Starts dnsmasq with the records for cluster.test, and makes it this namespace's resolver."""
+    resolv_conf = Path(work_directory(), "resolv.conf")
+    resolv_conf.write_text("nameserver 127.0.0.1\noptions timeout:30\n")
+    subprocess.run(["mount", "--bind", resolv_conf, "/etc/resolv.conf"], check=True)
     names = [f"m{number}.cluster.test" for number in (1, 2, 3)]
     start(
         ["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--user=root", "--pid-file"]
@@ -145,6 +149,7 @@ def reaches_each_member_through_the_gateway():
 
 
 def test_the_gateway_continues_when_a_member_fails_and_finds_members_in_dns(members):
+    # With a fixed list of endpoints, the gateway skips a dead member.
     process = gateway("--endpoints=127.0.1.1:2379,127.0.1.2,http://127.0.1.3:2379")
     assert reaches_each_member_through_the_gateway()
     kill(members[0])
@@ -158,11 +163,13 @@ def test_the_gateway_continues_when_a_member_fails_and_finds_members_in_dns(memb
     assert text(process).count("deactivated endpoint") == 1, text(process)
     kill(process)
 
+    # SRV records work too, but these plaintext endpoints need --insecure-discovery.
     process = gateway("--discovery-srv=cluster.test", "--discovery-srv-name", "blue", "--insecure-discovery")
     assert reaches_each_member_through_the_gateway()
     kill(process)
     assert_fails(gateway("--discovery-srv=cluster.test", "--discovery-srv-name=blue"), "no endpoints found")
 
+    # If one address of a host name is dead, the gateway tries the other.
     process = gateway("--endpoints=all.cluster.test:2379")
     assert reaches_each_member_through_the_gateway()
     assert "deactivated endpoint" not in text(process), "the gateway uses only one address of a host name"
@@ -184,7 +191,7 @@ def test_the_gateway_avoids_a_member_that_does_not_reply_to_a_connection(members
 
 def test_our_etcdctl_finds_the_remaining_members_in_dns(members):
     kill(members[0])
-    found = subprocess.run(
+    result = subprocess.run(
         [
             program("etcdctl"),
             "--discovery-srv=cluster.test",
@@ -197,7 +204,7 @@ def test_our_etcdctl_finds_the_remaining_members_in_dns(members):
         env={},
         check=True,
     )
-    assert found.stdout == LARGE + "\n"
+    assert result.stdout == LARGE + "\n"
 
 
 def test_three_members_find_each_other_through_etcd_and_a_fourth_is_rejected():
@@ -237,13 +244,13 @@ def test_two_members_elect_a_leader_and_accept_tls_while_lookups_of_the_third_ge
         )
         for number in (1, 2)
     ]
-    wait_for(lambda: all("ready to serve client requests" in text(one) for one in members), "a leader")
+    wait_for(lambda: all("ready to serve client requests" in text(process) for process in members), "a leader")
     context = ssl.create_default_context()
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     # The resolver gives up after a minute. Until then, more and more lookups could wait.
-    end = time.monotonic() + 8
-    while time.monotonic() < end:
+    deadline = time.monotonic() + 8
+    while time.monotonic() < deadline:
         for number in (1, 2):
             with socket.create_connection((f"127.0.4.{number}", 2379), 25) as connection:
                 context.wrap_socket(connection).close()

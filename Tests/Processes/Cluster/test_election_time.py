@@ -1,6 +1,6 @@
 """test_election_time.py: measures the write downtime after the leader is killed, with default timeouts.
 
-ETCD_BENCH=1 pytest Tests/Processes/Cluster/test_election_time.py -s      kills 20 leaders, and judges the median
+ETCD_BENCH=1 pytest Tests/Processes/Cluster/test_election_time.py -s      kills 20 leaders, and checks the median
 """
 
 import contextlib
@@ -29,19 +29,19 @@ def test_writes_continue_after_a_killed_leader_as_soon_as_with_etcd():
 def median_outage(kind):
     """The median time in seconds from killing the leader to the first successful put."""
     cluster = Cluster([kind] * 3).start()
-    times = []
+    outages = []
     for _ in range(KILLS):
         leader = cluster.leader()
         begin = time.monotonic()
         leader.kill()
-        times.append(first_put(cluster.running) - begin)
+        outages.append(first_put(cluster.running) - begin)
         leader.spawn().wait_until_ready()
     cluster.close()
     print(
-        f"{kind}: the first put succeeded after {min(times):.2f} to {max(times):.2f} s, "
-        f"median {statistics.median(times):.2f} s"
+        f"{kind}: the first put succeeded after {min(outages):.2f} to {max(outages):.2f} s, "
+        f"median {statistics.median(outages):.2f} s"
     )
-    return statistics.median(times)
+    return statistics.median(outages)
 
 
 def first_put(members):
@@ -49,12 +49,12 @@ def first_put(members):
 
     A lost put only fails at its timeout, so new ones are sent to all members every 20 ms.
     """
-    pending = []
+    calls = []
     deadline = time.monotonic() + PATIENCE
     with contextlib.ExitStack() as channels:
         puts = [channels.enter_context(member.channel()).unary_unary(METHODS["Put"].path) for member in members]
-        while not any(call.done() and call.code() is grpc.StatusCode.OK for call in pending):
+        while not any(call.done() and call.code() is grpc.StatusCode.OK for call in calls):
             assert time.monotonic() < deadline, "no put has succeeded"
-            pending += [put.future(pb.PutRequest(key=b"k").SerializeToString(), timeout=10) for put in puts]
+            calls += [put.future(pb.PutRequest(key=b"k").SerializeToString(), timeout=10) for put in puts]
             time.sleep(0.02)
         return time.monotonic()

@@ -22,10 +22,12 @@ pytestmark = pytest.mark.slow
 #: The default election timeout in seconds, and the time that a busy machine may need in addition.
 ELECTION_TIMEOUT = 1
 SLACK = PATIENCE / 30
+#: The election timeout in seconds with the STEADY flags.
 STEADY_ELECTION_TIMEOUT = 5
 
 
 def under_load(*flags, network=None):
+    """Starts three members and clients that keep them busy."""
     return Load(Cluster(["ours"] * 3, flags, network).start()).start()
 
 
@@ -65,8 +67,9 @@ def depose_leader(cluster, load, fault, **fields):
 
 
 def wait_until_log_names(member, others):
-    words = "there is no leader" + "".join(f"(?=.*{other.name} does not respond)" for other in others)
-    wait_for(lambda: re.search(words, member.tail(1000)), "a line in the log that names the other members")
+    """Waits until the member logs that there's no leader and that each of `others` is unresponsive."""
+    pattern = "there is no leader" + "".join(f"(?=.*{other.name} does not respond)" for other in others)
+    wait_for(lambda: re.search(pattern, member.tail(1000)), "a line in the log that names the other members")
 
 
 def test_an_invalid_request_is_refused_with_the_reason(cluster):
@@ -85,17 +88,19 @@ def test_an_invalid_request_is_refused_with_the_reason(cluster):
 
 def test_a_fault_is_listed_until_it_ends(cluster):
     member, other, _ = cluster.members
-    identity = f"{other.ask('Status').header.member_id:x}"
-    number = begin(member, "drop", percent=1, peers=[identity], direction="to")
-    wanted = {
-        "id": number,
+    peer_id = f"{other.ask('Status').header.member_id:x}"
+    fault_id = begin(member, "drop", percent=1, peers=[peer_id], direction="to")
+    expected = {
+        "id": fault_id,
         "fault": "drop",
         "peers": [other.name],
         "direction": "to",
         "effect": f"1% of messages to {other.name} are lost",
     }
-    assert request(member, "GET") == [wanted]
-    assert request(member, "DELETE", f"/{number}") == [wanted] and request(member, "GET") == [], "the fault did not end"
+    assert request(member, "GET") == [expected]
+    assert request(member, "DELETE", f"/{fault_id}") == [expected] and request(member, "GET") == [], (
+        "the fault did not end"
+    )
 
 
 def test_a_leader_that_is_cut_off_steps_down(cluster, load):
@@ -218,6 +223,7 @@ def test_the_leader_stays_when_all_syncs_take_longer_than_an_election_timeout():
         members = followers + [leader]
         # The leader last: if only its disk was slow, it would rightly hand over the leadership.
         for member in members:
+            # Each fsync takes 1.2 election timeouts.
             begin(member, "slow-disk", milliseconds=1200 * STEADY_ELECTION_TIMEOUT)
         time.sleep(2.5 * STEADY_ELECTION_TIMEOUT)
         for member in reversed(members):

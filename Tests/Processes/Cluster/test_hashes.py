@@ -12,6 +12,7 @@ from harness.api import pb
 from harness.members import PATIENCE, Cluster
 from harness.workloads.expensive import call, fill, repeating
 
+#: A step is an RPC name and its request. `hashes_of` fills in this one, which compacts at the current revision.
 COMPACT = "Compact", None
 
 
@@ -36,7 +37,7 @@ def delete_and_put(key):
 def hashes_of(kind, steps):
     """The hash of the newest revision after each step."""
     (server,) = Cluster([kind]).start().members
-    found = []
+    hashes = []
     revision = 1
     compacted = 0
     for name, request in steps:
@@ -46,11 +47,12 @@ def hashes_of(kind, steps):
             server.ask(name, pb.CompactionRequest(revision=revision, physical=True), PATIENCE)
             compacted = revision
         reply = server.ask("HashKV", pb.HashKVRequest(revision=revision), PATIENCE)
-        found.append((revision, reply.compact_revision, reply.hash))
-    return found
+        hashes.append((revision, reply.compact_revision, reply.hash))
+    return hashes
 
 
 def compare(steps):
+    """Runs the steps on our server and on etcd. A mismatch is reported with the last six steps."""
     for number, (ours, theirs) in enumerate(zip(hashes_of("ours", steps), hashes_of("newest", steps))):
         assert ours == theirs, (
             f"after {[name for name, _ in steps[: number + 1]][-6:]}: "
@@ -70,16 +72,16 @@ def test_the_hash_is_etcds_when_a_compaction_keeps_only_a_deletion():
 
 @pytest.mark.releases
 def test_the_hashes_are_etcds_during_random_writes_and_compactions_of_two_keys():
-    choices = random.Random(1)
+    rng = random.Random(1)
     steps = []
     while len(steps) < 300:
-        write = choices.choice([put, delete, delete, delete_and_put])
-        steps.append(write(choices.choice([b"a", b"b"])))
+        write = rng.choice([put, delete, delete, delete_and_put])
+        steps.append(write(rng.choice([b"a", b"b"])))
         # If etcd compacts at a revision that deletes and puts a key, its index keeps the put, but its list of revisions
-        # to keep does not.
+        # to keep doesn't. An extra put ensures that we never compact at such a revision.
         if write is delete_and_put:
             steps.append(put(b"a"))
-        if choices.random() < 0.4:
+        if rng.random() < 0.4:
             steps.append(COMPACT)
     compare(steps)
 

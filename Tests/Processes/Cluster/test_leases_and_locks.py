@@ -31,39 +31,40 @@ ELECTION_TIMEOUT = 1
 def test_renewed_leases_outlive_killed_and_paused_leaders_and_then_end_in_time(first):
     cluster = Cluster([first, "ours", "ours"]).start()
     holders = [Holder(cluster, ttl, b"held/%d" % number) for number, ttl in enumerate((8, 8, 9, 10))]
-    old = cluster.leader()
-    old.kill()
+    old_leader = cluster.leader()
+    old_leader.kill()
     cluster.leader()
     time.sleep(4)
-    old.spawn().wait_until_ready()
+    old_leader.spawn().wait_until_ready()
     # By the clock of this leader, all leases expire while it is paused. etcd 3.5.16 sometimes revokes them when it
     # continues.
     cluster.move_leader(cluster.members[1])
-    old = cluster.leader()
-    old.pause()
+    old_leader = cluster.leader()
+    old_leader.pause()
     cluster.leader()
     time.sleep(12)
-    old.resume()
+    old_leader.resume()
     time.sleep(2)
     for holder in holders:
         assert not holder.error
         assert holder.exists(), f"the key {holder.key} is gone, although its lease was renewed {holder.renewals} times"
 
+    # Stop renewing. Each key must outlive its holder's guarantee, and then disappear promptly.
     term = cluster.ask("Status").raftTerm
-    ends = {holder: holder.stop() for holder in holders}
-    gone = {}
+    guaranteed_until = {holder: holder.stop() for holder in holders}
+    deleted_at = {}
 
     def all_are_gone():
         for holder in holders:
-            if holder not in gone and not holder.exists():
-                gone[holder] = time.monotonic()
-        return len(gone) == len(holders)
+            if holder not in deleted_at and not holder.exists():
+                deleted_at[holder] = time.monotonic()
+        return len(deleted_at) == len(holders)
 
     wait_for(all_are_gone, "the end of all leases")
     # A busy machine can cause an election, which resets each lease to its full TTL.
     extension = 0 if cluster.ask("Status").raftTerm == term else max(holder.ttl for holder in holders)
     for holder in holders:
-        assert 0 <= gone[holder] - ends[holder] <= EXPIRY_SLACK + ELECTION_TIMEOUT + extension
+        assert 0 <= deleted_at[holder] - guaranteed_until[holder] <= EXPIRY_SLACK + ELECTION_TIMEOUT + extension
 
 
 @pytest.mark.parametrize(
@@ -147,13 +148,14 @@ def test_2000_clients_that_give_up_on_a_lock_cost_no_memory():
         "--auto-compaction-retention=50",
     ]
     (member,) = Cluster(["ours"], flags=flags).start().members
+    # One lease holds the lock, and the other 100 wait for it. The first 500 requests only warm up the server.
     leases = [member.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=1000)).ID for _ in range(101)]
     member.ask("Lock", pb.LockRequest(name=b"busy", lease=leases.pop()))
     time_out_on_lock(member, leases)
     before = memory(member)
     for _ in range(4):
         time_out_on_lock(member, leases)
-    # A sanitizer keeps freed memory for a while.
+    # Allow 1,000 KiB, or about 500 bytes per request. A sanitizer keeps freed memory for a while.
     assert SANITIZE or memory(member) - before <= 1000
 
 
@@ -197,6 +199,7 @@ def test_an_election_has_one_leader_at_a_time_and_an_observer_sees_them_in_order
     member = cluster.leader()
 
     def wait_for_observer(*values):
+        """Waits until these are the most recent values that the observer has seen."""
         wait_for(
             lambda: [key.value for key in observed[-len(values) :]] == list(values), f"an observer who sees {values}"
         )
@@ -204,6 +207,7 @@ def test_an_election_has_one_leader_at_a_time_and_an_observer_sees_them_in_order
     def ask(name, request, timeout=5):
         return retry(lambda: member.ask(name, request, timeout=timeout), name)
 
+    # The first candidate wins, and the second queues up behind it.
     leases = [ask("LeaseGrant", pb.LeaseGrantRequest(TTL=60)).ID for _ in range(2)]
     first = ask("Campaign", pb.CampaignRequest(name=b"app", lease=leases[0], value=b"a"), timeout=30).leader
     wait_for_observer(b"a")
@@ -218,6 +222,8 @@ def test_an_election_has_one_leader_at_a_time_and_an_observer_sees_them_in_order
     assert not second.done() and leader.value == b"a2", "there are two leaders"
     assert leader.lease not in (0, leases[0]), "a proclamation without a lease must get a new one"
     wait_for_observer(b"a2")
+
+    # Resigning hands over to the second candidate. Revoking that one's lease leaves no leader.
     ask("Resign", pb.ResignRequest(leader=first))
     second.result()
     wait_for_observer(b"a2", b"b")
@@ -246,6 +252,8 @@ def observe(cluster, observed):
 
 
 def expect_error(member, name, request, text):
+    """Checks that a request fails with this message, retrying while the member is unavailable."""
+
     def attempt():
         try:
             return member.ask(name, request)

@@ -53,14 +53,16 @@ bad: a value is replaced after it was deleted
 
 
 def parse_timeline(lines):
+    """Turns each `|-operation-|` bar into an Operation, using its columns as the start and end times."""
     history = []
     for line in lines:
-        for found in re.finditer(r"\|-+([a-z0-9 ]+)-+([|?])", line):
-            kind, *words = found[1].split()
+        for bar in re.finditer(r"\|-+([a-z0-9 ]+)-+([|?])", line):
+            kind, *words = bar[1].split()
             words = [{"yes": True, "no": False, "nothing": None}.get(word, word) for word in words]
+            # What the words after each verb mean. `replace` is a compare-and-swap.
             fields = {"put": ("value",), "get": ("reply",), "delete": (), "replace": ("old", "value", "reply")}[kind]
             history.append(
-                Operation(found.start(), found.end() if found[2] == "|" else NEVER, kind, **dict(zip(fields, words)))
+                Operation(bar.start(), bar.end() if bar[2] == "|" else NEVER, kind, **dict(zip(fields, words)))
             )
     assert history, f"no operations in {lines}"
     return history
@@ -73,9 +75,9 @@ LOST_WRITES = [Operation(0, NEVER, "put", f"lost {number}") for number in range(
 @pytest.mark.parametrize("lost", [[], LOST_WRITES], ids=["alone", "among_lost_writes"])
 def test_it_accepts_the_good_histories_and_rejects_the_bad_ones(lost):
     timelines = [timeline.splitlines() for timeline in re.split(r"\n(?=good|bad)", TIMELINES)[1:]]
-    misjudged = [
+    misclassified = [
         title
         for title, *lines in timelines
         if (contradiction(parse_timeline(lines) + lost) is None) != title.startswith("good")
     ]
-    assert timelines and not misjudged
+    assert timelines and not misclassified

@@ -17,6 +17,7 @@ import pytest
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.servers import current_scope
 
+#: The gateway path for each verb in member_changes.txt.
 PATHS = {
     "add": "cluster/member/add",
     "learner": "cluster/member/add",
@@ -29,7 +30,7 @@ PATHS = {
 
 
 def call(server, path, request):
-    """Returns the response, or the gRPC code and the text of the error."""
+    """Returns the response and "ok", or an empty response and the error's gRPC code and message."""
     body = json.dumps(request).encode()
     try:
         with urllib.request.urlopen(
@@ -56,6 +57,7 @@ def settle(servers):
 
 
 def message(words, ids):
+    """Builds the JSON request for a verb and its arguments. `ids` maps the table's member names to IDs."""
     verb = words[0]
     rest = words[1:]
     if verb in ("add", "learner"):
@@ -70,9 +72,9 @@ def send(member, path, request, expected):
     """Retries on "unhealthy cluster", since peers on a busy machine can connect late or have to reconnect."""
     deadline = time.monotonic() + PATIENCE
     while True:
-        reply, found = call(member, path, request)
-        if found == expected or "unhealthy cluster" not in found or time.monotonic() > deadline:
-            return reply, found
+        reply, outcome = call(member, path, request)
+        if outcome == expected or "unhealthy cluster" not in outcome or time.monotonic() > deadline:
+            return reply, outcome
         time.sleep(0.5)
 
 
@@ -87,6 +89,7 @@ def changed(request):
         zip(["leader", "follower", "other"], sorted(cluster.members, key=lambda member: member is not leader))
     )
     ids = {name: call(member, "maintenance/status", {})[0]["header"]["member_id"] for name, member in members.items()}
+    # An arbitrary ID (0x1234) that no member has.
     ids["unknown"] = "4660"
     # etcd rejects new members until the voters have been connected for five seconds.
     time.sleep(6)
@@ -94,6 +97,7 @@ def changed(request):
     for line in Path(__file__).with_name("member_changes.txt").read_text().splitlines():
         if line.startswith("#") or not line.strip():
             continue
+        # A line is `RECEIVER: VERB ARGUMENTS -> RESPONSE`, where url(NAME) stands for a member's peer URL.
         asked, expected = [part.strip() for part in line.split("->")]
         name, text = asked.split(": ")
         words = re.sub(r"url\((\w+)\)", lambda found: members[found[1]].peer_url, text).split()
@@ -108,8 +112,10 @@ def changed(request):
 
 def test_each_request_gets_the_response_in_the_table(changed):
     _, responses = changed
-    wrong = [f"{asked}: {found} instead of {expected}" for asked, found, expected in responses if found != expected]
-    assert responses and not wrong
+    mismatches = [
+        f"{asked}: {actual} instead of {expected}" for asked, actual, expected in responses if actual != expected
+    ]
+    assert responses and not mismatches
 
 
 def put(server, key):
@@ -117,6 +123,7 @@ def put(server, key):
 
 
 def count(server):
+    """The total number of keys, as a string. "AA==" is a zero byte, which selects all keys when used at both ends."""
     return call(server, "kv/range", {"key": "AA==", "range_end": "AA==", "count_only": True})[0].get("count")
 
 
@@ -144,4 +151,5 @@ def test_the_ids_of_added_members_differ_in_most_digits(server):
         added = reply["member"]["ID"]
         call(server, PATHS["remove"], {"ID": added})
         ids.append(f"{int(added):016x}")
+    # Two random IDs differ in 15 of their 16 hex digits on average, while consecutive ones usually differ in one.
     assert sum(a != b for a, b in zip(*ids)) >= 7, ids

@@ -53,8 +53,10 @@ class Requests(AuthWorkload):
 
     def __init__(self, seed):
         super().__init__(seed)
+        #: While a transaction is being generated, the keys that it can still use.
         self.unused = []
         self.plan += [Call("LeaseGrant", pb.LeaseGrantRequest(ID=lease, TTL=1_000_000)) for lease in LEASES]
+        #: Each kind of step, with its relative weight.
         self.kinds = [
             (16, self.put),
             (8, self.delete),
@@ -69,6 +71,7 @@ class Requests(AuthWorkload):
         ]
 
     def authorize(self, revision):
+        """Issues tokens for this auth revision, with extra copies of Alice's so that she's picked more often."""
         super().authorize(revision)
         # With an outdated token, root may still revoke leases.
         self.callers += [token("alice", revision)] * 8 + [token("root", revision - 1)]
@@ -82,6 +85,7 @@ class Requests(AuthWorkload):
         return self.unused.pop() if self.unused else b"a/%02d" % self.random.randrange(30)
 
     def end(self, key):
+        """A range end. It's usually empty, which selects a single key."""
         return b"b" if key < b"b" and self.chance(30) else b""
 
     def value(self):
@@ -109,12 +113,14 @@ class Requests(AuthWorkload):
         """
         operations = []
         for _ in range(self.pick(0, 1, 1, 2, 3)):
-            kind = self.random.random()
-            if kind < 0.3 and depth < 2:
+            # 30% nested transactions, 10% reads, 15% deletes and 45% puts. A kind that isn't allowed at this depth
+            # falls through to the next.
+            roll = self.random.random()
+            if roll < 0.3 and depth < 2:
                 operations.append(pb.RequestOp(request_txn=self.txn_request(depth + 1)))
-            elif kind < 0.4 and depth:
+            elif roll < 0.4 and depth:
                 operations.append(pb.RequestOp(request_range=pb.RangeRequest(key=self.key())))
-            elif kind < 0.55:
+            elif roll < 0.55:
                 operations.append(pb.RequestOp(request_delete_range=self.delete_request()))
             else:
                 operations.append(pb.RequestOp(request_put=self.put_request()))
@@ -144,9 +150,11 @@ class Requests(AuthWorkload):
 
     def users(self):
         """Changes users and roles. Some permissions are for an empty range."""
+        # Drop the final step, which reads the auth revision. `MixedRun.compare_all` does that itself.
         *steps, _ = super().users()
         name = steps[0].name
         is_read = name in ("UserGet", "UserList", "RoleGet", "RoleList", "AuthStatus", "Authenticate")
+        # Draw again for all reads and most removals, so users tend to keep some permissions.
         if is_read or ("Delete" in name or "Revoke" in name) and self.chance(70):
             return self.users()
         if name == "RoleGrantPermission" and self.chance(30):
@@ -158,10 +166,13 @@ class Requests(AuthWorkload):
         """A write to send during an alarm, when etcd checks no permissions and, before 3.5.33, executes nested puts."""
         while True:
             call = self.pick(self.put, self.delete, self.txn, self.lease, self.compact)()
-            if call.name != "Txn" or not any(one.HasField("request_txn") for one in operations(call.request)):
+            if call.name != "Txn" or not any(
+                operation.HasField("request_txn") for operation in operations(call.request)
+            ):
                 return Call(call.name, call.request)
 
     def corrupt(self):
+        """Raises the CORRUPT alarm, attempts a few writes, and clears it."""
         return [
             Call("Alarm", alarm(RAISE, CORRUPT)),
             *[self.by_root] * self.random.randrange(2, 8),
@@ -169,7 +180,7 @@ class Requests(AuthWorkload):
         ]
 
     def full(self):
-        """The second put raises the alarm NOSPACE."""
+        """Exceeds the quota, which raises NOSPACE at the second put. Then attempts a few writes and frees the space."""
         puts = [Call("Put", pb.PutRequest(key=key, value=bytes(HALF_QUOTA))) for key in (b"large/1", b"large/2")]
         return [
             *puts,
@@ -211,7 +222,9 @@ class MixedRun:
         self.random = random.Random(seed)
         self.work = Requests(seed)
         self.counts = counts
+        #: A description of each step so far, for failure reports.
         self.steps = []
+        #: The alarms and the auth status at the last comparison.
         self.alarms = []
         self.auth = None
         self.cluster = Cluster(
@@ -236,6 +249,7 @@ class MixedRun:
             self.threads.shutdown()
 
     def take(self, step):
+        """Executes a step at a random member, and records what happened."""
         member, other = self.random.sample(self.cluster.members, 2)
         if isinstance(step, Call):
             try:
@@ -250,17 +264,19 @@ class MixedRun:
         elif isinstance(step, FreeSpace):
             self.counts["full databases"] += 1
             text = f"free space, and clear {self.alarms}"
-            for one in self.cluster.members:
-                self.ask(one, "Defragment", pb.DefragmentRequest())
+            for peer in self.cluster.members:
+                self.ask(peer, "Defragment", pb.DefragmentRequest())
             for owner, kind in self.alarms:
                 self.ask(member, "Alarm", pb.AlarmRequest(action=CLEAR, memberID=owner, alarm=kind))
         else:
+            # A leader hands over before it's replaced, so we don't have to wait for an election timeout.
             if isinstance(step, MoveLeader) or self.cluster.leader() is member:
                 self.cluster.move_leader(other)
             text = f"{other.name} leads"
             if isinstance(step, Replace):
                 text = f"killed, and replaced by {self.replace(member)}"
-                if len({one.kind for one in self.cluster.members}) == 1:
+                # Keep the cluster mixed.
+                if len({peer.kind for peer in self.cluster.members}) == 1:
                     text += f", and {other.name} by {self.replace(other)}"
         self.steps.append(f"{member.name} ({member.kind}): {text}")
 
@@ -272,6 +288,7 @@ class MixedRun:
             member.metadata = self.work.call_metadata
 
     def replace(self, member):
+        """Restarts a member with the other implementation, and forces a full comparison of users and roles."""
         self.counts["replaced members"] += 1
         self.auth = None
         member.become("newest" if member.kind == "ours" else "ours").wait_until_ready(PATIENCE)
@@ -291,6 +308,7 @@ class MixedRun:
             time.sleep(0.05)
 
     def compare_all(self):
+        """Compares the members once, and updates the generator's revisions. Raises Divergence if they differ."""
         auth = self.agreed(AUTH)["auth"]
         if auth != self.auth:
             # Each change of users and roles increases the auth revision.
@@ -316,9 +334,9 @@ class MixedRun:
         for lease in data["leases"]:
             request = pb.LeaseTimeToLiveRequest(ID=lease, keys=True)
             keys = sorted(self.ask(self.cluster.members[0], "LeaseTimeToLive", request).keys)
-            wanted = [key for key, _, _, owner in data["keys"] if owner == lease]
-            if keys != wanted:
-                raise Divergence(f"   lease {lease} has the keys {keys} instead of {wanted}")
+            expected = [key for key, _, _, owner in data["keys"] if owner == lease]
+            if keys != expected:
+                raise Divergence(f"   lease {lease} has the keys {keys} instead of {expected}")
 
     def agreed(self, views):
         """Makes these calls to all members. Returns their data if all of them agree."""
@@ -343,13 +361,13 @@ def test_disputed_requests_are_executed_by_the_members_that_the_table_names():
     table.prepare()
     assert not [text for row in RULES if (text := table.mismatch(row))]
     table.check_restart()
-    wrong = []
+    mismatches = []
     for row in DISAGREEMENTS:
         if not isinstance(row, Row):
             table.send(row)
         elif text := table.mismatch(row):
-            wrong.append(text)
-    assert not wrong
+            mismatches.append(text)
+    assert not mismatches
 
 
 def test_all_members_agree_after_each_random_step():

@@ -34,8 +34,9 @@ def truncate(cluster, load, leader):
         # The WAL is append-only, so it has the put and, later, another entry with the same index. The member may still
         # be writing at the end of the file, so an error there doesn't matter.
         _, log, _ = snapshots.run("ours", "wal", "dump", leader.directory)
-        found = re.search(r'entry (\d+)@(\d+)  put "lost"(?s:.*) entry \1@(\d+)', log)
-        return found and int(found[3]) > int(found[2])
+        # Entries are printed as INDEX@TERM. The replacement (group 3) must have a later term than the put (group 2).
+        match = re.search(r'entry (\d+)@(\d+)  put "lost"(?s:.*) entry \1@(\d+)', log)
+        return match and int(match[3]) > int(match[2])
 
     wait_for(was_truncated, f"a truncated log of {leader.name}")
 

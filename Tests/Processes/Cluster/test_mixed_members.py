@@ -34,7 +34,7 @@ def test_our_members_join_etcd_3_4_and_propose_only_what_it_understands():
         etcd, *_, ours = cluster.members
         ours.ask("UserAdd", pb.AuthUserAddRequest(name="root", password="r"))
         ours.ask("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"))
-        # This command would stop the members of etcd 3.4.
+        # etcd 3.4 doesn't know this command and would crash applying it, so our member must not propose it.
         with pytest.raises(grpc.RpcError):
             ours.ask("AuthStatus")
         ours.ask("AuthEnable")

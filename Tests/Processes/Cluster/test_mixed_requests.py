@@ -18,6 +18,13 @@ from harness.workloads.workload import Call, Workload, operations
 
 pytestmark = [pytest.mark.etcd, pytest.mark.usefixtures("repeated_at_night")]
 
+#: The permission type that allows both reads and writes.
+READ_WRITE = 2
+#: The length of the SHA-256 digest that follows the database in a snapshot.
+DIGEST_BYTES = 32
+STEPS = 600
+STEPS_PER_LEADER = 50
+
 
 @pytest.fixture
 def cluster():
@@ -39,7 +46,7 @@ def test_the_token_of_any_member_has_the_same_permissions_at_all(cluster):
             member.metadata = log_in(member, "root", "r")
         cluster.move_leader(leader)
         # Alice gets a permission from this leader, which all members must know before her next login.
-        permission = pb.Permission(permType=2, key=b"key%d" % number)
+        permission = pb.Permission(permType=READ_WRITE, key=b"key%d" % number)
         cluster.ask("RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(name="web", perm=permission))
         for issuer in cluster.members:
             token = log_in(issuer, "alice", "a")
@@ -56,7 +63,8 @@ def log_in(member, name, password):
 
 
 def put_error(member, token, key):
-    before = member.metadata
+    """Puts a key using this token. Returns the error message, or None on success."""
+    saved_metadata = member.metadata
     member.metadata = token
     deadline = time.monotonic() + 5
     while True:
@@ -69,7 +77,7 @@ def put_error(member, token, key):
         if error != "etcdserver: invalid auth token" or time.monotonic() > deadline:
             break
         time.sleep(0.05)
-    member.metadata = before
+    member.metadata = saved_metadata
     return error
 
 
@@ -107,8 +115,10 @@ class SpreadRun(Run):
     }
 
     def __init__(self, cluster, seed):
+        # Run's initializer would start its own servers, so we set up its state here.
         self.seed = seed
         self.step = 0
+        # Fail at the first difference.
         self.allowed = 1
         self.found = []
         self.coverage = Coverage()
@@ -126,6 +136,7 @@ class SpreadRun(Run):
         """Makes the call if its reply must be the same at all members."""
         if not isinstance(step, Call) or step.request is None or step.name in self.LOCAL:
             return
+        # A serializable read could be stale at a follower, so make all reads linearizable.
         if step.name == "Range":
             step.request.serializable = False
         elif step.name == "Txn":
@@ -135,6 +146,7 @@ class SpreadRun(Run):
         self.both(Call(step.name, step.request, step.metadata))
 
     def compare(self, call, a, b):
+        """Compares two encoded replies, ignoring the header fields that depend on which member replied."""
         replies = [call.method.response.FromString(raw) for raw in (a, b)]
         for reply in replies:
             reply.header.cluster_id = reply.header.member_id = reply.header.raft_term = 0
@@ -148,28 +160,30 @@ class SpreadRun(Run):
                 # The linearizable read waits until the member has applied everything.
                 channel.unary_unary(METHODS["Range"].path)(pb.RangeRequest(key=b"a").SerializeToString(), timeout=30)
                 parts = channel.unary_stream(METHODS["Snapshot"].path)(b"", timeout=60)
-                entries = boltfile.contents(b"".join(pb.SnapshotResponse.FromString(part).blob for part in parts)[:-32])
+                entries = boltfile.contents(
+                    b"".join(pb.SnapshotResponse.FromString(part).blob for part in parts)[:-DIGEST_BYTES]
+                )
             return {
                 path: value
                 for path, value in entries.items()
                 if path[0] not in (b"meta", b"members", b"members_removed", b"cluster")
             }
 
-        wanted = buckets(self.servers[0])
+        expected = buckets(self.servers[0])
         for member in self.cluster.members:
-            found = buckets(member)
-            for path in sorted(set(wanted) | set(found)):
-                if wanted.get(path) != found.get(path):
+            actual = buckets(member)
+            for path in sorted(set(expected) | set(actual)):
+                if expected.get(path) != actual.get(path):
                     self.record_difference(
-                        f"the file of {member.name}: {path}", str(wanted.get(path))[:300], str(found.get(path))[:300]
+                        f"the file of {member.name}: {path}", str(expected.get(path))[:300], str(actual.get(path))[:300]
                     )
 
 
 def test_random_calls_get_the_replies_of_a_single_etcd_while_leadership_moves(cluster):
     with contextlib.closing(SpreadRun(cluster, seed=1)) as run:
-        while run.step < 600 or run.work.plan:
-            if run.step % 50 == 0:
-                cluster.move_leader(cluster.members[run.step // 50 % 3])
+        while run.step < STEPS or run.work.plan:
+            if run.step % STEPS_PER_LEADER == 0:
+                cluster.move_leader(cluster.members[run.step // STEPS_PER_LEADER % 3])
             run.take(run.work.next())
             run.step += 1
         run.compare_buckets()

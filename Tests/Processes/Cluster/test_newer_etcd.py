@@ -1,14 +1,14 @@
 """test_newer_etcd.py: mixed clusters of our server and etcd 3.6 or 3.7, under load.
 
-These releases aren't packaged, so the tests only run nightly. FOLDER/3.6 and FOLDER/3.7 must each contain etcd, etcdctl
+These releases aren't packaged, so the tests only run nightly. DIR/3.6 and DIR/3.7 must each contain etcd, etcdctl
 and etcdutl:
 
-    ETCD_RELEASES=FOLDER pytest Tests/Processes/Cluster/test_newer_etcd.py
+    ETCD_RELEASES=DIR pytest Tests/Processes/Cluster/test_newer_etcd.py
 
 The tests with clients end with the checks of consistency.py: equal hashes, no lost write, linearizable reads, complete
 watches. The random test of mixed clusters also runs with these programs:
 
-    ETCD_TEST_VERSION=3.7 ETCD_NEWEST=FOLDER/3.7/etcd pytest Tests/Processes/Cluster/test_mixed_agreement.py
+    ETCD_TEST_VERSION=3.7 ETCD_NEWEST=DIR/3.7/etcd pytest Tests/Processes/Cluster/test_mixed_agreement.py
 """
 
 import os
@@ -63,6 +63,8 @@ def test_either_program_joins_the_other_by_its_log_and_by_a_snapshot(version):
         ours, etcd, _ = cluster.members
         join(cluster, load, version, ours)
         join(cluster, load, "ours", etcd)
+
+        # Restart both leaders with short Raft logs, so the next members to join need a snapshot.
         cluster.flags += ["--snapshot-count=20", "--snapshot-catchup-entries=10"]
         replace(cluster, load, f"ours@{version}", [ours])
         replace(cluster, load, version, [etcd])
@@ -83,23 +85,25 @@ def test_a_mixed_cluster_goes_up_to_3_7_and_back(is_ours, leader):
     After each step, the other program takes over one directory.
     """
 
-    def program(number, version, is_swapped=False):
+    def binary(number, version, is_swapped=False):
+        """The binary for member `number` at a version, or the other implementation's if `is_swapped`."""
         return f"ours@{version}" if is_ours[number] != is_swapped else {"3.5": "newest"}.get(version, version)
 
-    with set_up([program(number, "3.5") for number in range(3)]) as cluster:
+    with set_up([binary(number, "3.5") for number in range(3)]) as cluster:
         wait_for_version(cluster, "3.5")
         load = Load(cluster).start()
         members = cluster.members
-        for before, version in (("3.5", "3.6"), ("3.6", "3.7"), ("3.7", "3.6"), ("3.6", "3.5")):
-            if version < before:
+        for previous, version in (("3.5", "3.6"), ("3.6", "3.7"), ("3.7", "3.6"), ("3.6", "3.5")):
+            if version < previous:
+                # Enable the downgrade, check that canceling it restores the version, and enable it again.
                 cluster.move_leader(members[leader])
                 downgrade(cluster, version)
                 cluster.ask("Downgrade", pb.DowngradeRequest(action=pb.DowngradeRequest.CANCEL))
-                wait_for_version(cluster, before)
+                wait_for_version(cluster, previous)
                 downgrade(cluster, version)
-            # The last member to be replaced completes the step.
+            # Restart each member at the new version, leader first. The last restart completes the step.
             for number in sorted(range(3), key=lambda number: number != leader):
-                replace(cluster, load, program(number, version), [members[number]])
+                replace(cluster, load, binary(number, version), [members[number]])
                 cluster.move_leader(members[leader])
             wait_for_version(cluster, version)
             if version == "3.6":
@@ -110,9 +114,10 @@ def test_a_mixed_cluster_goes_up_to_3_7_and_back(is_ours, leader):
                         wait_for_version(cluster, version)
                         replace(cluster, load, version, [members[number]])
             if is_ours[leader]:
-                join(cluster, load, program(leader, version, True), members[leader])
-                replace(cluster, load, program(leader, version, True), [members[leader]])
-                replace(cluster, load, program(leader, version), [members[leader]])
+                # etcd must be able to join our leader, and to take over its data directory.
+                join(cluster, load, binary(leader, version, True), members[leader])
+                replace(cluster, load, binary(leader, version, True), [members[leader]])
+                replace(cluster, load, binary(leader, version), [members[leader]])
         load.finish()
 
 
@@ -120,19 +125,21 @@ def test_a_mixed_cluster_goes_up_to_3_7_and_back(is_ours, leader):
 @pytest.mark.parametrize("saver", ["ours", "etcd"])
 @pytest.mark.parametrize("tool", ["ours", "etcd"])
 def test_a_restored_snapshot_starts_with_the_other_server_at_its_version_and_with_its_hash(version, saver, tool):
-    first, second = (f"ours@{version}", version) if saver == "ours" else (version, "ours")
+    source_kind, target_kind = (f"ours@{version}", version) if saver == "ours" else (version, "ours")
     path = os.path.join(work_directory(), f"{version}-{saver}-{tool}.db")
-    with set_up([first]) as cluster:
+    with set_up([source_kind]) as cluster:
         wait_for_version(cluster, version)
         cluster.ask("Put", pb.PutRequest(key=b"a", value=path.encode()))
-        before = cluster.ask("HashKV").hash
+        saved_hash = cluster.ask("HashKV").hash
         subprocess.run(
             [PROGRAMS[version] + "ctl", f"--endpoints={cluster.members[0].address}", "snapshot", "save", path],
             env={},
             check=True,
             capture_output=True,
         )
-    with set_up([second], starts=False) as cluster:
+
+    # Restore it for the other implementation. `member.initial[0]` is the --initial-cluster flag.
+    with set_up([target_kind], starts=False) as cluster:
         member = cluster.members[0]
         subprocess.run(
             [
@@ -150,7 +157,7 @@ def test_a_restored_snapshot_starts_with_the_other_server_at_its_version_and_wit
             capture_output=True,
         )
         wait_for_version(cluster.start(), version)
-        assert cluster.ask("HashKV").hash == before
+        assert cluster.ask("HashKV").hash == saved_hash
 
 
 def test_etcd_3_7_that_joins_a_cluster_of_3_5_gets_no_entries_until_3_6_replaces_it():

@@ -26,6 +26,12 @@ from harness.workloads.expensive import KIND, call, put_all
 
 pytestmark = pytest.mark.own_network
 
+DNS_HEADER_BYTES = 12
+#: A compressed name that points to offset 12, where the question's name is.
+QUESTION_NAME_POINTER = 0xC00C
+TYPE_A = 1
+CLASS_INTERNET = 1
+
 
 class NameServer(threading.Thread):
     """Serves the A records in `addresses`.
@@ -39,6 +45,7 @@ class NameServer(threading.Thread):
         self.answering = threading.Event()
         self.answering.set()
         self.hanging = set()
+        #: The hanging names that have been queried so far.
         self.dropped = set()
         self.socket = socket.socket(type=socket.SOCK_DGRAM)
         self.socket.bind(("127.0.0.1", 53))
@@ -51,9 +58,10 @@ class NameServer(threading.Thread):
                 self.socket.sendto(answer, client)
 
     def answer(self, query):
-        """RFC 1035, section 4.1 describes the format."""
+        """Builds the response to a query (RFC 1035, section 4.1), or returns None to drop it."""
+        # The question is a name (length-prefixed labels and a zero byte), a 2-byte type and a 2-byte class.
         labels = []
-        end = 12
+        end = DNS_HEADER_BYTES
         while length := query[end]:
             labels.append(query[end + 1 : end + 1 + length].decode())
             end += 1 + length
@@ -61,16 +69,23 @@ class NameServer(threading.Thread):
         if name in self.hanging:
             self.dropped.add(name)
             return None
+
+        # Only type A questions get records. Each has a TTL of 0, which forbids caching, and a 4-byte address.
         known = self.addresses.get(name, [])
         wants_ipv4 = query[end + 1 : end + 3] == b"\0\1"
         records = [
-            struct.pack("!HHHIH4s", 0xC00C, 1, 1, 0, 4, socket.inet_aton(address)) for address in known if wants_ipv4
+            struct.pack("!HHHIH4s", QUESTION_NAME_POINTER, TYPE_A, CLASS_INTERNET, 0, 4, socket.inet_aton(address))
+            for address in known
+            if wants_ipv4
         ]
+
+        # The response has the query's ID, the flags, the question and answer counts, the question and the records. The
+        # flags mark an authoritative response, and their last hex digit is the response code.
         no_error, no_such_name = 0x8580, 0x8583
         return (
             query[:2]
             + struct.pack("!HHH4x", no_error if known else no_such_name, 1, len(records))
-            + query[12 : end + 5]
+            + query[DNS_HEADER_BYTES : end + 5]
             + b"".join(records)
         )
 
@@ -104,19 +119,19 @@ def test_a_silent_name_server_does_not_lock_out_tls_clients(dns):
     """The leader looks up the name in a peer's certificate for each connection, and a restarted follower keeps opening
     new ones.
     """
-    folder = certificates()
+    directory = certificates()
     dns.addresses["db.example"] = ["127.0.0.1"]
     flags = [
-        f"--cert-file={folder}/server.pem",
-        f"--key-file={folder}/server.key",
-        f"--peer-cert-file={folder}/server.pem",
-        f"--peer-key-file={folder}/server.key",
-        f"--peer-trusted-ca-file={folder}/ca.pem",
+        f"--cert-file={directory}/server.pem",
+        f"--key-file={directory}/server.key",
+        f"--peer-cert-file={directory}/server.pem",
+        f"--peer-key-file={directory}/server.key",
+        f"--peer-trusted-ca-file={directory}/ca.pem",
         "--peer-client-cert-auth",
         *STEADY,
     ]
     cluster = Cluster(
-        [KIND] * 3, flags, credentials=grpc.ssl_channel_credentials(Path(folder, "ca.pem").read_bytes())
+        [KIND] * 3, flags, credentials=grpc.ssl_channel_credentials(Path(directory, "ca.pem").read_bytes())
     ).start()
     leader = cluster.leader()
     follower = cluster.followers()[0]
@@ -124,12 +139,14 @@ def test_a_silent_name_server_does_not_lock_out_tls_clients(dns):
 
     # Only the follower's certificate needs a lookup. Otherwise its own lookups could keep it from dialing.
     follower.flags += [
-        f"--peer-client-cert-file={folder}/elsewhere.pem",
-        f"--peer-client-key-file={folder}/elsewhere.key",
+        f"--peer-client-cert-file={directory}/elsewhere.pem",
+        f"--peer-client-key-file={directory}/elsewhere.key",
     ]
     follower.kill()
     dns.answering.clear()
     follower.spawn()
+
+    # While the leader's lookups pile up, new clients must still get through their TLS handshakes.
     with ThreadPoolExecutor(10) as pool:
         clients = []
         for _ in range(10):
@@ -218,6 +235,7 @@ def test_a_follower_that_dies_during_a_snapshot_catches_up_at_its_new_address(dn
     put_all(leader, lambda number: (key(number), bytes(100_000 if IS_LONG else 10_000)), 500, batch=1)
     wait_for(lambda: any(Path(leader.directory, "member/snap").glob("*.snap")), "the leader to save a snapshot")
 
+    # Throttle the link, so the snapshot is still in transit when the follower dies.
     network.limit(MBIT, [leader], [follower])
     follower.spawn()
     wait_for(lambda: network.snapshots[follower.advertised_port], "the transfer to start")

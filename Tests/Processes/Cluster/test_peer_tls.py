@@ -29,6 +29,7 @@ EXPLANATIONS = (
 
 @pytest.fixture(scope="module")
 def folder():
+    """The directory with the test certificates."""
     return Path(certificates())
 
 
@@ -69,6 +70,7 @@ def test_members_of_both_programs_create_their_own_certificates():
 @pytest.mark.parametrize("skips", [False, True], ids=["checked", "skipped"])
 def test_a_member_accepts_others_only_from_the_addresses_in_their_certificates(folder, kind, skips):
     """The addresses that its DNS names resolve to count too. A flag skips the check."""
+    # Whether a peer connecting from 127.0.0.1 should be accepted, by certificate name.
     accepted = {"server": True, "named": True, "bare": True, "alice": skips, "moved": skips}
     flags = [
         f"--peer-cert-file={folder}/server.pem",
@@ -79,8 +81,8 @@ def test_a_member_accepts_others_only_from_the_addresses_in_their_certificates(f
     server.flags += [f"--listen-peer-urls=https://127.0.0.1:{server.peer_port}"]
     server.flags += ["--experimental-peer-skip-client-san-verification"] * skips
     server.start()
-    found = {name: is_accepted(server.peer_port, f"{folder}/{name}.pem", f"{folder}/{name}.key") for name in accepted}
-    assert found == accepted
+    actual = {name: is_accepted(server.peer_port, f"{folder}/{name}.pem", f"{folder}/{name}.key") for name in accepted}
+    assert actual == accepted
 
 
 @pytest.mark.etcd

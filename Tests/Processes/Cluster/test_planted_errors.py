@@ -74,6 +74,7 @@ def test_two_owners_at_the_same_time_are_found(client):
 
 
 def test_each_rule_about_a_history_finds_the_replies_that_violate_it():
+    # Key a is put at revisions 2 and 3, deleted at 4, and recreated with lease 7 at 5. Key b is put at 3.
     history = History(
         [
             (2, b"a", b"1", None),
@@ -86,12 +87,13 @@ def test_each_rule_about_a_history_finds_the_replies_that_violate_it():
         leases={b"3": 7},
     )
 
-    def pair(key, value, created, changed, version, lease=0):
+    def key_value(key, value, created, changed, version, lease=0):
         return pb.KeyValue(
             key=key, value=value, create_revision=created, mod_revision=changed, version=version, lease=lease
         )
 
     def read(revision, *pairs):
+        """A check of a range read at `revision` (0 for the latest) that returned these key-value pairs."""
         request = pb.RangeRequest(key=b"a", range_end=b"z", revision=revision)
         return lambda: history.check_range(request, pb.RangeResponse(kvs=pairs, count=len(pairs)), 5)
 
@@ -104,18 +106,21 @@ def test_each_rule_about_a_history_finds_the_replies_that_violate_it():
         return shorthand
 
     def watch(*responses, compacted=0, **options):
+        """A check of a watch that received these responses. `options` overrides fields of its request."""
         defaults = {"key": b"a", "range_end": b"z", "start_revision": 2, "prev_kv": True}
         request = pb.WatchCreateRequest(**defaults | options)
         received = [(as_response(response), compacted) for response in responses]
         return lambda: history.check_watch(Watch(request, received))
 
     # Each event is named after its key and revision.
-    a2 = pb.Event(kv=pair(b"a", b"1", 2, 2, 1))
-    b3 = pb.Event(kv=pair(b"b", b"2", 3, 3, 1))
-    a5 = pb.Event(kv=pair(b"a", b"3", 5, 5, 1, lease=7))
-    a3 = pb.Event(kv=pair(b"a", b"2", 2, 3, 2), prev_kv=a2.kv)
-    a4 = pb.Event(type=DELETE, kv=pair(b"a", b"", 0, 4, 0), prev_kv=a3.kv)
-    end = pb.WatchResponse(canceled=True, compact_revision=4)
+    a2 = pb.Event(kv=key_value(b"a", b"1", 2, 2, 1))
+    b3 = pb.Event(kv=key_value(b"b", b"2", 3, 3, 1))
+    a5 = pb.Event(kv=key_value(b"a", b"3", 5, 5, 1, lease=7))
+    a3 = pb.Event(kv=key_value(b"a", b"2", 2, 3, 2), prev_kv=a2.kv)
+    a4 = pb.Event(type=DELETE, kv=key_value(b"a", b"", 0, 4, 0), prev_kv=a3.kv)
+    compacted_response = pb.WatchResponse(canceled=True, compact_revision=4)
+
+    # Each check is listed under the rule in history.py that it violates. Those under None are valid.
     cases = {
         None: [
             read(3, a3.kv, b3.kv),
@@ -125,7 +130,7 @@ def test_each_rule_about_a_history_finds_the_replies_that_violate_it():
             watch([a2], 2, [a3, b3, a4], [a5], 5),
             watch([a4], 5, filters=[PUT]),
             watch([a2, pb.Event(kv=a3.kv), b3], compacted=3),
-            watch([a2], end, compacted=4),
+            watch([a2], compacted_response, compacted=4),
         ],
         "H1": [read(3, a5.kv, b3.kv), read(4, a3.kv, b3.kv), read(0, a5.kv)],
         "H2": [lambda: check_revisions([(0, 1, 5), (2, 3, 4)])],
@@ -135,19 +140,20 @@ def test_each_rule_about_a_history_finds_the_replies_that_violate_it():
         "W3": [watch([a2], filters=[PUT]), watch([a2, a3, b3], range_end=b"b")],
         "W4": [watch([a2], [a4]), watch([a3, b3]), watch([a2], start_revision=3)],
         "W5": [watch([a2], 3), watch([a2, a3, b3], 2)],
-        "W6": [watch([pb.Event(kv=pair(b"a", b"3", 2, 5, 3, lease=7))], start_revision=5)],
+        "W6": [watch([pb.Event(kv=key_value(b"a", b"3", 2, 5, 3, lease=7))], start_revision=5)],
         "W7": [
             watch([a2, pb.Event(kv=a3.kv), b3], compacted=2),
             watch([a2, pb.Event(kv=a3.kv, prev_kv=b3.kv), b3]),
             watch([a2, a3, b3], prev_kv=False),
         ],
-        "W8": [watch([a2], end), watch([a2, a3, b3], end, compacted=4)],
+        "W8": [watch([a2], compacted_response), watch([a2, a3, b3], compacted_response, compacted=4)],
     }
-    found = {rule: [violated_rule(check) for check in checks] for rule, checks in cases.items()}
-    assert found == {rule: [rule] * len(checks) for rule, checks in cases.items()}
+    violations = {rule: [violated_rule(check) for check in checks] for rule, checks in cases.items()}
+    assert violations == {rule: [rule] * len(checks) for rule, checks in cases.items()}
 
 
 def violated_rule(check):
+    """Runs a check. Returns the rule label that starts its error message, or None if it passes."""
     try:
         return check()
     except AssertionError as error:

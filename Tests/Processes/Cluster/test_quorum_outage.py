@@ -15,12 +15,16 @@ from harness.clients.http2 import START, frame
 from harness.members import PATIENCE, Cluster, wait_for
 from harness.workloads.expensive import KIND, framed
 
+#: HTTP/2 frame types and flags.
 DATA, HEADERS, RST_STREAM, GOAWAY = 0, 1, 3, 7
 END_STREAM, END_HEADERS = 1, 4
+#: The payload of an RST_STREAM frame with the error code CANCEL.
+CANCEL = b"\0\0\0\x08"
 
 
 @pytest.fixture(scope="module")
 def survivor():
+    """The remaining member of a two-member cluster, once it knows that it has no leader."""
     cluster = Cluster([KIND] * 2).start()
     (follower,) = cluster.followers()
     cluster.leader().kill()
@@ -37,13 +41,16 @@ def read(stream, serializable=False):
         ":authority": "x",
         "content-type": "application/grpc",
     }
+    # Each field is an uncompressed HPACK literal: a zero byte, then the length-prefixed name and value.
     head = "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in fields.items()).encode()
     body = framed(pb.RangeRequest(key=b"k", serializable=serializable))
     return frame(HEADERS, END_HEADERS, stream, head) + frame(DATA, END_STREAM, stream, body)
 
 
 def wait_for_response(incoming, stream):
+    """Skips frames until the stream's response arrives. Fails if the server closes the connection."""
     while True:
+        # A frame header has the payload length (3 bytes), the type, the flags and the stream ID (4 bytes).
         head = incoming.read(9)
         payload = incoming.read(int.from_bytes(head[:3], "big"))
         assert head and head[3] != GOAWAY, payload
@@ -57,13 +64,14 @@ def test_reads_that_time_out_are_not_mistaken_for_an_attack(survivor, deadline):
     with socket.create_connection(("127.0.0.1", survivor.port), PATIENCE) as client, client.makefile("rb") as incoming:
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         client.sendall(START)
+        # Send 16 batches of 128 reads, on odd stream IDs, and cancel the blocked ones after the deadline.
         for first in range(1, 4096, 256):
             # The last read needs no quorum. Its response tells us that the member has seen the others.
-            *doomed, last = range(first, first + 256, 2)
-            client.sendall(b"".join(map(read, doomed)) + read(last, serializable=True))
+            *blocked, last = range(first, first + 256, 2)
+            client.sendall(b"".join(map(read, blocked)) + read(last, serializable=True))
             wait_for_response(incoming, last)
             time.sleep(deadline)
-            client.sendall(b"".join(frame(RST_STREAM, 0, stream, b"\0\0\0\x08") for stream in doomed))
+            client.sendall(b"".join(frame(RST_STREAM, 0, stream, CANCEL) for stream in blocked))
 
 
 @pytest.mark.parametrize(

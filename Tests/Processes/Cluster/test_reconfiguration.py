@@ -57,13 +57,13 @@ def check_health(member):
 
     Only one check of /readyz fails. The leader can compare its data.
     """
-    page = ["curl", "-s", "-X", "GET", "-d", '{"revision":0}', f"http://127.0.0.1:{member.peer_port}/members/hashkv"]
-    assert '"hash":' in subprocess.run(page, capture_output=True, text=True).stdout
-    for path, wanted in {"/health": '{"health":"true","reason":""}', "/readyz?exclude=non_learner": "ok\n"}.items():
-        page = ["curl", "-s", "-m", "10", f"http://{member.address}{path}"]
+    command = ["curl", "-s", "-X", "GET", "-d", '{"revision":0}', f"http://127.0.0.1:{member.peer_port}/members/hashkv"]
+    assert '"hash":' in subprocess.run(command, capture_output=True, text=True).stdout
+    for path, expected in {"/health": '{"health":"true","reason":""}', "/readyz?exclude=non_learner": "ok\n"}.items():
+        command = ["curl", "-s", "-m", "10", f"http://{member.address}{path}"]
         wait_for(
-            lambda: subprocess.run(page, capture_output=True, text=True).stdout == wanted,
-            f"the text {wanted} at {path} of a learner",
+            lambda: subprocess.run(command, capture_output=True, text=True).stdout == expected,
+            f"the text {expected} at {path} of a learner",
         )
 
 
@@ -73,7 +73,9 @@ def test_a_cluster_keeps_its_data_when_it_is_restored_reduced_to_one_member_and_
     with cluster_under_load(OURS) as (cluster, load):
         load.run_until_checked()
         tool(ETCDCTL, f"--endpoints={cluster.leader().address}", "snapshot", "save", file)
-        wanted = contents(cluster)
+        expected = contents(cluster)
+
+    # Restore the snapshot into a new cluster. `member.initial[0]` is the --initial-cluster flag.
     cluster = Cluster(OURS)
     for member in cluster.members:
         os.rmdir(member.directory)
@@ -87,11 +89,13 @@ def test_a_cluster_keeps_its_data_when_it_is_restored_reduced_to_one_member_and_
             f"--initial-advertise-peer-urls={member.peer_url}",
             member.initial[0],
         )
-    assert contents(cluster.start()) == wanted
+    assert contents(cluster.start()) == expected
     Load(cluster).start().run_until_checked()
-    wanted = contents(cluster)
+
+    # Shrink it to one member, and then grow it back to three.
+    expected = contents(cluster)
     keep_one_member(cluster)
-    assert contents(cluster) == wanted
+    assert contents(cluster) == expected
     load = Load(cluster).start()
     # With two voters, every write needs both of them. While the second one is starting, nothing could be written.
     # Therefore it joins as a learner first.
@@ -128,25 +132,27 @@ def test_a_member_with_an_empty_disk_stops_instead_of_losing_a_write():
     """
     cluster = Cluster(OURS).start()
     leader = cluster.leader()
-    late, *others = sorted(cluster.members, key=lambda member: member is leader)
+    lagging, *others = sorted(cluster.members, key=lambda member: member is leader)
     # Now this member has received the addresses of the others. After its restart, it does not know yet that they are
     # committed.
-    retry(lambda: late.ask("Put", pb.PutRequest(key=b"earlier")), "a put")
-    late.kill()
+    retry(lambda: lagging.ask("Put", pb.PutRequest(key=b"earlier")), "a put")
+    lagging.kill()
     cluster.ask("Put", pb.PutRequest(key=b"important", value=b"yes"))
     for member in others:
         member.kill()
+
+    # Wipe one of the two members that have the write, and start it before the one that missed it.
     shutil.rmtree(others[0].directory)
     others[0].spawn()
-    # It asked the others before this line, and none replied.
+    # By the time it logs this line again, it has tried to contact its peers and had no reply.
     wait_for(lambda: others[0].tail(100).count("starting local member") == 2, "the start of the empty member")
-    late.spawn()
+    lagging.spawn()
     assert others[0].process.wait(PATIENCE) == 1
     assert "has already been bootstrapped, but its data directory is empty" in others[0].tail(100)
     # It cannot know whether the third member will return.
     assert "2 of the other voters can still run" in others[0].tail(100) and "etcdutl recover" in others[0].tail(100)
     others[1].spawn()
-    reply = retry(lambda: late.ask("Range", pb.RangeRequest(key=b"important")), "a read with two of three members")
+    reply = retry(lambda: lagging.ask("Range", pb.RangeRequest(key=b"important")), "a read with two of three members")
     assert [pair.value for pair in reply.kvs] == [b"yes"]
 
 
@@ -222,7 +228,7 @@ def test_an_added_member_joins_although_its_flags_still_contain_force_new_cluste
     cluster = Cluster(OURS).start()
     cluster.flags.append("--force-new-cluster")
     new = cluster.add("ours", learner=True)
-    status = wait_for(lambda: (found := new.status()) and found.leader and found, "a leader for the new member")
+    status = wait_for(lambda: (reply := new.status()) and reply.leader and reply, "a leader for the new member")
     assert status.isLearner, "the new member has started a cluster of its own with the same ID"
 
 

@@ -16,6 +16,7 @@ from harness.servers import PROGRAMS, RELEASES, Server
 from harness.storage.snapshots import ask, must, save, state_of
 
 pytestmark = pytest.mark.etcd_tools
+#: The Go etcd to test with, and its cluster version.
 GO, VERSION = ("3.7", "3.7") if RELEASES else ("real", "3.5")
 #: A member with this flag won't be the first to start an election.
 FOLLOWER = "--election-timeout=50000"
@@ -52,12 +53,14 @@ def restored(backup, servers, tools, leader):
 
 
 def versions_of(member):
+    """The member's server and cluster versions, as MAJOR.MINOR."""
     with urllib.request.urlopen(f"http://{member.address}/version", timeout=PATIENCE) as reply:
         versions = json.load(reply)
     return versions["etcdserver"][:3], versions["etcdcluster"][:3]
 
 
 def check_agreement(cluster, version):
+    """Checks that every running member accepts writes, reports this version and has the same data."""
     for member in cluster.running:
         retry(lambda: member.ask("Put", pb.PutRequest(key=b"after")), f"a put through {member.name}")
         wait_for(lambda: versions_of(member) == (version, version), f"{member.name} to report version {version}")
@@ -113,5 +116,6 @@ def test_a_late_member_can_still_lower_the_version_after_catching_up_from_a_snap
         cluster.ask("Put", pb.PutRequest(key=b"early"))
     cluster.members.append(last.start())
     check_agreement(cluster, "3.5")
+    # The member must also be able to restart from the resulting data directory.
     last.stop()
     last.start()

@@ -44,12 +44,16 @@ def test_reads_and_watches_agree_with_one_history_despite_faults(mix, kinds, nee
     load = traffic.Traffic(cluster, mix).start()
     network = cluster.network
     ours, *others = cluster.members
+
+    # Crash each implementation while it leads.
     for member in (ours, others[-1]):
         cluster.move_leader(member)
         load.wait_for_replies(mix.replies)
         member.kill()
         load.wait_for_replies(mix.replies)
         member.spawn().wait_until_ready()
+
+    # Partition our leader until the others replace it, and then drop its connections.
     cluster.move_leader(ours)
     network.isolate(ours, others)
     cluster.leader(others)
@@ -57,6 +61,8 @@ def test_reads_and_watches_agree_with_one_history_despite_faults(mix, kinds, nee
     network.close_links([ours], others)
     network.heal()
     ours.wait_until_ready()
+
+    # Add 30 ms of latency to every link.
     network.delay(0.03, cluster.members, cluster.members)
     load.wait_for_replies(mix.replies)
     network.heal()

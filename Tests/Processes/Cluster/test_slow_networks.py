@@ -28,6 +28,10 @@ from harness.workloads.open_loop import median_latency, open_loop
 
 pytestmark = pytest.mark.slow
 MB = 1_000_000
+#: Catching up may send 20% more than the data that the follower is missing.
+MAX_TRAFFIC_RATIO = 1.2
+#: The most connections that a follower uses to forward lease renewals (MemberOptions.swift).
+RENEWAL_CONNECTIONS = 512
 CATCHUP_FLAG = "--experimental-snapshot-catchup-entries" if KIND in ("real", "newest") else "--snapshot-catchup-entries"
 
 
@@ -37,11 +41,11 @@ def start(*flags, tls=False):
     if KIND == "ours":
         flags.append("--enable-fault-injection")
     if tls:
-        folder = certificates()
+        directory = certificates()
         flags += [
-            f"--peer-trusted-ca-file={folder}/ca.pem",
-            f"--peer-cert-file={folder}/server.pem",
-            f"--peer-key-file={folder}/server.key",
+            f"--peer-trusted-ca-file={directory}/ca.pem",
+            f"--peer-cert-file={directory}/server.pem",
+            f"--peer-key-file={directory}/server.key",
         ]
     cluster = Cluster([KIND] * 3, flags, Network(), peer_scheme="https" if tls else "http").start()
     return cluster.network, cluster.leader(), *cluster.followers()
@@ -52,6 +56,7 @@ def revision(member):
 
 
 def write_megabytes(member, count):
+    """Writes `count` megabytes in 100 kB values."""
     put_all(member, lambda number: (key(number), bytes(MB // 10)), 10 * count, batch=1, at_once=8)
 
 
@@ -67,6 +72,8 @@ def test_a_follower_catches_up_under_load_with_one_snapshot():
     network, leader, follower, other = start(
         f"--snapshot-count={snapshot_count}", f"{CATCHUP_FLAG}={snapshot_count // 2}"
     )
+
+    # Disconnect the follower, and write until the leader has compacted the entries that it's missing.
     network.close_links([follower], [leader, other])
     write_megabytes(leader, megabytes)
     put_all(leader, lambda _: (b"small", b""), 3 * snapshot_count, batch=1)
@@ -76,10 +83,10 @@ def test_a_follower_catches_up_under_load_with_one_snapshot():
 
     link = network.link(leader, follower)
     with open_loop(leader, "Put", put(0), rate) as puts:
-        wait_for(lambda: sum(bool(one.end) for one in puts) > snapshot_count // 2, "steady load")
+        wait_for(lambda: sum(bool(request.end) for request in puts) > snapshot_count // 2, "steady load")
         link.bytes = 0
         snapshot_bytes = leader.ask("Status").dbSize
-        first = revision(leader)
+        start_revision = revision(leader)
         network.limit(20 * MBIT, [leader], [follower])
         network.open_links([follower], [leader, other])
         # The follower needs the snapshot, then the entries written during the transfer, and then it has to keep up.
@@ -90,11 +97,11 @@ def test_a_follower_catches_up_under_load_with_one_snapshot():
                 "the follower to catch up",
             )
 
-    # An entry is the request plus a header with its ID, term and index.
-    needed = snapshot_bytes + (revision(leader) - first) * (put(0).ByteSize() + 30)
+    # An entry is the request plus about 30 bytes for its ID, term and index.
+    needed = snapshot_bytes + (revision(leader) - start_revision) * (put(0).ByteSize() + 30)
     print(f"{link.bytes / MB:.1f} MB sent to deliver {needed / MB:.1f}")
     assert network.snapshots[follower.advertised_port] == 1
-    assert link.bytes <= 1.2 * needed
+    assert link.bytes <= MAX_TRAFFIC_RATIO * needed
 
 
 @pytest.mark.parametrize(
@@ -109,10 +116,12 @@ def test_reconnecting_to_a_lagging_follower_does_not_multiply_the_traffic(stream
     megabytes = 63 if IS_LONG else 40
     network, leader, follower, _ = start()
     link = network.link(leader, follower)
+
+    # Build up a backlog on a slow link. Then speed it up, and break the stream twice during the catch-up.
     network.limit(8 * MBIT, [leader], [follower])
     write_megabytes(leader, megabytes)
     target = revision(leader)
-    allowed = 1.2 * megabytes * MB
+    allowed = MAX_TRAFFIC_RATIO * megabytes * MB
 
     network.limit(100 * MBIT, [leader], [follower])
     for _ in range(2):
@@ -168,12 +177,13 @@ def test_forwarded_proposals_wait_for_a_slow_link():
         ]
         wait_for(
             lambda: (
-                metric(follower, "etcd_server_proposals_pending") >= clients or sum(one.done() for one in puts) >= 2
+                metric(follower, "etcd_server_proposals_pending") >= clients
+                or sum(future.done() for future in puts) >= 2
             ),
             "a queue",
         )
         network.limit(100 * MBIT, [follower], [leader])
-    assert not collections.Counter(one.exception().details() for one in puts if one.exception())
+    assert not collections.Counter(future.exception().details() for future in puts if future.exception())
 
 
 def test_proposals_beyond_the_memory_bound_are_rejected_and_never_applied():
@@ -182,19 +192,22 @@ def test_proposals_beyond_the_memory_bound_are_rejected_and_never_applied():
     network.limit(2 * MBIT, [follower], [leader])
     with follower.channel() as channel:
         send = channel.unary_unary(METHODS["Put"].path, pb.PutRequest.SerializeToString)
+        # A follower holds up to 128 MiB of proposals (ProposalBatches.swift), so 170 puts of 1 MB overflow it.
         puts = {}
         for name in map(key, range(170)):
             puts[name] = send.future(pb.PutRequest(key=name, value=bytes(MB)), timeout=PATIENCE)
             # Sent all at once, half-received requests could hit the limit on client memory instead.
             time.sleep(0.01)
         errors = wait_for(
-            lambda: collections.Counter(one.details() for one in puts.values() if one.done() and one.exception()),
+            lambda: collections.Counter(
+                future.details() for future in puts.values() if future.done() and future.exception()
+            ),
             "a rejection",
         )
         assert "etcdserver: too many requests" in errors
         network.heal()
-        rejected = {name for name, one in puts.items() if one.details() == "etcdserver: too many requests"}
-        acknowledged = {name for name, one in puts.items() if not one.exception()}
+        rejected = {name for name, future in puts.items() if future.details() == "etcdserver: too many requests"}
+        acknowledged = {name for name, future in puts.items() if not future.exception()}
 
     # Anything that the follower still had queued is applied before this write.
     wait_for(lambda: follower.ask("Put", pb.PutRequest(key=b"last")), "the follower to accept writes again")
@@ -245,6 +258,7 @@ def test_leases_renewed_at_a_distant_follower_do_not_expire():
     network.delay(round_trip / 2, [leader, follower], [leader, follower])
 
     async def keep_alive(number, *channels):
+        # Each lease is renewed every third of its TTL. Spread the leases evenly over that interval.
         await asyncio.sleep(number / leases * ttl / 3)
         renew = await grant(*channels, ttl)
         for _ in range(renewals):
@@ -260,10 +274,11 @@ def test_leases_renewed_at_a_distant_follower_do_not_expire():
             )
 
     outcomes = collections.Counter(
-        one.details() if isinstance(one, grpc.RpcError) else one for one in asyncio.run(run())
+        outcome.details() if isinstance(outcome, grpc.RpcError) else outcome for outcome in asyncio.run(run())
     )
     assert outcomes == {"alive": leases}
-    assert KIND != "ours" or network.link(follower, leader).connections <= 512 + 20
+    # The margin covers the follower's other peer connections, such as its Raft streams.
+    assert KIND != "ours" or network.link(follower, leader).connections <= RENEWAL_CONNECTIONS + 20
 
 
 def test_forwarded_renewals_reuse_their_tls_connections():
@@ -347,6 +362,7 @@ class NearWriterOrFarReader(Client):
         self.member = random.choice(near) if self.is_writer else far
 
     def key(self):
+        """All clients share one key, which changes every 100 requests."""
         return b"k/%d" % (next(self.load.requests) // 100)
 
 
@@ -369,14 +385,15 @@ def test_reads_stay_linearizable_over_slow_asymmetric_links(kinds):
     load = Load(cluster, client=NearWriterOrFarReader).start()
 
     def run_on_slow_links():
+        """Restores the asymmetric links and the original leader, and waits for a few reads at the far follower."""
         network.heal()
         network.delay(0.002, cluster.members, cluster.members)
         network.delay(0.15, [leader, near], [far])
         network.limit(2 * MBIT, [leader, near], [far])
         cluster.move_leader(leader)
         reader = load.clients[-1]
-        wanted = reader.replies + 6
-        wait_for(lambda: reader.replies >= wanted, "reads at the far follower")
+        target = reader.replies + 6
+        wait_for(lambda: reader.replies >= target, "reads at the far follower")
 
     for _ in range(10 if IS_LONG else 1):
         run_on_slow_links()

@@ -26,16 +26,19 @@ pytestmark = pytest.mark.slow
 
 GOLDEN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Golden", "versions")
 HELD_BACK = "only --cluster-version holds back an upgrade"
+#: The Raft message type of a response to an append.
+MSG_APP_RESP = 4
 
 
 def migrate(member, target, *flags):
-    done = subprocess.run(
+    """Runs `etcdutl migrate` on a stopped member. Returns its exit status and stderr."""
+    result = subprocess.run(
         [program("etcdutl"), "migrate", "--data-dir", member.directory, "--target-version", target, *flags],
         capture_output=True,
         text=True,
         timeout=PATIENCE,
     )
-    return done.returncode, done.stderr
+    return result.returncode, result.stderr
 
 
 def refuses_to_start(member, reason):
@@ -134,6 +137,7 @@ def test_it_continues_with_a_directory_of_etcd_ends_its_downgrade_and_can_upgrad
         subprocess.run(["tar", "-C", work_directory(), "-xf", f"{GOLDEN}/step{step}-{name}.tar.xz"], check=True)
         os.rename(f"{work_directory()}/d/member", f"{member.directory}/member")
         wait_for_version(cluster.start(), version)
+        # Each recorded step added 60 keys with the prefix "step".
         assert cluster.ask("Range", pb.RangeRequest(key=b"step", range_end=b"steq", count_only=True)).count == 60 * step
         assert versions(member)["etcdserver"][:3] == version
         replace(cluster, None, "ours@3.7")
@@ -171,6 +175,7 @@ def test_a_forced_migration_warns_instead_of_promising_a_usable_directory():
 
 def test_max_learners_counts_from_3_6_on_and_a_lower_value_removes_no_learner():
     def add(cluster, port):
+        """Adds a learner and returns its ID, or None if the cluster already has too many."""
         request = pb.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True)
         try:
             return cluster.leader().ask("MemberAdd", request, PATIENCE).member.ID
@@ -188,6 +193,8 @@ def test_max_learners_counts_from_3_6_on_and_a_lower_value_removes_no_learner():
         first = add(cluster, 1)
         second = add(cluster, 2)
         assert second and not add(cluster, 3), "a cluster of 3.6 has not accepted exactly two learners"
+
+        # The member refuses to start with a limit below its learner count, until one of them is removed.
         member.stop()
         member.flags = ["--max-learners=1"]
         refuses_to_start(member.spawn(), "Start all members with the same value")
@@ -197,12 +204,12 @@ def test_max_learners_counts_from_3_6_on_and_a_lower_value_removes_no_learner():
         member.stop()
         member.flags = ["--max-learners=1"]
         member.start()
-        left = [
-            one.ID
-            for one in cluster.ask("MemberList", pb.MemberListRequest(linearizable=True)).members
-            if one.isLearner
+        learners = [
+            peer.ID
+            for peer in cluster.ask("MemberList", pb.MemberListRequest(linearizable=True)).members
+            if peer.isLearner
         ]
-        assert left == [second]
+        assert learners == [second]
 
 
 def test_the_leader_of_a_cluster_of_3_5_sends_entries_to_3_6_but_not_to_3_7():
@@ -211,10 +218,16 @@ def test_the_leader_of_a_cluster_of_3_5_sends_entries_to_3_6_but_not_to_3_7():
         refusal = "its version of etcd would panic"
         added = cluster.ask("MemberAdd", pb.MemberAddRequest(peerURLs=["http://127.0.0.1:1"], isLearner=True))
         header = added.header
-        # The reply of an empty member to the first MsgApp: type, to, from, term, reject.
+        # Forge an empty member's reply to the first MsgApp. The field numbers are type, to, from, term and reject.
         reply = b"".join(
             varint_field(*field)
-            for field in [(1, 4), (2, header.member_id), (3, added.member.ID), (4, header.raft_term), (10, 1)]
+            for field in [
+                (1, MSG_APP_RESP),
+                (2, header.member_id),
+                (3, added.member.ID),
+                (4, header.raft_term),
+                (10, 1),
+            ]
         )
         for version in ("3.6.14", "3.7.1"):
             post(
@@ -233,6 +246,7 @@ def test_the_leader_of_a_cluster_of_3_5_sends_entries_to_3_6_but_not_to_3_7():
 
 
 def post(member, path, body, fields):
+    """Sends a POST request to a member's peer port."""
     urllib.request.urlopen(
         urllib.request.Request(f"http://127.0.0.1:{member.peer_port}{path}", body, fields), timeout=PATIENCE
     ).close()
@@ -272,33 +286,39 @@ def test_it_takes_the_place_of_a_learner_in_a_recording_of_etcd(release):
     replies = {}
     with set_up(["ours"], STEADY, starts=False) as cluster, pages(replies) as port:
         member = cluster.members[0]
+
+        # Serve the recorded member list and version. The learner gets our member's URL, and the others fake ones.
         fields, body = recording.last_reply("/members")
         peers = json.loads(body)
         for peer in peers:
             peer["peerURLs"] = [
                 member.peer_url if peer.get("isLearner") else f"http://127.0.0.{peers.index(peer) + 1}:{port}"
             ]
-        own = next(peer for peer in peers if peer.get("isLearner"))
+        learner = next(peer for peer in peers if peer.get("isLearner"))
         replies["/members"] = {"X-Etcd-Cluster-ID": fields["x-etcd-cluster-id"]}, json.dumps(peers).encode()
         replies["/version"] = {}, recording.last_reply("/version")[1]
-        urls = ",".join(f"{member.name if peer is own else peer['name']}={peer['peerURLs'][0]}" for peer in peers)
+        urls = ",".join(f"{member.name if peer is learner else peer['name']}={peer['peerURLs'][0]}" for peer in peers)
         member.initial = [f"--initial-cluster={urls}", "--initial-cluster-state=existing"]
         member.spawn()
         wait_for(lambda: has_logged(member, "starting local member"), "the start")
-        sender = {
+
+        # Replay the snapshot and appends that the recorded learner received.
+        sender_headers = {
             "X-Etcd-Cluster-ID": fields["x-etcd-cluster-id"],
             "X-Server-Version": release,
             "X-Min-Cluster-Version": "3.0.0",
         }
         wait_for(lambda: accepts_messages(member), "the peer port")
-        for path, body in recording.messages_for(own["id"]):
+        for path, body in recording.messages_for(learner["id"]):
             # The member must not connect to the ports of the recording.
             post(
                 member,
                 path,
                 body.replace(b"http://127.0.0.1:2", b"http://127.0.0.1:0") if path != "/raft" else body,
-                sender,
+                sender_headers,
             )
+
+        # Our member must reach the recorded state: the same version, four voters and all the writes.
         wait_for(
             lambda: (page := peer_page(member, "/version"))["etcdcluster"][:3] == release[:3] == page["etcdserver"][:3],
             "the version",
@@ -310,6 +330,7 @@ def test_it_takes_the_place_of_a_learner_in_a_recording_of_etcd(release):
 
 
 def peer_page(member, path, body=None):
+    """Fetches JSON from a member's peer port."""
     with urllib.request.urlopen(
         urllib.request.Request(f"http://127.0.0.1:{member.peer_port}{path}", body, method="GET"), timeout=PATIENCE
     ) as reply:

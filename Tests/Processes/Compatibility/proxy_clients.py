@@ -29,12 +29,14 @@ class Client:
         )
 
     def put(self, key, value=b"", **fields):
+        """Puts a key and returns the new revision."""
         return self.ask("Put", key=key, value=value, **fields).header.revision
 
     def values(self, key, **fields):
         return [pair.value for pair in self.ask("Range", key=key, **fields).kvs]
 
     def error(self, call, **fields):
+        """Makes a call that's expected to fail, and returns its error message."""
         try:
             return f"no error: {self.ask(call, **fields)}"
         except grpc.RpcError as error:
@@ -46,6 +48,7 @@ class Stream:
 
     def __init__(self, client, call, metadata=()):
         self.method = METHODS[call]
+        #: The encoded requests to send. None closes our side of the stream.
         self.requests = queue.Queue()
         self.call = client.channel.stream_stream(self.method.path)(
             iter(self.requests.get, None), timeout=3 * PATIENCE, metadata=client.metadata + list(metadata)
@@ -65,24 +68,28 @@ class Stream:
 
 
 class Watch(Stream):
+    """A watch stream that starts with one watcher. `created` is the response to creating it."""
+
     def __init__(self, client, key, metadata=(), **fields):
         super().__init__(client, "Watch", metadata)
         self.created = self.add(key, **fields).next()
 
     def add(self, key, **fields):
+        """Requests another watcher on this stream, without waiting for the response."""
         return self.send(create_request=pb.WatchCreateRequest(key=key, **fields))
 
     def until(self, revision):
         """The revisions of all events up to this one."""
-        found = []
-        while not found or found[-1] < revision:
+        revisions = []
+        while not revisions or revisions[-1] < revision:
             reply = self.next()
             assert not reply.canceled, reply
-            found += [event.kv.mod_revision for event in reply.events]
-        return [one for one in found if one <= revision]
+            revisions += [event.kv.mod_revision for event in reply.events]
+        return [seen for seen in revisions if seen <= revision]
 
 
 def page(server, path, scheme="http", context=None):
+    """Returns the status and body of an HTTP GET, even if it's an error."""
     try:
         with urllib.request.urlopen(
             f"{scheme}://{server.address}{path}", timeout=PATIENCE, context=context
@@ -93,6 +100,7 @@ def page(server, path, scheme="http", context=None):
 
 
 def metric(server, name, path="/metrics"):
+    """The sum of a Prometheus metric over all its labels."""
     return sum(
         float(line.split()[-1]) for line in page(server, path)[1].splitlines() if re.match(rf"{name}[ {{]", line)
     )
@@ -104,11 +112,13 @@ def proxy_metric(proxy, name):
 
 
 def watchers(cluster):
+    """The total number of watchers on the members."""
     return sum(metric(member, "etcd_debugging_mvcc_watcher_total") for member in cluster.members)
 
 
 def etcdctl(proxy, *words, text=""):
-    done = subprocess.run(
+    """Runs etcd's etcdctl through the proxy with `text` as its stdin. Returns everything it prints."""
+    result = subprocess.run(
         [
             ETCDCTL,
             f"--endpoints={proxy.address}",
@@ -122,4 +132,4 @@ def etcdctl(proxy, *words, text=""):
         env={},
         timeout=2 * PATIENCE,
     )
-    return done.stdout + done.stderr
+    return result.stdout + result.stderr

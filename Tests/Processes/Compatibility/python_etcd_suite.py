@@ -17,6 +17,7 @@ from harness.members import PATIENCE, wait_for
 
 
 def serves(port):
+    """Whether the member on this port can serve a quorum read."""
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/v2/keys?quorum=true", timeout=2):
             return True
@@ -36,6 +37,7 @@ def wait_for_servers(helpers):
             wait_for(lambda: serves(helper.port_range_start + slot), f"member {slot}")
 
     def kill_and_wait(helper, slot):
+        # Each entry holds a member's data directory and its process.
         process = helper.processes[slot][1]
         process.kill()
         process.wait()
@@ -49,6 +51,7 @@ def wait_for_watchers(test_simple):
     """Relaxes the watch tests, which sleep while a new process starts watching and then wait only a few seconds."""
 
     def sleep(seconds):
+        """Waits until the servers and the watching processes have been idle for this long."""
         servers = [process for _, process in test_simple.TestWatch.processHelper.processes.values()]
         wait_idle(seconds, *(process.pid for process in multiprocessing.active_children() + servers))
 

@@ -64,15 +64,20 @@ def start():
 def test_2000_equal_watchers_are_one_at_the_members_and_each_receives_each_event(cluster, start):
     proxy = start(cluster.members)
     client = Client(proxy)
+
+    # Open four streams with 500 identical watchers each. All but the first of the 2,000 count as coalesced.
     streams = [Watch(Client(proxy), b"equal") for _ in range(4)]
     for stream in streams:
         for _ in range(499):
             stream.add(b"equal")
     for stream in streams:
         assert [stream.next().watch_id for _ in range(499)] == list(range(1, 500))
+    # A watcher that wants previous values can't share their watch.
     different = Watch(client, b"equal", prev_kv=True)
     wait_for(lambda: watchers(cluster) == 2, "one watch of each kind")
     assert proxy_metric(proxy, "watchers_coalescing_total") == 1999
+
+    # Each stream gets both events for each of its 500 watchers.
     revisions = [client.put(b"equal", b"1"), client.put(b"equal", b"2")]
     for stream in streams:
         received = {}
@@ -84,6 +89,8 @@ def test_2000_equal_watchers_are_one_at_the_members_and_each_receives_each_event
         assert received == {number: [(revision, False) for revision in revisions] for number in range(500)}
         stream.close()
     assert proxy_metric(proxy, "events_coalescing_total") == 2 * 1999
+
+    # The separate watcher's two events can arrive in one response or in two.
     events = different.next().events
     assert (events[1] if len(events) > 1 else different.next().events[0]).prev_kv.value == b"1"
     different.close()
@@ -94,13 +101,17 @@ def test_watch_requests_are_answered_as_by_a_member(cluster, start):
     """IDs, cancellations, progress, fragments and compactions."""
 
     def conversation(server, key):
+        """Runs a fixed sequence of watch requests, and returns a summary of the responses."""
         client = Client(server)
         first = client.put(key + b"0")
         watch = Watch(client, key, range_end=key + b"z", watch_id=1, fragment=True, prev_kv=True)
+        # Two watchers with automatic IDs, one with a duplicate ID, and one with an empty range.
         replies = [watch.created] + [
             watch.add(b"quiet", **fields).next() for fields in ({}, {}, {"watch_id": 1}, {"range_end": b"a"})
         ]
         replies.append(watch.send(cancel_request=pb.WatchCancelRequest(watch_id=2)).next())
+
+        # Deleting three large values at once produces a response that has to be fragmented.
         for number in range(3):
             client.put(key + b"%d" % number, b"x" * 900_000)
             replies.append(watch.next())
@@ -109,6 +120,8 @@ def test_watch_requests_are_answered_as_by_a_member(cluster, start):
         while parts[-1].fragment:
             parts.append(watch.next())
         assert len(parts) > 1 and sum(len(part.events) for part in parts) == 3, len(parts)
+
+        # Compact, and then request progress and watch from a compacted revision.
         client.ask("Compact", revision=last, physical=True)
         for member in cluster.members:
             member.ask("Range", pb.RangeRequest(key=b"all have applied it"), PATIENCE)
@@ -129,6 +142,7 @@ def test_watch_requests_are_answered_as_by_a_member(cluster, start):
 def test_a_watcher_that_reads_nothing_delays_no_other_is_not_buffered_for_and_misses_nothing(cluster, start):
     proxy = start(cluster.members)
     client = Client(proxy)
+    # Without BDP probes, gRPC doesn't grow its flow-control window, so the proxy soon feels backpressure.
     slow = Watch(Client(proxy, options=[("grpc.http2.bdp_probe", 0)]), b"slow")
     fast = Watch(client, b"slow")
     wait_for(lambda: proxy_metric(proxy, "watchers_coalescing_total") == 1, "a shared watch")
@@ -165,8 +179,11 @@ def test_600_keep_alives_cause_few_renewals_and_a_lease_expires_when_they_stop(s
     client = Client(proxy)
     leases = [client.ask("LeaseGrant", TTL=ttl).ID for ttl in (1000, 2000)]
     streams = [Stream(Client(proxy), "LeaseKeepAlive") for _ in range(3)]
+    # Lease 5 doesn't exist, so its TTL is 0.
     assert [stream.send(ID=5).next().TTL for stream in streams] == [0] * 3
     before = metric(server, "etcd_debugging_lease_renewed_total")
+
+    # Pause the proxy while the keepalives queue up, so it receives them together and can coalesce them.
     proxy.process.send_signal(signal.SIGSTOP)
     for stream in streams:
         for lease in leases * 100:
@@ -200,24 +217,32 @@ def test_serializable_reads_come_from_the_cache_until_a_write_or_their_expiry(cl
     assert [read() for _ in range(100)] == [[b"1"]] * 100
     assert metric(member, "etcd_mvcc_range_total") - before == 1
     assert [proxy_metric(proxy, f"cache_{name}_total") for name in ("hits", "misses", "keys")] == [99, 1, 1]
+
+    # A write that bypasses the proxy, or is outside the range, leaves the stale entry in the cache.
     direct.put(b"cache/a", b"2")
     client.put(b"cache0")
     assert read() == [b"1"] and client.values(b"cache/", range_end=b"cache0") == [b"2"]
+
+    # Any write to the range through the proxy invalidates it.
     lease = client.ask("LeaseGrant", TTL=1000).ID
     nested = pb.RequestOp(
         request_txn=pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"cache/c", value=b"4"))])
     )
-    for call, fields, wanted in (
+    for call, fields, expected in (
         ("Put", dict(key=b"cache/b", value=b"3", lease=lease), [b"2", b"3"]),
         ("LeaseRevoke", dict(ID=lease), [b"2"]),
         ("Txn", dict(success=[nested]), [b"2", b"4"]),
         ("DeleteRange", dict(key=b"cache", range_end=b"cache/b"), [b"4"]),
     ):
         client.ask(call, **fields)
-        assert read() == wanted, call
+        assert read() == expected, call
+
+    # The cache holds at most 2,048 entries (ReadCache.swift).
     for number in range(2100):
         client.values(b"%d" % number, serializable=True)
     assert proxy_metric(proxy, "cache_keys_total") == 2048
+
+    # With the default TTL, a stale entry soon expires.
     client = Client(start([member]))
     assert read() == [b"4"]
     direct.put(b"cache/c", b"5")
@@ -239,14 +264,17 @@ class FakeMember:
         at_end(self.server.stop, 0)
 
     def wait(self, request, context):
+        """Handles an RPC by blocking until the test supplies its reply."""
         replies = queue.Queue()
         self.calls.put((request, replies))
         return replies.get(timeout=PATIENCE)
 
     def take(self):
+        """Returns the next incoming call: its encoded request, and the queue for its reply."""
         return self.calls.get(timeout=PATIENCE)
 
     def reply(self, call, revision):
+        """Replies with only a header, which is a valid response to both a range and a put."""
         call[1].put(pb.RangeResponse(header=pb.ResponseHeader(revision=revision)).SerializeToString())
 
     def ask(self, client, name, revision, **fields):
@@ -259,11 +287,15 @@ class FakeMember:
 def test_the_cache_keeps_no_reply_that_a_write_has_overtaken_or_that_lacks_a_write(start):
     member = FakeMember()
     client = Client(start([member], "--cache-ttl=1h"))
+
+    # A put at revision 6 overtakes a read at revision 5.
     overtaken = member.clients.submit(client.ask, "Range", key=b"a", serializable=True)
     read = member.take()
     member.ask(client, "Put", 6)
     member.reply(read, 5)
     assert overtaken.result().header.revision == 5
+
+    # Neither that reply nor one from revision 4 is cached, so both reads reach the member. Revision 6 is cached.
     assert [member.ask(client, "Range", revision, serializable=True) for revision in (4, 6)] == [4, 6]
     assert client.ask("Range", key=b"a", serializable=True).header.revision == 6
 
@@ -272,6 +304,7 @@ def test_serializable_reads_can_be_kept_in_order(start):
     member = FakeMember()
     client = Client(start([member], "--cache-ttl=1h", "--experimental-serializable-ordering"))
     assert [member.ask(client, "Range", 7, serializable=True), member.ask(client, "Range", 9)] == [7, 9]
+    # The proxy has seen revision 9, so it discards a reply from revision 8 and retries with a linearizable read.
     ordered = member.clients.submit(client.ask, "Range", key=b"a", serializable=True)
     member.reply(member.take(), 8)
     again = member.take()
@@ -287,6 +320,7 @@ def test_a_client_that_reads_none_of_60_long_lists_delays_no_other_and_most_of_t
         client.put(b"list/%d" % number, b"x" * 500_000)
     request = pb.RangeRequest(key=b"list/", range_end=b"list0").SerializeToString()
     calls = [slow.channel.unary_stream(METHODS["Range"].path)(request, timeout=PATIENCE) for _ in range(60)]
+    # Wait until at least 40 of the lists have had to wait for memory.
     wait_for(lambda: re.search(r'"waited"} [456]\d\b', page(proxy, "/proxy/metrics")[1]), "that the lists wait")
     # A short call on the same connection does not wait.
     assert slow.values(b"list/2") == [] and len(client.values(b"list/", range_end=b"list0")) == 2
@@ -317,6 +351,7 @@ def test_a_client_with_more_streams_than_a_member_allows_on_a_connection_blocks_
     for number in (0, 59):
         revision = client.put(b"many/%d" % number)
         assert watch.until(revision) == [revision]
+    # At 25 streams per connection, 120 streams fit on five.
     assert descriptors() - before <= 5, f"{descriptors() - before} more connections for 120 streams"
     watch.close()
     for call in health:
@@ -330,6 +365,7 @@ def test_a_namespace_has_its_own_keys_watches_locks_and_elections(cluster, start
     client = Client(proxy)
     direct = Client(cluster.members[0])
     lease = client.ask("LeaseGrant", TTL=1000).ID
+    # "app" and "app0" sort just before and after the namespace, so its clients must never see them.
     watch = Watch(client, b"", range_end=b"\0", prev_kv=True, start_revision=direct.put(b"app", b"before"))
     direct.put(b"app0", b"after", lease=lease)
     client.put(b"a", b"1", lease=lease)
@@ -399,6 +435,8 @@ def test_the_list_of_members_has_the_proxies_that_are_running(cluster, server, s
         "Addr": first.address,
         "Metadata": '{"name":"%s"}' % os.uname().nodename,
     }
+
+    # The dead proxy's key expires, while the live one registers again after losing its lease.
     second.kill()
     direct.error("LeaseRevoke", ID=entry.lease)
     wait_for(
@@ -440,10 +478,10 @@ def test_a_mistake_in_the_flags_is_reported(server):
         (f"--listen-addr={server.address}", "address already in use"),
         ("--endpoints=ftp://a:1", "scheme"),
     ):
-        done = subprocess.run(
+        result = subprocess.run(
             [program("etcd"), "grpc-proxy", "start", flag], capture_output=True, text=True, timeout=PATIENCE
         )
-        assert done.returncode == 1 and message in done.stderr, flag
+        assert result.returncode == 1 and message in result.stderr, flag
 
 
 def test_tls_works_with_client_certificates_on_both_sides_and_with_auto_tls(start, monkeypatch):
@@ -495,13 +533,13 @@ def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
     for member in cluster.members:
         member.wait_until_ready(PATIENCE)
     renewals = Stream(client, "LeaseKeepAlive")
-    command = subprocess.Popen(
+    etcdctl_watch = subprocess.Popen(
         [ETCDCTL, f"--endpoints={proxy.address}", "watch", "--prefix", "kill", f"--rev={first}", "-w", "json"],
         env={},
         stdout=subprocess.PIPE,
         text=True,
     )
-    at_end(command.kill)
+    at_end(etcdctl_watch.kill)
     stop = threading.Event()
 
     def write():
@@ -515,6 +553,7 @@ def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
         watches = [Watch(client, b"kill", range_end=b"kill:" + key, start_revision=first) for key in keys * 2]
 
         def leader_with_a_watch():
+            """Returns the leader if it serves a watch. Otherwise adds a watch, which might be routed there."""
             if metric(member := cluster.leader(), "etcd_debugging_mvcc_watcher_total"):
                 return member
             watches.append(Watch(client, b"kill", range_end=b"kill;%d" % len(watches), start_revision=first))
@@ -522,6 +561,7 @@ def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
         leader = wait_for(leader_with_a_watch, "a watch at the leader")
         wait_for(lambda: client.ask("Range", key=b"start").header.revision > first + 50, "events before the failure")
         leader.kill()
+        # Each limit makes a different request, so none of these reads comes from the cache.
         assert all(client.values(b"start", serializable=True, limit=limit) == [b""] for limit in range(1, 7))
         watches += [Watch(client, b"kill", range_end=b"kill:" + key, start_revision=first) for key in keys]
         assert [renewals.send(ID=lease).next().TTL for _ in range(3)] == [1000] * 3
@@ -529,20 +569,24 @@ def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
     finally:
         stop.set()
         writer.join()
+
+    # Every watcher must have seen the same events as one that's connected directly to a member.
     last = retry(lambda: client.put(b"kill7"), "a write")
     history = Watch(Client(cluster.running[0]), b"kill", range_end=b"kill:", start_revision=first).until(last)
     assert all(watch.until(last) == history for watch in watches)
     printed = []
     while last not in printed:
-        printed += [event["kv"]["mod_revision"] for event in json.loads(command.stdout.readline())["Events"]]
-    command.kill()
+        printed += [event["kv"]["mod_revision"] for event in json.loads(etcdctl_watch.stdout.readline())["Events"]]
+    etcdctl_watch.kill()
     assert printed[: len(history)] == history
-    strict = Watch(client, b"kill", metadata=[("hasleader", "true")])
+
+    # Lose quorum. Only the watch that requires a leader fails, and the others resume after the recovery.
+    leader_required = Watch(client, b"kill", metadata=[("hasleader", "true")])
     second = cluster.leader()
     second.kill()
     wait_for(lambda: page(proxy, "/health")[0] == 503, "the proxy to be unhealthy")
     with pytest.raises(grpc.RpcError) as raised:
-        strict.next()
+        leader_required.next()
     assert raised.value.details() == "etcdserver: no leader"
     for member in (leader, second):
         member.spawn()
@@ -570,6 +614,7 @@ def test_neither_the_cache_nor_a_shared_watch_shows_data_to_a_client_that_may_no
     )
 
     def settle():
+        """Waits until every member has applied the auth changes, by making a linearizable read at each."""
         for member in cluster.members:
             retry(lambda: Client(member, root.metadata[0][1]).ask("Range", key=b"all have applied it"), "a read")
 

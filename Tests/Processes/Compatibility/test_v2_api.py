@@ -21,16 +21,24 @@ from harness.clients.v2 import OLD_ETCDCTL, ask, compare, ours, pair, random_req
 from harness.members import PATIENCE, STEADY, wait_for
 from harness.servers import Server, wanted_seeds
 
+#: v2 error codes, which are distinct from HTTP statuses.
+KEY_NOT_FOUND = 100
+INVALID_FIELD = 209
+RAFT_INTERNAL = 300
+HISTORY_CLEARED = 401
+#: The server's default --max-txn-ops.
+MAX_TXN_OPS = 128
+
 
 def stored(server, prefix=b"/_v2/keys/"):
     """The keys of the v3 store with this prefix."""
-    found = v3(server, "kv/range", key=prefix, range_end=prefix[:-1] + bytes([prefix[-1] + 1]))
-    return [base64.b64decode(pair["key"]).decode() for pair in found.get("kvs", [])]
+    reply = v3(server, "kv/range", key=prefix, range_end=prefix[:-1] + bytes([prefix[-1] + 1]))
+    return [base64.b64decode(pair["key"]).decode() for pair in reply.get("kvs", [])]
 
 
 # ---- Comparisons -------------------------------------------------------------------------------------------
 
-#: Requests, separated by lines or bars.
+#: Requests as `METHOD PATH [BODY]`, separated by newlines or bars. Relative paths are under /v2/keys.
 KEYS = """
 GET /v2/keys | GET /v2/keys/ | GET a | HEAD a | PUT a value=1 | PUT a value=2 | GET a | HEAD a | GET a?quorum=true
 PATCH a | GET a/ | GET a/b/c
@@ -76,6 +84,7 @@ PUT /v2/members/12ab {"peerURLs":["http://127.0.0.1:1"]}
 GET /v2/stats/leader | PUT /v2/stats/self | GET /v2/stats/x | GET /v2/nothing
 """
 
+#: Arguments for the v2 etcdctl, separated in the same way.
 COMMANDS = """
 set /color blue | get /color | -o extended get /color | mk /color red | mk /shape round | update /shape flat
 update /none 1 | mkdir /app
@@ -97,8 +106,8 @@ def test_chosen_requests_get_the_responses_of_etcd_3_4():
     for line in lines(KEYS):
         compare(servers, line)
     for page in ("self", "store"):
-        wanted, found = (list(ask(server, "GET", "/v2/stats/" + page)) for server in servers)
-        assert found == wanted, page
+        expected, actual = (list(ask(server, "GET", "/v2/stats/" + page)) for server in servers)
+        assert actual == expected, page
 
 
 @pytest.mark.releases
@@ -122,6 +131,8 @@ def test_random_requests_cause_the_responses_and_events_of_etcd_3_4():
 
 
 def history(server):
+    """Yields the action, key and JSON (with TTLs masked) of each event, up to the write of /last."""
+    # Skip the indexes that were used before the test's first request.
     index = 4
     while True:
         event = ask(server, "GET", f"?wait=true&recursive=true&waitIndex={index}")
@@ -139,7 +150,7 @@ def history(server):
 def test_etcdctl_3_4_prints_the_same_for_both_servers():
     servers = pair()
     for line in lines(COMMANDS):
-        done = [
+        results = [
             subprocess.run(
                 [
                     OLD_ETCDCTL,
@@ -155,14 +166,15 @@ def test_etcdctl_3_4_prints_the_same_for_both_servers():
             )
             for server in servers
         ]
-        wanted, found = ((one.returncode, one.stdout, one.stderr) for one in done)
-        assert found == wanted, line
+        expected, actual = ((result.returncode, result.stdout, result.stderr) for result in results)
+        assert actual == expected, line
 
 
 # ---- Only our server ---------------------------------------------------------------------------------------
 
 
 def event_of(response):
+    """Reads a watch's next event, and returns its action and key."""
     event = json.loads(response.readline())
     return event["action"], event["node"]["key"]
 
@@ -202,7 +214,7 @@ def test_the_history_survives_a_restart_and_ends_after_1000_events_or_at_a_compa
     server = ours()
     first = ask(server, "PUT", "a", "value=1")
     second = ask(server, "DELETE", "a?prevValue=1")
-    assert ask(server, "GET", "a")["errorCode"] == 100
+    assert ask(server, "GET", "a")["errorCode"] == KEY_NOT_FOUND
     idle = send(server, "GET", "a?wait=true")
     metrics = send(server, "GET", "/metrics").read().decode()
     for line in (
@@ -216,20 +228,22 @@ def test_the_history_survives_a_restart_and_ends_after_1000_events_or_at_a_compa
     assert idle.read() == b""
     server.start()
     assert [ask(server, "GET", f"a?wait=true&waitIndex={index}") for index in (1, 3)] == [first, second]
-    patient = send(server, "GET", "rare?wait=true")
+    waiting = send(server, "GET", "rare?wait=true")
     leaving = send(server, "GET", "rare?wait=true")
     leaving.close()
     wait_for(
         lambda: ask(server, "GET", "/v2/stats/store")["watchers"] == 1, "the end of a watcher whose client has left"
     )
+
+    # Push the first events out of the history. A watcher that's already waiting isn't affected.
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(lambda number: ask(server, "PUT", f"b{number}"), range(1000)))
     last = ask(server, "PUT", "rare")
-    assert json.loads(patient.read()) == last
+    assert json.loads(waiting.read()) == last
     assert ask(server, "GET", "a?wait=true&waitIndex=3")["cause"] == "the requested history has been cleared [5/3]"
     v3(server, "kv/compaction", revision=900, physical=True)
     server.stop()
-    assert ask(server.start(), "GET", "a?wait=true&waitIndex=900")["errorCode"] == 401
+    assert ask(server.start(), "GET", "a?wait=true&waitIndex=900")["errorCode"] == HISTORY_CLEARED
 
 
 def test_a_watcher_ends_when_its_client_has_gone():
@@ -271,11 +285,14 @@ def test_the_history_is_compacted_near_the_quota_and_no_earlier():
         answer = ask(server, "PUT", "a?noValueOnSuccess=true", "value=" + "v" * 1000 * kilobytes)
         assert "errorCode" not in answer, answer
 
+    # Write 2 MB, half the quota. Old revisions must still be readable.
     for _ in range(40):
         overwrite(50)
     assert v3(server, "kv/range", key=b"other", revision=2).get("count") == "1", (
         "the history of a database that is half full"
     )
+
+    # Write another 11 MB, which only fits if the server compacts.
     watcher = send(server, "GET", "last?wait=true")
     for _ in range(100):
         overwrite(50)
@@ -335,20 +352,24 @@ def test_the_old_api_is_no_way_around_v3_auth():
 
 def test_requests_beyond_the_limits_and_keys_that_a_v3_client_has_damaged_do_no_harm():
     server = ours()
+
+    # The deepest allowed path, with the largest 64-bit TTL. Anything deeper or much longer is rejected.
     deep = "/".join("d" * 60)
     assert ask(server, "PUT", deep, "value=1&ttl=18446744073709551615")["node"]["key"] == "/" + deep
     for request, code in (
-        (("PUT", deep + "/d"), 209),
-        (("POST", deep), 209),
-        (("PUT", "k" * 5000), 209),
-        (("PUT", "k/" * 20_000), 209),
-        (("PUT", "a", "ttl=1000&value=" + "v" * 1_600_000), 300),
-        (("GET", "%2E%2E%2F%2E%2E%2Fauth"), 100),
+        (("PUT", deep + "/d"), INVALID_FIELD),
+        (("POST", deep), INVALID_FIELD),
+        (("PUT", "k" * 5000), INVALID_FIELD),
+        (("PUT", "k/" * 20_000), INVALID_FIELD),
+        (("PUT", "a", "ttl=1000&value=" + "v" * 1_600_000), RAFT_INTERNAL),
+        (("GET", "%2E%2E%2F%2E%2E%2Fauth"), KEY_NOT_FOUND),
     ):
         assert ask(server, *request).get("errorCode") == code, f"{request!r:.80}"
     wait_for(
         lambda: len(v3(server, "lease/leases")["leases"]) == 1, "the end of the lease of the write that was too large"
     )
+
+    # Huge request bodies.
     assert len(ask(server, "PUT", "a", "x&" * 500_000 + "value=" + "%01" * 1_000_000)["node"]["value"]) == 1_000_000
     assert len(ask(server, "GET", "a")["node"]["value"]) == 1_000_000
     assert send(server, "GET", "?recursive=true").status == 200
@@ -356,6 +377,8 @@ def test_requests_beyond_the_limits_and_keys_that_a_v3_client_has_damaged_do_no_
     with socket.create_connection(("127.0.0.1", server.port)) as endless:
         endless.sendall(b"PUT /v2/keys/a HTTP/1.1\r\nHost: a\r\nContent-Length: 99999999999\r\n\r\n" + b"v" * 4_800_000)
         assert endless.recv(12) in (b"HTTP/1.1 400", b"HTTP/1.1 413")
+
+    # Malformed keys and values, written through the v3 API.
     for key in (
         b"/_v2/keys",
         b"/_v2/keys/",
@@ -369,10 +392,14 @@ def test_requests_beyond_the_limits_and_keys_that_a_v3_client_has_damaged_do_no_
             v3(server, "kv/put", key=key, value=value)
             assert send(server, "GET", "?recursive=true").status == 200
     assert [node["key"] for node in ask(server, "GET", "")["node"]["nodes"]] == ["/a", "/d", "/raw"]
+
+    # The largest signed and unsigned 64-bit indexes.
     assert ask(server, "GET", "d?wait=true&waitIndex=9223372036854775807&quorum=true")["action"] == "get"
     assert send(server, "GET", "d?wait=true&waitIndex=18446744073709551615").status == 200
     index = ask(server, "DELETE", "d?recursive=true")["node"]["modifiedIndex"]
     assert ask(server, "GET", f"{deep}?wait=true&waitIndex={index}")["action"] == "delete"
+
+    # An unreadable auth record must deny access.
     v3(server, "kv/put", key=b"/_v2/auth", value=b"{")
     assert send(server, "GET", "a").status == 401
 
@@ -387,21 +414,24 @@ def test_other_threads_convert_a_long_listing_and_a_large_deletion():
     server = ours()
     count = 51_200
     ask(server, "PUT", "big?dir=true")
-    for start in range(0, count, 128):
-        keys = (base64.b64encode(b"/_v2/keys/big//%06d" % number).decode() for number in range(start, start + 128))
+    for start in range(0, count, MAX_TXN_OPS):
+        keys = (
+            base64.b64encode(b"/_v2/keys/big//%06d" % number).decode() for number in range(start, start + MAX_TXN_OPS)
+        )
         v3(server, "kv/txn", success=[{"request_put": {"key": key, "value": "dmFsdWU="}} for key in keys])
     index = ask(server, "PUT", "ready")["node"]["modifiedIndex"]
     ask(server, "GET", f"ready?wait=true&waitIndex={index}")
 
-    def all_threads():
+    def process_cpu_seconds():
         with open(f"/proc/{server.pid}/stat") as file:
+            # These two fields are the user and system time, in clock ticks.
             return sum(map(int, file.read().split()[13:15])) / os.sysconf("SC_CLK_TCK")
 
-    before = busy_time(server), all_threads()
+    before = busy_time(server), process_cpu_seconds()
     assert len(ask(server, "GET", "?recursive=true")["node"]["nodes"][0]["nodes"]) == count
-    loop = busy_time(server) - before[0]
-    total = all_threads() - before[1]
-    assert loop < total / 2, f"the event loop has done {loop:.3f} s of {total:.3f} s"
+    loop_seconds = busy_time(server) - before[0]
+    total_seconds = process_cpu_seconds() - before[1]
+    assert loop_seconds < total_seconds / 2, f"the event loop has done {loop_seconds:.3f} s of {total_seconds:.3f} s"
     watcher = send(server, "GET", "big/000007?wait=true")
     ask(server, "DELETE", "big?recursive=true")
     assert event_of(watcher) == ("delete", "/big")
@@ -415,13 +445,13 @@ def test_without_enable_v2_the_response_names_the_flag():
     server.flags = []
     response = send(server.start(), "GET", "a")
     assert response.status == 404 and b"--enable-v2" in response.read()
-    done = subprocess.run(
+    result = subprocess.run(
         [OLD_ETCDCTL, "--no-sync", f"--endpoints=http://{server.address}", "--timeout=60s", "get", "a"],
         env={"ETCDCTL_API": "2"},
         capture_output=True,
         text=True,
     )
-    assert "--enable-v2" in done.stderr, done.stderr
+    assert "--enable-v2" in result.stderr, result.stderr
 
 
 def test_v2_deprecation_refuses_a_directory_with_keys_of_the_old_api():

@@ -31,9 +31,11 @@ class Client:
         #: The values that it has swapped in, and the name of each job that it has appended.
         self.counted = []
         self.appended = {}
+        #: The number of requests with an unknown outcome, by HTTP method.
         self.unknown = collections.Counter()
 
     def ask(self, *request):
+        """Sends a request to a running member. A broken connection is reported as a RAFT_INTERNAL error."""
         members = self.cluster.running
         try:
             answer = ask(members[self.number % len(members)], *request)
@@ -46,14 +48,17 @@ class Client:
         return answer
 
     def work(self, rounds):
+        """Each round attempts one compare-and-swap on the counter, and appends one job."""
         for _ in range(rounds):
             if old := self.ask("GET", "counter").get("node"):
                 new = int(old["value"]) + 1
+                # Half of the clients compare the index, and the other half the value.
                 condition = f"prevIndex={old['modifiedIndex']}" if self.number % 2 else f"prevValue={old['value']}"
                 answer = self.ask("PUT", f"counter?{condition}", f"value={new}")
                 assert answer.get("errorCode") in (None, COMPARE_FAILED, RAFT_INTERNAL), answer
                 if "node" in answer:
                     self.counted.append(new)
+            # Counting the appends with unknown outcomes keeps job names unique.
             job = f"{self.number}-{len(self.appended) + self.unknown['POST']}"
             answer = self.ask("POST", "queue", f"value={job}")
             assert answer.get("errorCode") in (None, RAFT_INTERNAL), answer
@@ -76,16 +81,21 @@ def test_no_swap_or_job_is_lost_or_repeated_when_the_leader_is_killed():
     leader.start()
     nodes = wait_for(lambda: ask(leader, "GET", "queue?quorum=true").get("node"), "the queue")["nodes"]
     counter = int(wait_for(lambda: ask(leader, "GET", "counter?quorum=true").get("node"), "the counter")["value"])
+
+    # The counter includes every acknowledged swap, and possibly those with unknown outcomes.
     counted = [value for client in clients for value in client.counted]
     unknown = sum((client.unknown for client in clients), collections.Counter())
     assert len(set(counted)) == len(counted), "two clients have swapped in the same value"
     assert len(counted) <= counter <= len(counted) + unknown["PUT"] and counter >= 10, (counter, len(counted), unknown)
-    names = {node["value"]: node["key"] for node in nodes}
-    assert len(names) == len(nodes), "a job is in the queue twice"
+
+    # The queue has every acknowledged job exactly once, in creation order.
+    keys_by_job = {node["value"]: node["key"] for node in nodes}
+    assert len(keys_by_job) == len(nodes), "a job is in the queue twice"
     for client in clients:
-        assert {job: names.get(job) for job in client.appended} == client.appended, "acknowledged jobs"
+        assert {job: keys_by_job.get(job) for job in client.appended} == client.appended, "acknowledged jobs"
     assert nodes == sorted(nodes, key=lambda node: node["createdIndex"]), "the order of names and of creation"
     assert nodes[: len(early)] == early, "a job has appeared before one that was listed"
+    # At least 30 of the 40 rounds must have added a job on average, or the checks above would show little.
     assert len(nodes) >= 30 * CLIENTS, f"only {len(nodes)} jobs"
 
 
@@ -110,7 +120,7 @@ def test_members_report_statistics_and_are_added_changed_and_removed():
     def counts_appends():
         ask(cluster.followers()[0], "PUT", "present")
         followers = ask(cluster.leader(), "GET", "/v2/stats/leader").get("followers", {})
-        return [one["counts"]["success"] > 0 for one in followers.values()] == [True, True]
+        return [member["counts"]["success"] > 0 for member in followers.values()] == [True, True]
 
     wait_for(counts_appends, "the leader's statistics")
     follower = cluster.followers()[0]
@@ -120,16 +130,21 @@ def test_members_report_statistics_and_are_added_changed_and_removed():
         "a counted Append message",
     )
     assert send(follower, "GET", "/v2/machines").read().decode() == ", ".join(
-        sorted(f"http://{one.address}" for one in cluster.members)
+        sorted(f"http://{member.address}" for member in cluster.members)
     )
 
     def change(method, path, port, status):
-        """The cluster rejects changes until its members have been connected for five seconds."""
+        """Retries a membership change until it gets this HTTP status. Returns the unstarted members' peer URLs."""
+        # Retries are needed because changes are rejected until the members have been connected for five seconds.
         body = json.dumps({"peerURLs": [f"http://127.0.0.1:{port}"]})
         wait_for(
             lambda: send(follower, method, "/v2/members" + path, body).status == status, f"{status} for {method} {path}"
         )
-        return {one["id"]: one["peerURLs"] for one in ask(follower, "GET", "/v2/members")["members"] if not one["name"]}
+        return {
+            member["id"]: member["peerURLs"]
+            for member in ask(follower, "GET", "/v2/members")["members"]
+            if not member["name"]
+        }
 
     ((added, _),) = change("POST", "", 1, 201).items()
     assert change("PUT", "/" + added, 2, 204) == {added: ["http://127.0.0.1:2"]}
@@ -141,9 +156,9 @@ def test_members_report_statistics_and_are_added_changed_and_removed():
 def test_a_v2_write_at_a_member_of_etcd_stops_this_server_which_names_the_flag():
     """A member of etcd serves what this server wrote only as v3 keys."""
     cluster = Cluster(["real", "ours", "real"], ["--enable-v2"]).start()
-    etcd, own, _ = cluster.members
-    wait_for(lambda: "node" in ask(own, "PUT", "color", "value=blue"), "a write")
+    etcd, ours, _ = cluster.members
+    wait_for(lambda: "node" in ask(ours, "PUT", "color", "value=blue"), "a write")
     wait_for(lambda: v3(etcd, "kv/range", key=b"/_v2/keys//color").get("count") == "1", "the key at etcd")
     wait_for(lambda: "node" in ask(etcd, "PUT", "shape", "value=round"), "a write at etcd")
-    assert own.process.wait(PATIENCE) == 1
-    assert "PUT /1/shape" in own.tail() and "--enable-v2" in own.tail(), own.tail()
+    assert ours.process.wait(PATIENCE) == 1
+    assert "PUT /1/shape" in ours.tail() and "--enable-v2" in ours.tail(), ours.tail()

@@ -19,6 +19,7 @@ from harness.servers import Server, certificates, free_ports, program, work_dire
 pytestmark = [pytest.mark.prerelease, pytest.mark.releases]
 
 TOOLS = {"ours": program("etcdctl"), "old": OLD_ETCDCTL}
+#: An endpoint where nothing listens.
 NOBODY = "http://127.0.0.1:2"
 QUICK_ELECTION = ["--election-timeout=500", "--heartbeat-interval=50"]
 #: `e` is the tool. `index` prints the index of a key, and `lines N COMMAND` interrupts a command when it has printed N
@@ -35,6 +36,7 @@ do sleep 0.02; done
     kill -INT $!; wait $! 2>/dev/null; echo "status $?"; cat "$file"
 }
 """
+#: The shell lines to compare, in order. Later lines depend on what earlier ones wrote.
 KEYS = """
 e set /message Hello; e get /message; e get message --quorum; e get -q --sort /message
 e -o extended set /message Hi; e --output extended get /message; e -o json get /message; e -o=json set /message again
@@ -97,8 +99,8 @@ e member remove $id
 
 def shell(tool, line, url, **variables):
     """Returns what a line prints, without the parts that differ between two runs."""
-    folder = os.path.join(work_directory(), tool)
-    os.makedirs(folder, exist_ok=True)
+    directory = os.path.join(work_directory(), tool)
+    os.makedirs(directory, exist_ok=True)
     environment = {
         "PATH": os.environ["PATH"],
         "ETCDCTL_API": "2",
@@ -107,24 +109,25 @@ def shell(tool, line, url, **variables):
         "NOBODY": NOBODY,
         **variables,
     }
-    done = subprocess.run(
+    result = subprocess.run(
         ["bash", "-c", FUNCTIONS + line],
-        cwd=folder,
+        cwd=directory,
         env=environment,
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
         timeout=2 * PATIENCE,
     )
-    text = f"{done.stdout}--- errors\n{done.stderr}--- exit code {done.returncode}".replace(url, "URL")
+    text = f"{result.stdout}--- errors\n{result.stderr}--- exit code {result.returncode}".replace(url, "URL")
     text = differences.without_removals(text)
-    for pattern, word in (
+    for pattern, placeholder in (
         (r"\b[0-9a-f]{13,16}\b", "ID"),
         (r'"expiration":"[^"]*"', "TIME"),
+        # The scripts set TTLs of 5,000 and 6,000 s, which may have started counting down.
         (r'"ttl":(49\d\d|5000)', "5000 s"),
         (r'"ttl":(59\d\d|6000)', "6000 s"),
     ):
-        text = re.sub(pattern, word, text)
+        text = re.sub(pattern, placeholder, text)
     return text
 
 
@@ -133,14 +136,17 @@ def compare(lines, outputs):
     lines = lines.strip().splitlines()
     ours, old = ([outputs(tool, line) for line in lines] for tool in TOOLS)
     different = [
-        f"{line}\nours:\n{one}\netcdctl 3.4:\n{other}" for line, one, other in zip(lines, ours, old) if one != other
+        f"{line}\nours:\n{our_output}\netcdctl 3.4:\n{old_output}"
+        for line, our_output, old_output in zip(lines, ours, old)
+        if our_output != old_output
     ]
     assert lines and not different, "\n\n".join(different)
 
 
 def start(count, *flags):
+    """Starts an etcd 3.4 cluster with the v2 API, and waits until its index has stopped changing."""
     cluster = Cluster(["old"] * count, ["--enable-v2", *flags]).start()
-    # Deciding the version of the cluster is the last change of the store that no client has made.
+    # Setting the cluster version is the last write that the members make on their own.
     for member in cluster.members:
         wait_for(lambda: ask(member, "GET", "/version")["etcdcluster"].startswith("3.4"), "a version")
     return cluster
@@ -181,13 +187,13 @@ def test_a_backup_has_the_v2_keys_and_the_others_only_with_a_flag(flag, wanted):
     shell("ours", "e set /saved old; ETCDCTL_API=3 $TOOL put saved new; ETCDCTL_API=3 $TOOL put /_v2/saved kept", url)
     if flag:
         member.stop()
-    # Without a time limit, a tool that waited for the lock of the running member would never end.
-    made = shell(
+    # Without a timeout, a tool that waited for the lock of the running member would never end.
+    output = shell(
         "ours",
         f"timeout {PATIENCE} $TOOL --timeout 0s backup --data-dir {member.directory} --backup-dir {copy} {flag}",
         url,
     )
-    assert made.endswith("exit code 0")
+    assert output.endswith("exit code 0")
     server = Server("old", copy, ["--enable-v2", "--force-new-cluster", *QUICK_ELECTION]).start()
     assert shell(
         "ours", "e --no-sync get /saved; ETCDCTL_API=3 $TOOL get '' --prefix --print-value-only", url_of(server)
@@ -195,24 +201,24 @@ def test_a_backup_has_the_v2_keys_and_the_others_only_with_a_flag(flag, wanted):
 
 
 def test_with_tls_only_a_server_of_the_trusted_ca_gets_a_request():
-    folder = certificates()
+    directory = certificates()
     url = f"https://127.0.0.1:{free_ports(1)[0]}"
     server = Server(
         "old",
         flags=[
             "--enable-v2",
             *QUICK_ELECTION,
-            f"--cert-file={folder}/server.pem",
-            f"--key-file={folder}/server.key",
-            f"--trusted-ca-file={folder}/ca.pem",
+            f"--cert-file={directory}/server.pem",
+            f"--key-file={directory}/server.key",
+            f"--trusted-ca-file={directory}/ca.pem",
             "--client-cert-auth",
         ],
     )
     server.flags += [f"--listen-client-urls=http://{server.address},{url}", f"--advertise-client-urls={url}"]
     server.start()
-    alice = f"--cert-file {folder}/alice.pem --key-file {folder}/alice.key"
-    compare(f"e --ca-file {folder}/ca.pem {alice} set /secret 1", lambda tool, line: shell(tool, line, url))
-    text = shell("ours", f"e --ca-file {folder}/other-ca.pem {alice} get /secret", url).replace(folder, "")
+    alice = f"--cert-file {directory}/alice.pem --key-file {directory}/alice.key"
+    compare(f"e --ca-file {directory}/ca.pem {alice} set /secret 1", lambda tool, line: shell(tool, line, url))
+    text = shell("ours", f"e --ca-file {directory}/other-ca.pem {alice} get /secret", url).replace(directory, "")
     assert text.startswith("--- errors\nError:  ") and "certificate" in text
 
 

@@ -22,19 +22,21 @@ from harness.servers import KILLED_WITH_SCRIPT, at_end, program, work_directory
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.programs, pytest.mark.own_network, pytest.mark.slow]
 
+#: The virtual IP address that vip-manager moves.
 ADDRESS = "10.9.9.9"
 
 
 def test_python_etcd_passes_its_own_tests():
     """Skips the v2 auth tests, and the TLS tests, of which etcd 3.4.23 only passes three that expect a failure."""
-    folder = work_directory()
-    etcd = Path(folder, "etcd")
+    directory = work_directory()
+    # The library starts whichever `etcd` is in PATH, so put a wrapper for ours there.
+    etcd = Path(directory, "etcd")
     etcd.write_text(f'#!/bin/sh\nexec {" ".join(KILLED_WITH_SCRIPT)} {program("etcd")} --enable-v2 "$@" 2>/dev/null\n')
     etcd.chmod(0o755)
     printed = subprocess.check_output(
         KILLED_WITH_SCRIPT + [sys.executable, Path(__file__).with_name("python_etcd_suite.py")],
-        cwd=folder,
-        env=os.environ | {"PATH": f"{folder}:{os.environ['PATH']}", "TMPDIR": folder},
+        cwd=directory,
+        env=os.environ | {"PATH": f"{directory}:{os.environ['PATH']}", "TMPDIR": directory},
     )
     count, failed = json.loads(printed.splitlines()[-1])
     assert count > 0 and not failed
@@ -46,7 +48,7 @@ def test_patroni_and_vip_manager_follow_a_failover():
     Patroni promotes the other one, and vip-manager moves the address there.
     """
     cluster = Cluster(["ours"] * 3, ["--enable-v2", *STEADY]).start()
-    # Each of the two machines is one end of a virtual cable.
+    # The two ends of a veth pair stand in for the two machines' network interfaces.
     for command in (
         "link add first type veth peer name second",
         "address add 10.9.9.1/24 dev first",
@@ -72,6 +74,7 @@ def test_patroni_and_vip_manager_follow_a_failover():
         )
 
     def has_address(name):
+        """Whether this interface, and no other, has the virtual address."""
         lines = subprocess.run(["ip", "-brief", "address"], capture_output=True, text=True).stdout.splitlines()
         return [line.partition("@")[0] for line in lines if ADDRESS in line] == [name]
 

@@ -20,12 +20,15 @@ REMEDY = "etcdctl del /_v2/auth"
 
 
 def tool(line, server=None, status=0, **variables):
-    """Returns all that a command line prints."""
+    """Runs one of our tools, checks its exit status, and returns everything it prints."""
     name, *words = line.split()
     if server:
-        limits = ["timeout", "total-timeout"] if "ETCDCTL_API" in variables else ["dial-timeout", "command-timeout"]
-        words = [f"--endpoints={server.address}", *(f"--{limit}={PATIENCE}s" for limit in limits), *words]
-    done = subprocess.run(
+        # The v2 and v3 modes of etcdctl name their timeout flags differently.
+        timeout_flags = (
+            ["timeout", "total-timeout"] if "ETCDCTL_API" in variables else ["dial-timeout", "command-timeout"]
+        )
+        words = [f"--endpoints={server.address}", *(f"--{flag}={PATIENCE}s" for flag in timeout_flags), *words]
+    result = subprocess.run(
         [program(name), *words],
         env=variables,
         cwd=work_directory(),
@@ -35,14 +38,15 @@ def tool(line, server=None, status=0, **variables):
         text=True,
         timeout=2 * PATIENCE,
     )
-    assert done.returncode == status, done.stdout
-    return done.stdout
+    assert result.returncode == status, result.stdout
+    return result.stdout
 
 
 # ---- Users and roles ---------------------------------------------------------------------------------------
 
 
 def check_is_refused(server, **credentials):
+    """Checks that v2 reads, watches, writes and membership changes all get a 401 that names the remedy."""
     for request in (
         ("GET", "a"),
         ("GET", "?recursive=true&quorum=true"),
@@ -85,6 +89,8 @@ def test_data_with_v2_auth_is_refused_until_the_operator_follows_the_advice():
     check_is_refused(server.start())
     wait_for(lambda: REMEDY in server.tail(100), "the advice in the log")
     assert REMEDY in tool("etcdctl --no-sync get a", server, status=4, ETCDCTL_API="2")
+
+    # Set up v3 auth instead. Even a valid token is refused until the v2 auth record has been deleted.
     for line in (
         "user add root:r",
         "user add app:p",
@@ -108,6 +114,7 @@ def test_v2_auth_that_arrives_in_an_entry_or_a_snapshot_also_stops_clients_that_
     present, absent = cluster.followers()
     watcher = send(present, "GET", "a?wait=true")
     absent.kill()
+    # One follower applies the auth record as an entry. After 30 more writes, the other needs a snapshot.
     for key, value in [(b"/_v2/auth", V2_AUTH_ENABLED)] + [(b"/_v2/keys//a", b"secret")] * 30:
         wait_for(lambda: "header" in v3(present, "kv/put", key=key, value=value), "a write")
     assert watcher.read() == b""
@@ -119,6 +126,7 @@ def test_v2_auth_that_arrives_in_an_entry_or_a_snapshot_also_stops_clients_that_
 
 
 def digests(directory):
+    """The hash of each file under a directory, for detecting changes."""
     return {path: hashlib.sha1(path.read_bytes()).digest() for path in Path(directory).rglob("*") if path.is_file()}
 
 
@@ -163,19 +171,28 @@ def test_a_v2_store_of_etcd_is_refused_unchanged_and_a_snapshot_leaves_it_out(wr
 def test_a_discovery_url_stops_a_new_member_but_not_one_with_data():
     (member,) = Cluster(["ours"]).members
     url = "http://127.0.0.1:1/v2/keys/token"
-    listed = member.initial
+    static_flags = member.initial
     file = Path(work_directory(), "etcd.yaml")
     file.write_text(
         f"discovery: {url}\ndata-dir: {member.directory}\nlisten-peer-urls: {member.peer_url}\n"
         f"listen-client-urls: http://{member.address}\nadvertise-client-urls: http://{member.address}\n"
     )
-    ways = [([], [f"--discovery={url}"]), (["env", f"ETCD_DISCOVERY={url}"], []), ([], [f"--config-file={file}"])]
-    for member.under, member.initial in ways:
+
+    # Pass the URL as a flag, an environment variable and a config file. Each case is a command prefix and flags, which
+    # the loops assign directly to the member.
+    configurations = [
+        ([], [f"--discovery={url}"]),
+        (["env", f"ETCD_DISCOVERY={url}"], []),
+        ([], [f"--config-file={file}"]),
+    ]
+    for member.under, member.initial in configurations:
         assert member.spawn().process.wait(PATIENCE) == 1 and "Use --discovery-token" in member.tail(1)
         assert os.listdir(member.directory) == []
-    member.initial = listed
+
+    # Once the member has data, the same configurations only log a warning.
+    member.initial = static_flags
     v3(member.start(), "kv/put", key=b"kept")
-    for member.under, member.initial in ways:
+    for member.under, member.initial in configurations:
         member.stop()
         os.remove(member.log)
         assert v3(member.start(), "kv/range", key=b"kept")["count"] == "1"
