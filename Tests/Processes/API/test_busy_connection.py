@@ -205,7 +205,7 @@ def test_large_json_replies_may_be_requested_without_waiting(server, put):
     assert replies == 3
 
 
-def test_a_crowd_of_clients_leaves_the_server_files_for_its_data(kind):
+def test_too_many_clients_still_leave_the_server_files_for_its_data(kind):
     server = with_few_files(kind)
     with contextlib.ExitStack() as clients:
         # Connect more clients than there are descriptors. The server must keep at least 100 in reserve.

@@ -348,7 +348,7 @@ def keys():
 
 @pytest.mark.etcd
 @pytest.mark.parametrize("method", SIGNATURES)
-def test_each_server_accepts_the_signed_tokens_of_the_other_and_no_damaged_one(keys, method):
+def test_each_server_accepts_the_signed_tokens_of_the_other_and_no_corrupted_one(keys, method):
     """The tokens have the longest lifetime."""
     pair = f"{keys}/{SIGNATURES[method]}"
     flag = f"--auth-token=jwt,sign-method={method},priv-key={pair}.key,pub-key={pair}.pub,ttl=2500000h"

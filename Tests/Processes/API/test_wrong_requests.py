@@ -351,7 +351,7 @@ def send_snapshot(cluster, database):
         return error.code
 
 
-def test_damaged_requests_and_snapshots_stop_no_member_of_a_cluster(cluster):
+def test_corrupted_requests_and_snapshots_stop_no_member_of_a_cluster(cluster):
     """The snapshots lack a complete database. The requests arrive before and after auth is enabled."""
     random = Random(1)
     assert [send_snapshot(cluster, database) for database in (b"", bytes(9000))] == [500, 500]

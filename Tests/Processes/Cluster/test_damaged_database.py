@@ -28,7 +28,7 @@ REFUSAL = "found data inconsistency with peers"
         pytest.param("ours", "real", marks=pytest.mark.etcd),
     ],
 )
-def test_damage_is_found_at_the_start_and_later_and_stops_all_writes_until_its_repair(others, kind):
+def test_corruption_is_found_at_the_start_and_later_and_stops_all_writes_until_its_repair(others, kind):
     # When etcd 3.5 starts, it knows the other members only from a snapshot.
     cluster = Cluster(
         [others, others, kind], flags=["--experimental-corrupt-check-time=1s", "--snapshot-count=5"] + STEADY

@@ -313,7 +313,7 @@ def test_writes_continue_without_an_operator_after_a_deletion_from_a_full_databa
     wait_for(lambda: "node" in ask(server, "PUT", "a", value), "a write")
 
 
-def test_the_old_api_is_no_way_around_v3_auth():
+def test_the_v2_api_is_no_way_around_v3_auth():
     server = ours()
     ask(server, "PUT", "a", "value=secret")
     for name, key in (("root", None), ("app", b"/_v2/"), ("other", b"/app/")):
@@ -350,7 +350,7 @@ def test_the_old_api_is_no_way_around_v3_auth():
     assert send(server, *adding, fields=app).status == 401
 
 
-def test_requests_beyond_the_limits_and_keys_that_a_v3_client_has_damaged_do_no_harm():
+def test_requests_beyond_the_limits_and_keys_that_a_v3_client_has_corrupted_do_no_harm():
     server = ours()
 
     # The deepest allowed path, with the largest 64-bit TTL. Anything deeper or much longer is rejected.
@@ -454,7 +454,7 @@ def test_without_enable_v2_the_response_names_the_flag():
     assert "--enable-v2" in result.stderr, result.stderr
 
 
-def test_v2_deprecation_refuses_a_directory_with_keys_of_the_old_api():
+def test_v2_deprecation_refuses_a_directory_with_keys_of_the_v2_api():
     server = ours()
     ask(server, "PUT", "a")
     server.stop()

@@ -223,7 +223,7 @@ def test_with_tls_only_a_server_of_the_trusted_ca_gets_a_request():
 
 
 @pytest.mark.parametrize("kind", ["ours", "old"])
-def test_the_error_names_the_flag_if_a_server_lacks_the_old_api(kind):
+def test_the_error_names_the_flag_if_a_server_lacks_the_v2_api(kind):
     server = Server(kind, flags=QUICK_ELECTION).start()
     for line, code in (("e get /a", 4), ("e --no-sync set /a b", 4), ("e member list", 1), ("e cluster-health", 4)):
         text = shell("ours", line, url_of(server))
