@@ -55,22 +55,22 @@ private struct InstantCluster {
     /// Executes the effects of a member since `start`, except messages.
     private mutating func execute(_ memberIndex: Int, from start: Int) {
         var ticket = Raft.Ticket.zero
-        var at = start
-        while at < output.effects.count || ticket > .zero {
-            if at == output.effects.count {
+        var position = start
+        while position < output.effects.count || ticket > .zero {
+            if position == output.effects.count {
                 // One sync covers all writes.
                 members[memberIndex].step(.durable(ticket), into: &output)
                 ticket = .zero
                 continue
             }
-            switch output.effects[at] {
+            switch output.effects[position] {
             case .persist(let write): if write.mustSync { ticket = write.ticket }
             case .apply(let from, let through):
                 digest &+= from.rawValue &+ through.rawValue
                 members[memberIndex].step(.applied(through: through), into: &output)
             default: break
             }
-            at += 1
+            position += 1
         }
     }
 

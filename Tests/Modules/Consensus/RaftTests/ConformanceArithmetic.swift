@@ -36,20 +36,22 @@ enum QuorumConformance {
 
     private static func committed(_ step: ScriptStep) throws {
         let (joint, order, _) = voters(step)
-        var known: [MemberID: LogIndex] = [:]
+        var acknowledged: [MemberID: LogIndex] = [:]
         for (member, text) in zip(order, step.list("idx") ?? []) {
-            if let number = UInt64(text) { known[member] = LogIndex(rawValue: number) }
+            if let number = UInt64(text) { acknowledged[member] = LogIndex(rawValue: number) }
         }
-        let result = joint.committed { known[$0] ?? .zero }
+        let result = joint.committed { acknowledged[$0] ?? .zero }
+
         var swapped = joint
         swapped.incoming = joint.outgoing
         swapped.outgoing = joint.incoming
-        guard swapped.committed({ known[$0] ?? .zero }) == result else {
+        guard swapped.committed({ acknowledged[$0] ?? .zero }) == result else {
             throw Difference(description: "the halves of a joint quorum are not treated alike")
         }
+
         guard let last = step.expected.last else { throw Difference(description: "nothing is expected") }
-        let decided = last.hasSuffix("∞") ? UInt64.max : UInt64(last.trimmingPrefix { !$0.isNumber })
-        guard decided == result.rawValue else {
+        let expectedIndex = last.hasSuffix("∞") ? UInt64.max : UInt64(last.trimmingPrefix { !$0.isNumber })
+        guard expectedIndex == result.rawValue else {
             throw Difference(description: "committed is \(result), the script says \(last)")
         }
         // The expected output has a bar for each member, with one x for each member that lags behind it, or a question
@@ -58,8 +60,8 @@ enum QuorumConformance {
             let id = MemberID(rawValue: UInt64(line.split(separator: "=").last!.dropLast())!)
             let bar = line.hasPrefix("?") ? nil : line.prefix { $0 == "x" }.count
             let index = UInt64(line.split(separator: " ").dropFirst().first ?? "")
-            let rank = known[id].map { own in joint.all.count { known[$0] ?? .zero < own } }
-            guard joint.contains(id), bar == rank, index == known[id]?.rawValue ?? 0 else {
+            let rank = acknowledged[id].map { own in joint.all.count { acknowledged[$0] ?? .zero < own } }
+            guard joint.contains(id), bar == rank, index == acknowledged[id]?.rawValue ?? 0 else {
                 throw Difference(description: "\(id) has rank \(rank ?? -1), the script says \(line)")
             }
         }

@@ -78,8 +78,9 @@ final class ScriptedCluster {
         var isAsync: Bool
         var disk: [Entry] = []
         var diskBase: LogIndex
-        var shown: Raft.Leadership
-        var shownHard = HardState()
+        /// The state as of the last Ready. A Ready only reports what has changed since.
+        var reportedLeadership: Raft.Leadership
+        var reportedHardState = HardState()
         var appendWork: [AppendWork] = []
         var applyWork: [(from: LogIndex, through: LogIndex)] = []
 
@@ -87,11 +88,11 @@ final class ScriptedCluster {
             self.raft = raft
             self.isAsync = isAsync
             diskBase = raft.log.base.index
-            shown = raft.leadership
+            reportedLeadership = raft.leadership
         }
 
-        var softStateChanged: Bool { shown.role != raft.role || shown.leader != raft.leader }
-        var hardStateChanged: Bool { pending.hardState.map { $0 != shownHard } ?? false }
+        var softStateChanged: Bool { reportedLeadership.role != raft.role || reportedLeadership.leader != raft.leader }
+        var hardStateChanged: Bool { pending.hardState.map { $0 != reportedHardState } ?? false }
         var isReady: Bool {
             softStateChanged || hardStateChanged || !pending.entries.isEmpty || pending.snapshot != nil
                 || !pending.messages.isEmpty || !pending.messagesAfterAppend.isEmpty || !pending.applies.isEmpty
@@ -99,7 +100,7 @@ final class ScriptedCluster {
     }
 
     private var nodes: [Node] = []
-    private var flights: [InFlightItem] = []
+    private var inFlight: [InFlightItem] = []
     private var transcript: [String] = []
     private var isSilent = false
     private var checker = Raft.ClusterChecker()
@@ -142,9 +143,9 @@ final class ScriptedCluster {
         case "raft-state": showStates()
         case "status": showStatus(node(numbers[0]))
         case "send-snapshot": sendSnapshot(from: node(numbers[0]), to: MemberID(rawValue: numbers[1]))
-        case "process-ready": each(numbers, "handling Ready") { processReady($0) }
-        case "process-append-thread": each(numbers, "processing append thread") { processAppendThread($0) }
-        case "process-apply-thread": each(numbers, "processing apply thread") { processApplyThread($0) }
+        case "process-ready": forEachNode(numbers, "handling Ready") { processReady($0) }
+        case "process-append-thread": forEachNode(numbers, "processing append thread") { processAppendThread($0) }
+        case "process-apply-thread": forEachNode(numbers, "processing apply thread") { processApplyThread($0) }
         case "deliver-msgs": deliver(step)
         case "stabilize": stabilize(numbers.isEmpty ? nodes : numbers.map { node($0) })
         default: throw Difference(description: "unknown command \(step.command)")
@@ -153,7 +154,8 @@ final class ScriptedCluster {
 
     private func node(_ number: UInt64) -> Node { nodes[Int(number) - 1] }
 
-    private func each(_ numbers: [UInt64], _ heading: String, _ body: (Node) -> Void) {
+    /// Runs `body` for each numbered node, with a heading for each if there are several.
+    private func forEachNode(_ numbers: [UInt64], _ heading: String, _ body: (Node) -> Void) {
         for number in numbers {
             if numbers.count > 1 { transcript.append("> \(number) \(heading)") }
             body(node(number))
@@ -188,13 +190,15 @@ final class ScriptedCluster {
             stored.applied = stored.snapshot.index
             let raft = Raft(id: id, options: options, restoring: stored)
             let node = Node(raft, isAsync: step.value("async-storage-writes") == "true")
-            node.shownHard = stored.hardState
+            node.reportedHardState = stored.hardState
+
             let subscriber = TraceSubscriber { [unowned self] record in
                 if let line = OutputNormalizer.event(record.event, at: id) { transcript.append(line) }
             }
             let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: 1))
             node.raft.trace = Tracer(to: TraceRecorder(origin, sink: subscriber))
             nodes.append(node)
+
             let log = raft.log
             let peers = raft.configuration.voters.all.map(\.description).joined(separator: ",")
             transcript.append("config \(id) \(raft.configuration)")
@@ -215,11 +219,11 @@ final class ScriptedCluster {
         if step.value("v1") == "true" {
             proposal = .single(ConfChange(type: changes[0].type, nodeID: changes[0].nodeID))
         } else {
-            let ways: [String: ConfChangeTransition] = [
+            let transitions: [String: ConfChangeTransition] = [
                 "auto": .auto, "implicit": .jointImplicit, "explicit": .jointExplicit,
             ]
-            let way = ways[step.value("transition") ?? "auto"] ?? .auto
-            proposal = .several(ConfChangeV2(transition: way, changes: changes))
+            let transition = transitions[step.value("transition") ?? "auto"] ?? .auto
+            proposal = .several(ConfChangeV2(transition: transition, changes: changes))
         }
         self.step(node(step.numbers[0]), .proposeChange(proposal))
     }
@@ -230,7 +234,7 @@ final class ScriptedCluster {
         var output = Raft.Output()
         let before = node.raft
         node.raft.step(input, into: &output)
-        watch(node, since: before, output)
+        checkInvariants(node, since: before, output)
         for effect in output.effects {
             switch effect {
             case .persist(let write): node.pending.merge(write)
@@ -256,7 +260,7 @@ final class ScriptedCluster {
     }
 
     /// Checks Raft's rules after each step.
-    private func watch(_ node: Node, since before: Raft, _ output: Raft.Output) {
+    private func checkInvariants(_ node: Node, since before: Raft, _ output: Raft.Output) {
         do {
             try node.raft.check()
             try node.raft.check(output)
@@ -279,7 +283,10 @@ final class ScriptedCluster {
         let pending = node.pending
         node.pending = PendingEffects()
         let heading = describeStates(node, pending)
-        let log = transcript
+
+        // We only know the full list of committed entries after doing the work, but the events that it logs belong
+        // after that list. So set the transcript aside and capture them separately.
+        let earlierLines = transcript
         transcript = []
         writeDisk(node, pending)
         let committed = node.raft.log.committed
@@ -292,25 +299,27 @@ final class ScriptedCluster {
             applies.append(apply)
             execute(node, apply)
         }
-        let happened = transcript
-        transcript = log + heading
+
+        // Reassemble the output in the library's order: state, committed entries, messages, events.
+        let eventLines = transcript
+        transcript = earlierLines + heading
         describe(node, applies)
         let messages = pending.messages + pending.messagesAfterAppend
         if !messages.isEmpty { transcript.append("Messages:") }
         for message in messages { transcript += OutputNormalizer.message(message) }
-        transcript += happened
-        flights += messages.map { .message($0) }
+        transcript += eventLines
+        inFlight += messages.map { .message($0) }
     }
 
     private func describeStates(_ node: Node, _ pending: PendingEffects) -> [String] {
         var lines = ["Ready MustSync=\(pending.mustSync):"]
         if node.softStateChanged {
             lines.append("Lead:\(node.raft.leader) State:\(OutputNormalizer.role(node.raft.role))")
-            node.shown = node.raft.leadership
+            node.reportedLeadership = node.raft.leadership
         }
-        if let hard = pending.hardState, hard != node.shownHard {
+        if let hard = pending.hardState, hard != node.reportedHardState {
             lines.append(OutputNormalizer.hardState(hard))
-            node.shownHard = hard
+            node.reportedHardState = hard
         }
         if !pending.entries.isEmpty { lines.append("Entries:") }
         lines += pending.entries.map(OutputNormalizer.entry)
@@ -353,14 +362,14 @@ final class ScriptedCluster {
     private func processAsync(_ node: Node) {
         let pending = node.pending
         node.pending = PendingEffects()
-        let isHardNew = pending.hardState.map { $0 != node.shownHard } ?? false
+        let hardStateChanged = pending.hardState.map { $0 != node.reportedHardState } ?? false
         transcript += describeStates(node, pending)
         describe(node, pending.applies)
         var lines: [String] = []
         for message in pending.messages { lines += OutputNormalizer.message(message) }
-        flights += pending.messages.map { .message($0) }
+        inFlight += pending.messages.map { .message($0) }
         if pending.ticket != nil || !pending.messagesAfterAppend.isEmpty {
-            let header = appendHeader(node, pending, isHardNew)
+            let header = appendHeader(node, pending, hardStateChanged)
             node.appendWork.append(AppendWork(header: header, pending: pending))
             lines += header
             for message in pending.messagesAfterAppend { lines += OutputNormalizer.message(message) }
@@ -373,9 +382,9 @@ final class ScriptedCluster {
         transcript += lines
     }
 
-    private func appendHeader(_ node: Node, _ pending: PendingEffects, _ isHardNew: Bool) -> [String] {
+    private func appendHeader(_ node: Node, _ pending: PendingEffects, _ hardStateChanged: Bool) -> [String] {
         var line = "\(node.raft.id)->AppendThread MsgStorageAppend Term:"
-        if isHardNew, let hard = pending.hardState {
+        if hardStateChanged, let hard = pending.hardState {
             line += "\(hard.term) Log:0/0"
             if hard.commit > .zero { line += " Commit:\(hard.commit)" }
             if hard.vote != .none { line += " Vote:\(hard.vote)" }
@@ -398,9 +407,9 @@ final class ScriptedCluster {
         transcript.append("Responses:")
         for message in work.pending.messagesAfterAppend { transcript += OutputNormalizer.message(message) }
         writeDisk(node, work.pending)
-        // The confirmation for the member itself is delivered like a message.
-        if let ticket = work.pending.ticket { flights.append(.durable(node.raft.id, ticket)) }
-        flights += work.pending.messagesAfterAppend.map { .message($0) }
+        // The member's own durability report is delivered like a message.
+        if let ticket = work.pending.ticket { inFlight.append(.durable(node.raft.id, ticket)) }
+        inFlight += work.pending.messagesAfterAppend.map { .message($0) }
     }
 
     private func processApplyThread(_ node: Node) {
@@ -411,31 +420,31 @@ final class ScriptedCluster {
         for entry in node.raft.log.entries(from: apply.from, through: apply.through, limit: .max) {
             if let change = Raft.Change(entry) { step(node, .appliedChange(change.asV2, at: entry.index)) }
         }
-        flights.append(.applied(node.raft.id, from: apply.from, through: apply.through))
+        inFlight.append(.applied(node.raft.id, from: apply.from, through: apply.through))
     }
 
     // MARK: - The network
 
     private func deliver(_ step: ScriptStep) {
-        var isOnly: MessageType?
-        if step.value("type") == "MsgApp" { isOnly = .app }
-        for number in step.numbers { deliver(to: MemberID(rawValue: number), isDropped: false, only: isOnly) }
+        var onlyType: MessageType?
+        if step.value("type") == "MsgApp" { onlyType = .app }
+        for number in step.numbers { deliver(to: MemberID(rawValue: number), isDropped: false, only: onlyType) }
         for text in step.list("drop") ?? [] {
-            deliver(to: MemberID(rawValue: UInt64(text) ?? 0), isDropped: true, only: isOnly)
+            deliver(to: MemberID(rawValue: UInt64(text) ?? 0), isDropped: true, only: onlyType)
         }
     }
 
     private func deliver(to member: MemberID, isDropped: Bool, only type: MessageType? = nil) {
-        func isTaken(_ flight: InFlightItem) -> Bool {
-            guard flight.target == member else { return false }
+        func isSelected(_ item: InFlightItem) -> Bool {
+            guard item.target == member else { return false }
             guard let type else { return true }
-            if case .message(let message) = flight { return message.type == type }
+            if case .message(let message) = item { return message.type == type }
             return false
         }
-        let taken = flights.filter(isTaken)
-        flights.removeAll(where: isTaken)
-        for flight in taken {
-            switch flight {
+        let selected = inFlight.filter(isSelected)
+        inFlight.removeAll(where: isSelected)
+        for item in selected {
+            switch item {
             case .message(let message):
                 var lines = OutputNormalizer.message(message)
                 if isDropped { lines[0] = "dropped: " + lines[0] }
@@ -457,7 +466,7 @@ final class ScriptedCluster {
                 transcript.append("> \(node.raft.id) handling Ready")
                 processReady(node)
             }
-            for node in nodes where flights.contains(where: { $0.target == node.raft.id }) {
+            for node in nodes where inFlight.contains(where: { $0.target == node.raft.id }) {
                 isDone = false
                 transcript.append("> \(node.raft.id) receiving messages")
                 deliver(to: node.raft.id, isDropped: false)
@@ -487,7 +496,7 @@ final class ScriptedCluster {
         snapshot.metadata.confState = node.raft.configuration.confState
         message.snapshot = snapshot
         transcript += OutputNormalizer.message(message)
-        flights.append(.message(message))
+        inFlight.append(.message(message))
     }
 
     // MARK: - Showing the state

@@ -22,7 +22,7 @@ struct ConformanceTests {
     func scripts() throws {
         let directory = try #require(Settings.conformanceDirectory)
         var outcomes: [Outcome] = []
-        var facts = 0
+        var comparedLines = 0
         for kind in ["quorum", "confchange", "interaction"] {
             // A checkout of etcd-io/raft has them in other directories.
             let original = directory.appending(path: kind == "interaction" ? "testdata" : "\(kind)/testdata")
@@ -32,21 +32,24 @@ struct ConformanceTests {
             for file in files.sorted() where file.hasSuffix(".txt") {
                 let text = try String(contentsOf: scripts.appending(path: file), encoding: .utf8)
                 outcomes.append(
-                    Outcome(name: "\(kind)/\(file)", difference: difference(in: text, of: kind, counting: &facts)))
+                    Outcome(
+                        name: "\(kind)/\(file)", difference: difference(in: text, of: kind, counting: &comparedLines)))
             }
         }
         let agreeing = outcomes.count { $0.difference == nil }
-        print("conformance: \(agreeing) of \(outcomes.count) public scripts agree after every command (\(facts) facts)")
+        print(
+            "conformance: \(agreeing) of \(outcomes.count) public scripts agree after every command (\(comparedLines) facts)"
+        )
         for outcome in outcomes {
             if let difference = outcome.difference { print("  not \(outcome.name): \(difference)") }
         }
         #expect(outcomes.count >= 40, "scripts are missing from \(directory.path)")
-        #expect(facts > 3_000, "too few lines of output were compared")
+        #expect(comparedLines > 3_000, "too few lines of output were compared")
         #expect(agreeing * 10 >= outcomes.count * 9)
     }
 
     /// Returns the first difference, or nil.
-    private func difference(in text: String, of kind: String, counting facts: inout Int) -> String? {
+    private func difference(in text: String, of kind: String, counting comparedLines: inout Int) -> String? {
         let cluster = ScriptedCluster()
         var changes = ChangeConformance()
         for (_, _, step) in ScriptFile(text).steps {
@@ -54,14 +57,14 @@ struct ConformanceTests {
                 switch kind {
                 case "quorum":
                     try QuorumConformance.run(step)
-                    facts += step.expected.count
+                    comparedLines += step.expected.count
                 case "confchange":
                     try changes.run(step)
-                    facts += step.expected.count
+                    comparedLines += step.expected.count
                 default:
                     let ours = try cluster.run(step)
                     let theirs = OutputNormalizer.normalize(step.expected)
-                    facts += theirs.count
+                    comparedLines += theirs.count
                     if ours != theirs { return "line \(step.line), \(firstDifference(ours, theirs))" }
                 }
             } catch {
@@ -76,6 +79,6 @@ struct ConformanceTests {
         while index < min(ours.count, theirs.count), ours[index] == theirs[index] { index += 1 }
         let our = index < ours.count ? ours[index] : "(end)"
         let their = index < theirs.count ? theirs[index] : "(end)"
-        return "place \(index): \(our) instead of \(their)"
+        return "output line \(index): \(our) instead of \(their)"
     }
 }

@@ -78,17 +78,18 @@ struct InvariantTests {
 
     @Test("Raft-E1, Raft-L3, Raft-L4: the term and the commit index never decrease, and committed entries never change")
     func changes() throws {
-        func rule(_ was: Raft, _ now: Raft) -> Raft.Rule? {
-            do { try Raft.check(from: was, to: now) } catch { return error.rule }
+        func violatedRule(_ before: Raft, _ after: Raft) -> Raft.Rule? {
+            do { try Raft.check(from: before, to: after) } catch { return error.rule }
             return nil
         }
-        #expect(rule(member(1, term: 3), member(1, term: 2)) == .termNeverFalls)
+        #expect(violatedRule(member(1, term: 3), member(1, term: 2)) == .termNeverFalls)
         #expect(
-            rule(member(1, entries: [1, 1], commit: 2), member(1, entries: [1, 1], commit: 1)) == .indexesNeverFall)
-        #expect(rule(member(1, term: 2), member(1, term: 2)) == nil)
+            violatedRule(member(1, entries: [1, 1], commit: 2), member(1, entries: [1, 1], commit: 1))
+                == .indexesNeverFall)
+        #expect(violatedRule(member(1, term: 2), member(1, term: 2)) == nil)
         let leader = elected(member(1), by: 2)
-        #expect(rule(leader, member(1, term: 3, entries: [3])) == nil)
-        #expect(rule(member(1, entries: [1], commit: 1), member(1, term: 2, entries: [2], commit: 1)) != nil)
+        #expect(violatedRule(leader, member(1, term: 3, entries: [3])) == nil)
+        #expect(violatedRule(member(1, entries: [1], commit: 1), member(1, term: 2, entries: [2], commit: 1)) != nil)
     }
 
     @Test("Raft-D2: a vote request that does not wait for the disk")
@@ -218,6 +219,7 @@ struct InvariantTests {
         let members = ConfState(voters: [1, 2, 3])
         let snapshot = Snapshot(metadata: SnapshotMetadata(confState: members, index: 9, term: 2))
         raft.step(.received(Message(type: .snap, to: 2, from: 1, term: 2, snapshot: snapshot)), into: &output)
+
         output.removeAll()
         raft.step(.durable(Raft.Ticket(rawValue: 1)), into: &output)
         raft.step(.campaign, into: &output)
@@ -248,6 +250,7 @@ struct InvariantTests {
         let change = Raft.Change.single(ConfChange(type: .addLearnerNode, nodeID: 2, context: "long"))
         raft.step(.proposeChange(change), into: &output)
         #expect(output.effects.contains(.rejectProposal(.tooMuchUncommitted(bytes: 10), [change.entry])))
+
         raft.step(.durable(Raft.Ticket(rawValue: 3)), into: &output)
         raft.step(.applied(through: 2), into: &output)
         output.removeAll()

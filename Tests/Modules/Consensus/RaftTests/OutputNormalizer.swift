@@ -160,7 +160,9 @@ enum OutputNormalizer {
         let new =
             #/INFO newRaft (\d+) \[peers: \[(.*)\], term: (\d+), commit: (\d+), applied: (\d+), lastindex: (\d+), lastterm: (\d+)\]/#
         var short: [String] = []
-        var answersSelf = false
+        // The library logs a vote and the resulting tally on separate lines. We skip the tally after a node's own vote,
+        // as `event` does.
+        var isOwnVote = false
         for raw in lines {
             let line = raw.trimmingCharacters(in: .whitespaces)
             if let match = line.wholeMatch(of: became) {
@@ -172,23 +174,23 @@ enum OutputNormalizer {
             } else if let match = line.wholeMatch(of: ignored) {
                 short.append("vote \(match.1) ignored \(match.2)")
             } else if let match = line.wholeMatch(of: received) {
-                answersSelf = match.1 == match.2
+                isOwnVote = match.1 == match.2
             } else if let match = line.wholeMatch(of: tallied) {
-                if !answersSelf {
+                if !isOwnVote {
                     short.append("tally \(match.1) \(match.3 == "MsgVoteResp" ? "real" : "pre") \(match.2) \(match.4)")
                 }
             } else if let match = line.wholeMatch(of: new) {
                 short.append("new \(match.1) [\(match.2)] \(match.3) \(match.4) \(match.5) \(match.6) \(match.7)")
-            } else if !isTheirsAlone(line) {
+            } else if !isLibraryOnly(line) {
                 short.append(line)
             }
         }
-        return withoutEmptyHeads(short)
+        return withoutEmptySections(short)
     }
 
     /// Whether to leave out a line: other log messages, and messages from a member to itself or its threads, which are
     /// one `durable` or `applied` here.
-    private static func isTheirsAlone(_ line: String) -> Bool {
+    private static func isLibraryOnly(_ line: String) -> Bool {
         for level in ["INFO", "DEBUG", "WARN", "ERROR"] where line.hasPrefix(level + " ") { return true }
         if line.hasPrefix("AppendThread->") || line.hasPrefix("ApplyThread->") { return true }
         if line == "raft: cannot step as peer not found" || line == "Responses:" || line == "ok" { return true }
@@ -197,21 +199,22 @@ enum OutputNormalizer {
     }
 
     /// Removes brackets and headings that have no content left.
-    private static func withoutEmptyHeads(_ lines: [String]) -> [String] {
+    private static func withoutEmptySections(_ lines: [String]) -> [String] {
         var kept: [String] = []
         for line in lines {
-            let cut = line.replacingOccurrences(of: " Responses:[", with: "")
+            let stripped = line.replacingOccurrences(of: " Responses:[", with: "")
             // A closing bracket without an opening one belongs to a list of responses that was left out.
             let opened = kept.count { $0.hasSuffix("Entries:[") }
             let closed = kept.count { $0 == "]" }
-            if cut == "]", opened == closed { continue }
-            kept.append(cut)
+            if stripped == "]", opened == closed { continue }
+            kept.append(stripped)
         }
+
         var result: [String] = []
         for (index, line) in kept.enumerated() {
-            let isHead = line.hasPrefix("> ") && (line.hasSuffix("receiving messages"))
+            let isHeading = line.hasPrefix("> ") && (line.hasSuffix("receiving messages"))
             let next = index + 1 < kept.count ? kept[index + 1] : "> "
-            if isHead, next.hasPrefix("> ") { continue }
+            if isHeading, next.hasPrefix("> ") { continue }
             result.append(line)
         }
         return result

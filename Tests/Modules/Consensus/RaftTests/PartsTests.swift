@@ -149,8 +149,8 @@ struct PartsTests {
                 log.append(fresh)
                 model += fresh
             case 5 where log.last.index > log.committed:
-                let open = log.last.index - log.committed
-                let from = log.committed + (1 + random.roll(open))
+                let uncommitted = log.last.index - log.committed
+                let from = log.committed + (1 + random.roll(uncommitted))
                 log.truncate(from: from)
                 model.removeAll { $0.index >= from }
             case 6:

@@ -19,7 +19,7 @@ struct RaftScenarioTests {
         return files.filter { $0.hasSuffix(".txt") }.sorted()
     }()
 
-    @Test("there is a script for each behaviour")
+    @Test("there is a script for each behavior")
     func count() {
         #expect(Self.names.count >= 25, "scripts are missing")
     }
@@ -32,9 +32,9 @@ struct RaftScenarioTests {
         let runner = ScenarioRunner()
         var transcripts: [[String]] = []
         for (_, _, step) in script.steps {
-            let happened = try runner.run(step)
-            transcripts.append(happened)
-            let violation = happened.first { $0.hasPrefix("BROKEN") }
+            let transcript = try runner.run(step)
+            transcripts.append(transcript)
+            let violation = transcript.first { $0.hasPrefix("BROKEN") }
             #expect(violation == nil, "\(name), line \(step.line)")
         }
         try expectGolden(script.text(with: transcripts), at: url)
@@ -51,9 +51,10 @@ struct RaftScenarioTests {
             let text = try String(contentsOf: Settings.directory.appending(path: "Scripts/\(name)"), encoding: .utf8)
             let runner = ScenarioRunner(flaws: flaw)
             for (_, _, step) in ScriptFile(text).steps {
-                guard let happened = try? runner.run(step) else { break }
-                if happened != step.expected, changed.last != name { changed.append(name) }
-                rules.formUnion(happened.filter { $0.hasPrefix("BROKEN") }.map { String($0.split(separator: " ")[1]) })
+                guard let transcript = try? runner.run(step) else { break }
+                if transcript != step.expected, changed.last != name { changed.append(name) }
+                rules.formUnion(
+                    transcript.filter { $0.hasPrefix("BROKEN") }.map { String($0.split(separator: " ")[1]) })
             }
         }
         print("planted: \(flawName), changes \(changed.count) scripts, violates \(rules.sorted())")

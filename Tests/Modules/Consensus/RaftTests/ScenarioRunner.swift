@@ -54,7 +54,8 @@ final class ScenarioRunner {
         var writes: [Raft.Write] = []
         /// The messages that wait for writes.
         var messagesAfterAppend: [(message: Message, ticket: Raft.Ticket)] = []
-        var done = Raft.Ticket.zero
+        /// The latest write that has been fsynced.
+        var durableTicket = Raft.Ticket.zero
 
         init(_ id: MemberID, _ options: Raft.Options, _ stored: Raft.PersistentState) {
             self.id = id
@@ -89,42 +90,42 @@ final class ScenarioRunner {
         let words = step.arguments.filter { !$0.contains("=") }
         switch step.command {
         case "members": try members(step)
-        case "tick": for _ in 0..<(words.count > 1 ? Int(words[1]) ?? 1 : 1) { act(try node(words, 0), .tick) }
+        case "tick": for _ in 0..<(words.count > 1 ? Int(words[1]) ?? 1 : 1) { stepNode(try node(words, 0), .tick) }
         case "elect":
             try quietly(["campaign n\(node(words, 0).id)", "run"], at: step.line)
             let raft = try node(words, 0).raft
             report("n\(raft.id) is \(TranscriptText.leadership(raft.leadership))")
         case "quietly": try quietly(step.input, at: step.line)
-        case "campaign": act(try node(words, 0), .campaign)
-        case "forget": act(try node(words, 0), .forgetLeader)
+        case "campaign": stepNode(try node(words, 0), .campaign)
+        case "forget": stepNode(try node(words, 0), .forgetLeader)
         case "propose":
             let padding = String(repeating: " ", count: step.value("padding").flatMap { Int($0) } ?? 0)
             let entries = words.dropFirst().map { Entry(data: ByteSlice(utf8: $0 + padding)) }
-            act(try node(words, 0), .propose(Array(entries)))
-        case "read": act(try node(words, 0), .readIndex(context: ByteSlice(utf8: words[1])))
-        case "pipeline": act(try node(words, 0), .pipelineReads)
-        case "transfer": act(try node(words, 0), .transferLeadership(to: try id(step.value("to") ?? "")))
-        case "change": act(try node(words, 0), .proposeChange(try change(step)))
-        case "leave": act(try node(words, 0), .proposeChange(.several(ConfChangeV2())))
+            stepNode(try node(words, 0), .propose(Array(entries)))
+        case "read": stepNode(try node(words, 0), .readIndex(context: ByteSlice(utf8: words[1])))
+        case "pipeline": stepNode(try node(words, 0), .pipelineReads)
+        case "transfer": stepNode(try node(words, 0), .transferLeadership(to: try id(step.value("to") ?? "")))
+        case "change": stepNode(try node(words, 0), .proposeChange(try change(step)))
+        case "leave": stepNode(try node(words, 0), .proposeChange(.several(ConfChangeV2())))
         case "sync": sync(try node(words, 0), count: words.count > 1 ? Int(words[1]) ?? 0 : nil)
         case "slow": try node(words, 0).isSlow = true
         case "stall": try node(words, 0).isStalled = true
         case "apply": workOffBacklog(try node(words, 0))
-        case "deliver": deliver(try take(words, from: &inFlight), isLost: false)
-        case "drop": deliver(try take(words, from: &inFlight), isLost: true)
-        case "delay": delay(try take(words, from: &inFlight))
+        case "deliver": deliver(try removeMatching(words, from: &inFlight), isLost: false)
+        case "drop": deliver(try removeMatching(words, from: &inFlight), isLost: true)
+        case "delay": delay(try removeMatching(words, from: &inFlight))
         case "duplicate": delay(inFlight.filter(try matcher(words)))
-        case "release": deliver(try take(words, from: &delayed), isLost: false)
+        case "release": deliver(try removeMatching(words, from: &delayed), isLost: false)
         case "forge": arrive(try forge(words, step))
         case "run": runUntilIdle()
         case "cut": groups = try step.arguments.split(separator: "|").map { try Set($0.map(id)) }
         case "heal": groups = []
         case "crash": crash(try node(words, 0))
         case "start": start(try node(words, 0))
-        case "compact": act(try node(words, 0), .compact(through: LogIndex(rawValue: UInt64(words[1]) ?? 0)))
-        case "unreachable": act(try node(words, 0), .unreachable(try id(words[1])))
+        case "compact": stepNode(try node(words, 0), .compact(through: LogIndex(rawValue: UInt64(words[1]) ?? 0)))
+        case "unreachable": stepNode(try node(words, 0), .unreachable(try id(words[1])))
         case "snapshot":
-            act(try node(words, 0), .snapshotReported(to: try id(words[1]), delivered: words[2] == "delivered"))
+            stepNode(try node(words, 0), .snapshotReported(to: try id(words[1]), delivered: words[2] == "delivered"))
         case "timeout": try node(words, 0).raft.electionTimeout = Int(words[1]) ?? 0
         case "show": for node in words.isEmpty ? nodes : try words.map({ try self.node([$0], 0) }) { show(node) }
         case "log": showLog(try node(words, 0))
@@ -209,7 +210,8 @@ final class ScenarioRunner {
 
     // MARK: - Inputs and effects
 
-    private func act(_ node: Node, _ input: Raft.Input) {
+    /// Feeds a node one input, checks Raft's invariants and carries out the effects.
+    private func stepNode(_ node: Node, _ input: Raft.Input) {
         guard node.isAlive else { return report("n\(node.id) is down") }
         var output = Raft.Output()
         let before = node.raft
@@ -233,9 +235,9 @@ final class ScenarioRunner {
             detail(TranscriptText.message(message))
             inFlight.append(message)
         case .sendDeferred(let message, after: let ticket, _):
-            let isFree = ticket <= node.done
-            detail(TranscriptText.message(message) + (isFree ? "" : "  [after #\(ticket.rawValue)]"))
-            if isFree { inFlight.append(message) } else { node.messagesAfterAppend.append((message, ticket)) }
+            let isDurable = ticket <= node.durableTicket
+            detail(TranscriptText.message(message) + (isDurable ? "" : "  [after #\(ticket.rawValue)]"))
+            if isDurable { inFlight.append(message) } else { node.messagesAfterAppend.append((message, ticket)) }
         case .sendSnapshot(let message, _):
             report(TranscriptText.message(message))
             inFlight.append(message)
@@ -260,19 +262,19 @@ final class ScenarioRunner {
 
     private func apply(_ node: Node, _ from: LogIndex, _ through: LogIndex) {
         let entries = node.raft.log.entries(from: from, through: through, limit: .max)
-        report("n\(node.id) applies " + entries.map(TranscriptText.applied).joined(separator: ", "))
+        report("n\(node.id) applies " + entries.map(TranscriptText.entryText).joined(separator: ", "))
         for entry in entries {
             guard let change = Raft.Change(entry) else { continue }
-            act(node, .appliedChange(change.asV2, at: entry.index))
+            stepNode(node, .appliedChange(change.asV2, at: entry.index))
             report("n\(node.id) has \(node.raft.configuration)")
         }
-        act(node, .applied(through: through))
+        stepNode(node, .applied(through: through))
     }
 
     private func restore(_ node: Node, _ snapshot: Snapshot) {
         report("n\(node.id) restores the snapshot at \(snapshot.metadata.index)")
         node.disk.applied = snapshot.metadata.index
-        act(node, .applied(through: snapshot.metadata.index))
+        stepNode(node, .applied(through: snapshot.metadata.index))
     }
 
     /// Lets a stalled state machine finish its oldest job.
@@ -295,12 +297,12 @@ final class ScenarioRunner {
         let writes = Array(node.writes.prefix(count ?? node.writes.count))
         node.writes.removeFirst(writes.count)
         for write in writes { ScenarioRunner.store(write, in: &node.disk) }
-        node.done = max(node.done, writes.last?.ticket ?? .zero)
-        detail("n\(node.id) has #\(node.done.rawValue) on disk")
-        let released = node.messagesAfterAppend.filter { $0.ticket <= node.done }
-        node.messagesAfterAppend.removeAll { $0.ticket <= node.done }
+        node.durableTicket = max(node.durableTicket, writes.last?.ticket ?? .zero)
+        detail("n\(node.id) has #\(node.durableTicket.rawValue) on disk")
+        let released = node.messagesAfterAppend.filter { $0.ticket <= node.durableTicket }
+        node.messagesAfterAppend.removeAll { $0.ticket <= node.durableTicket }
         inFlight += released.map(\.message)
-        act(node, .durable(node.done))
+        stepNode(node, .durable(node.durableTicket))
     }
 
     private static func store(_ write: Raft.Write, in disk: inout Raft.PersistentState) {
@@ -330,7 +332,7 @@ final class ScenarioRunner {
         node.disk.confState = node.disk.snapshot.confState
         node.raft = Raft(id: node.id, options: node.options, restoring: node.disk)
         node.isAlive = true
-        node.done = .zero
+        node.durableTicket = .zero
         checker.forget(node.id)
         show(node)
     }
@@ -359,7 +361,7 @@ final class ScenarioRunner {
         }
     }
 
-    private func take(_ words: [String], from messages: inout [Message]) throws -> [Message] {
+    private func removeMatching(_ words: [String], from messages: inout [Message]) throws -> [Message] {
         let isMatch = try matcher(words)
         defer { messages.removeAll(where: isMatch) }
         return messages.filter(isMatch)
@@ -412,7 +414,7 @@ final class ScenarioRunner {
 
     private func arrive(_ message: Message) {
         guard let node = nodes.first(where: { $0.id == message.to }), node.isAlive else { return }
-        act(node, .received(message))
+        stepNode(node, .received(message))
     }
 
     /// Syncs and delivers until nothing happens. Reports a script that does not end.
@@ -420,9 +422,9 @@ final class ScenarioRunner {
         isBrief = true
         defer { isBrief = false }
         for _ in 0..<10_000 {
-            let now = inFlight
+            let messages = inFlight
             inFlight = []
-            for message in now where !isCut(message) { arrive(message) }
+            for message in messages where !isCut(message) { arrive(message) }
             for node in nodes where !node.isSlow { sync(node) }
             if inFlight.isEmpty { return }
         }
@@ -521,7 +523,7 @@ enum TranscriptText {
     private static func list(_ entries: [Entry]) -> String {
         entries.isEmpty
             ? "nothing"
-            : entries.map { entry in entry.index > .zero ? applied(entry) : body(entry) }
+            : entries.map { entry in entry.index > .zero ? entryText(entry) : body(entry) }
                 .joined(separator: ", ")
     }
 
@@ -535,7 +537,7 @@ enum TranscriptText {
     }
 
     /// For example, `5(2) x=1` is the entry with index 5, term 2 and the data `x=1`.
-    static func applied(_ entry: Entry) -> String {
+    static func entryText(_ entry: Entry) -> String {
         let what = body(entry)
         return "\(entry.index)(\(entry.term))" + (what == "nothing" ? "" : " \(what)")
     }
@@ -546,7 +548,7 @@ enum TranscriptText {
             parts.append("term \(hard.term), vote \(hard.vote == .none ? "-" : "n\(hard.vote)"), commit \(hard.commit)")
         }
         if let snapshot = write.snapshot { parts.append("snapshot at \(snapshot.metadata.index)") }
-        if !write.entries.isEmpty { parts.append("entries \(write.entries.map(applied).joined(separator: ", "))") }
+        if !write.entries.isEmpty { parts.append("entries \(write.entries.map(entryText).joined(separator: ", "))") }
         return (write.mustSync ? "#\(write.ticket.rawValue): " : "without waiting: ") + parts.joined(separator: "; ")
     }
 }

@@ -44,23 +44,25 @@ struct ScriptFile {
 
     init(_ text: String) {
         let lines = text.components(separatedBy: "\n")
-        var at = 0
+        var cursor = 0
         var before: [String] = []
-        while at < lines.count {
-            let line = lines[at]
+        while cursor < lines.count {
+            let line = lines[cursor]
             if line.isEmpty || line.hasPrefix("#") || line.allSatisfy(\.isWhitespace) {
                 before.append(line)
-                at += 1
+                cursor += 1
                 continue
             }
-            let start = at
-            while at < lines.count, lines[at] != "----" { at += 1 }
-            let commandLines = Array(lines[start..<min(at, lines.count)])
-            at += 1
+
+            // The command and its input run up to the separator, and the expected output up to the next empty line.
+            let start = cursor
+            while cursor < lines.count, lines[cursor] != "----" { cursor += 1 }
+            let commandLines = Array(lines[start..<min(cursor, lines.count)])
+            cursor += 1
             var expected: [String] = []
-            while at < lines.count, !lines[at].isEmpty {
-                expected.append(lines[at])
-                at += 1
+            while cursor < lines.count, !lines[cursor].isEmpty {
+                expected.append(lines[cursor])
+                cursor += 1
             }
             let words = ScriptFile.words(commandLines[0])
             let step = ScriptStep(

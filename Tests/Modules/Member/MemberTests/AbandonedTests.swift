@@ -46,7 +46,7 @@ struct AbandonedTests {
         return (group, follower)
     }
 
-    private static let full = "rejected: etcdserver: too many requests"
+    private static let tooManyRequests = "rejected: etcdserver: too many requests"
 
     @Test("without a leader, 100,000 writes wait, and a cancelled one makes space for another")
     func entryLimit() throws {
@@ -54,11 +54,11 @@ struct AbandonedTests {
         for _ in 0..<100_000 { shell.put("a", "") }
         #expect(shell.responses() == [])
         shell.put("a", "")
-        #expect(shell.responses() == ["#100001 \(Self.full)"])
+        #expect(shell.responses() == ["#100001 \(Self.tooManyRequests)"])
         shell.member.cancel(RequestID(rawValue: 50_000))
         shell.put("a", "")
         shell.put("a", "")
-        #expect(shell.responses() == ["#100003 \(Self.full)"])
+        #expect(shell.responses() == ["#100003 \(Self.tooManyRequests)"])
     }
 
     @Test("without a leader, 100,000 reads wait, and a cancelled one makes space for another")
@@ -67,11 +67,11 @@ struct AbandonedTests {
         for _ in 0..<100_000 { shell.get("a") }
         #expect(shell.responses() == [])
         shell.get("a")
-        #expect(shell.responses() == ["#100001 \(Self.full)"])
+        #expect(shell.responses() == ["#100001 \(Self.tooManyRequests)"])
         shell.member.cancel(RequestID(rawValue: 50_000))
         shell.get("a")
         shell.get("a")
-        #expect(shell.responses() == ["#100003 \(Self.full)"])
+        #expect(shell.responses() == ["#100003 \(Self.tooManyRequests)"])
     }
 
     @Test("without a leader, at most 64 MiB of reads wait")
@@ -79,7 +79,7 @@ struct AbandonedTests {
         let (_, shell) = try leaderless()
         let read = RangeRequest(key: ByteSlice([UInt8](repeating: 1, count: 1 << 20)))
         for _ in 0..<65 { shell.send(.range, read) }
-        #expect(shell.responses() == ["#65 \(Self.full)"])
+        #expect(shell.responses() == ["#65 \(Self.tooManyRequests)"])
     }
 
     @Test("without a leader, writes of 128 MiB wait, and after their timeout there is space again")
@@ -89,7 +89,7 @@ struct AbandonedTests {
         for _ in 0..<128 { shell.send(.put, put) }
         #expect(shell.responses() == [])
         shell.put("a", "")
-        #expect(shell.responses() == ["#129 \(Self.full)"])
+        #expect(shell.responses() == ["#129 \(Self.tooManyRequests)"])
         shell.wait(milliseconds: 7100)
         #expect(shell.responses() == (1...128).map { "#\($0) rejected: context deadline exceeded" })
         #expect(shell.member.leftover == nil, "abandoned writes would pile up until there is a leader")
@@ -100,9 +100,9 @@ struct AbandonedTests {
     @Test("a write that is cancelled while there is no leader never happens")
     func cancelledWithoutLeader() throws {
         let (group, shell) = try leaderless()
-        let gone = shell.put("a", "1")
+        let canceled = shell.put("a", "1")
         shell.put("b", "1")
-        shell.member.cancel(gone)
+        shell.member.cancel(canceled)
         group.isolated = []
         group.wait(milliseconds: 3000)
         #expect(shell.responses() == ["#2 put at 2"])
@@ -112,8 +112,9 @@ struct AbandonedTests {
 
     // MARK: Pinned versions
 
-    /// The number of pages by which the file grows while one key is written 60 times.
-    private func growth(_ shell: TestShell) -> Int {
+    /// The number of pages by which the file grows while one key is written 60 times. If freed pages are reused, that's
+    /// only a few (the tests allow under 15). If a version is pinned, it's more than one per write.
+    private func growthInPages(_ shell: TestShell) -> Int {
         let before = shell.member.backendBytes
         for number in 0..<60 {
             shell.put("k", "\(number)")
@@ -128,7 +129,7 @@ struct AbandonedTests {
     func abandonedBackup() throws {
         let shell = try FirstStepsTests.ready()
         shell.put("a", "1")
-        #expect(growth(shell) < 15)
+        #expect(growthInPages(shell) < 15)
         // Cancel the backup before its state is on disk.
         shell.put("a", "2")
         shell.turn()
@@ -139,14 +140,14 @@ struct AbandonedTests {
         shell.member.cancel(RequestID(rawValue: 1000))
         shell.runUntilIdle()
         #expect(shell.pinned.isEmpty)
-        #expect(growth(shell) < 15)
+        #expect(growthInPages(shell) < 15)
         // Cancel it while the file is being read. The shell then releases the version.
         shell.member.pin(as: RequestID(rawValue: 1001))
         shell.runUntilIdle()
         let version = try #require(shell.pinned.last).1
-        #expect(growth(shell) > 60, "a pinned version keeps its pages")
+        #expect(growthInPages(shell) > 60, "a pinned version keeps its pages")
         shell.member.unpin(version)
-        #expect(growth(shell) < 15)
+        #expect(growthInPages(shell) < 15)
     }
 
     @Test("a cancelled hash of the whole file releases its pages")
@@ -166,7 +167,7 @@ struct AbandonedTests {
         shell.member.cancel(hash)
         shell.turn()
         #expect(!shell.hasWork)
-        #expect(growth(shell) < 15)
+        #expect(growthInPages(shell) < 15)
     }
 
     @Test("a backup of a replaced database does not release a version of the new one")
@@ -177,6 +178,7 @@ struct AbandonedTests {
         shell.member.pin(as: RequestID(rawValue: 1000))
         shell.runUntilIdle()
         let old = try #require(shell.pinned.last).1
+
         var snapshot = Snapshot()
         snapshot.metadata.index = shell.member.applied
         snapshot.metadata.term = shell.member.term
@@ -187,9 +189,9 @@ struct AbandonedTests {
         let new = try #require(shell.pinned.last).1
         #expect(shell.pinned.count == 2 && old.meta.transaction == new.meta.transaction)
         shell.member.unpin(old)
-        #expect(growth(shell) > 60, "the new version is still pinned")
+        #expect(growthInPages(shell) > 60, "the new version is still pinned")
         shell.member.unpin(new)
-        #expect(growth(shell) < 15)
+        #expect(growthInPages(shell) < 15)
     }
 
     @Test("a backup that waits for a page batch while a leader's database arrives copies the new one")

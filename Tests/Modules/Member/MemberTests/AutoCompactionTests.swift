@@ -24,7 +24,7 @@ struct AutoCompactionTests {
         let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options, now: 1000 * Self.minute)
         shell.runUntilIdle()
         let start = shell.now
-        var found: [(Int64, Revision)] = []
+        var observed: [(Int64, Revision)] = []
         var last = shell.member.compacted
         for minute in stride(from: interval, through: minutes, by: Int(interval)) {
             shell.now = start + minute * Self.minute
@@ -32,12 +32,12 @@ struct AutoCompactionTests {
             shell.runUntilIdle()
             if shell.member.compacted != last {
                 last = shell.member.compacted
-                found.append((minute, last))
+                observed.append((minute, last))
             }
             shell.put("a", "\(minute)")
             shell.runUntilIdle()
         }
-        return found
+        return observed
     }
 
     @Test("by time: after the whole period, then every hour")
@@ -53,9 +53,9 @@ struct AutoCompactionTests {
 
     @Test("by number: every five minutes, if there are more revisions than that")
     func revisions() throws {
-        let found = try compactions(.revisions(12), minutes: 30, interval: 1)
-        #expect(found.map(\.minute) == [15, 20, 25, 30])
-        #expect(found.map(\.revision) == [3, 8, 13, 18])
+        let observed = try compactions(.revisions(12), minutes: 30, interval: 1)
+        #expect(observed.map(\.minute) == [15, 20, 25, 30])
+        #expect(observed.map(\.revision) == [3, 8, 13, 18])
         #expect(try compactions(.everything, minutes: 600, interval: 6).isEmpty)
     }
 

@@ -53,7 +53,7 @@ struct CallerTests {
     }
 
     /// For each call that depends on the request: one that alice may make, and one that needs more permissions.
-    private static let requests: [String: (own: any WireMessage, wide: any WireMessage)] = [
+    private static let requests: [String: (permitted: any WireMessage, forbidden: any WireMessage)] = [
         "Range": (RangeRequest(key: "b"), RangeRequest(key: "b", rangeEnd: "c")),
         "Put": (PutRequest(key: "b"), PutRequest(key: "c")),
         "DeleteRange": (DeleteRangeRequest(key: "b"), DeleteRangeRequest(key: "b", rangeEnd: [0])),
@@ -95,25 +95,28 @@ struct CallerTests {
                 if call.names.service.hasSuffix("Lease") { Self.grantLeases(shell) }
                 return Self.outcome(shell, method, message, credentials)
             }
-            let (own, wide) = Self.requests[call.names.method] ?? (AuthEnableRequest(), AuthEnableRequest())
+            // Calls without a row get an empty message, which decodes as any request type.
+            let (permitted, forbidden) = Self.requests[call.names.method] ?? (AuthEnableRequest(), AuthEnableRequest())
             if call.permission != .anyone {
-                #expect(outcome(own, .none) == "\(APIError.userEmpty.text)", "\(call.path) without a user")
+                #expect(outcome(permitted, .none) == "\(APIError.userEmpty.text)", "\(call.path) without a user")
                 #expect(
-                    outcome(own, .invalid) == "\(APIError.invalidAuthToken.text)", "\(call.path) with a false token")
-                #expect(outcome(own, .certificate("mallory")) == denied, "\(call.path) by an unknown user")
+                    outcome(permitted, .invalid) == "\(APIError.invalidAuthToken.text)",
+                    "\(call.path) with a false token")
+                #expect(outcome(permitted, .certificate("mallory")) == denied, "\(call.path) by an unknown user")
             }
             switch call.permission {
             // The list contains a lease whose key alice may not read.
-            case .keys where method == .leaseLeases: #expect(outcome(own, alice) == denied)
+            case .keys where method == .leaseLeases: #expect(outcome(permitted, alice) == denied)
             case .keys, .own:
                 try #require(Self.requests[call.names.method] != nil, "\(call.path) needs a row in `requests`")
-                #expect(outcome(own, alice) == "", "\(call.path) by a user who may")
-                #expect(outcome(wide, alice) == denied, "\(call.path) beyond the permissions of a user")
-                #expect(outcome(own, carol) == denied, "\(call.path) by a user without permissions")
-            case .user, .anyone: #expect(!Self.authErrors.contains(outcome(own, carol)), "\(call.path) by any user")
-            case .root, nil: #expect(outcome(own, alice) == denied, "\(call.path) by a user who is not root")
+                #expect(outcome(permitted, alice) == "", "\(call.path) by a user who may")
+                #expect(outcome(forbidden, alice) == denied, "\(call.path) beyond the permissions of a user")
+                #expect(outcome(permitted, carol) == denied, "\(call.path) by a user without permissions")
+            case .user, .anyone:
+                #expect(!Self.authErrors.contains(outcome(permitted, carol)), "\(call.path) by any user")
+            case .root, nil: #expect(outcome(permitted, alice) == denied, "\(call.path) by a user who is not root")
             }
-            #expect(!Self.authErrors.contains(outcome(own, .certificate("root"))), "\(call.path) by root")
+            #expect(!Self.authErrors.contains(outcome(permitted, .certificate("root"))), "\(call.path) by root")
         }
         #expect(count > 30)
     }

@@ -76,13 +76,13 @@ struct CancellingTests {
         }
         let steps = shell.member.queueSteps - before
         // A call about a lease is found in a dictionary, without any steps.
-        let least = kind == .lease ? 0 : Int(Self.count)
-        #expect(steps >= least && steps <= 4 * Int(Self.count), "\(steps) places were visited")
+        let minimumSteps = kind == .lease ? 0 : Int(Self.count)
+        #expect(steps >= minimumSteps && steps <= 4 * Int(Self.count), "\(steps) slots were visited")
         shell.turn()
         #expect(shell.responses() == [])
     }
 
-    @Test("hashes and defragmentations cannot become so many", arguments: [Member.Method.hash, .defragment])
+    @Test("at most 256 hashes or defragmentations can wait", arguments: [Member.Method.hash, .defragment])
     func limited(_ method: Member.Method) throws {
         let shell = try leaderless()
         for number: UInt64 in 1...300 {
@@ -108,7 +108,7 @@ struct CancellingTests {
     }
 
     @Test(
-        "they expire a slice at a time, and each one costs the same, too", .needsOptimizer,
+        "requests time out a slice at a time, at a constant cost each", .needsOptimizer,
         arguments: [Kind.put, .promotion])
     func expire(_ kind: Kind) throws {
         let shell = try leaderless()
@@ -121,6 +121,6 @@ struct CancellingTests {
             try #require(shell.output.effects.count == slice * turn)
         }
         let steps = shell.member.queueSteps - before
-        #expect(steps >= Int(Self.count) && steps <= 4 * Int(Self.count), "\(steps) places were visited")
+        #expect(steps >= Int(Self.count) && steps <= 4 * Int(Self.count), "\(steps) slots were visited")
     }
 }

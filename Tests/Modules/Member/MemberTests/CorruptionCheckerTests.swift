@@ -36,7 +36,7 @@ struct CorruptionCheckerTests {
     }
 
     @Test(
-        "the alarm names the damaged member, blocks writes, and can be cleared after the repair",
+        "the alarm names the corrupt member, blocks writes, and can be cleared after the repair",
         arguments: [
             Case(), Case(isLeader: true), Case(comparesCompactions: true),
             Case(comparesCompactions: true, isLeader: true),
@@ -53,22 +53,24 @@ struct CorruptionCheckerTests {
         group.wait(milliseconds: 1500)
         #expect(group.shells.values.allSatisfy { $0.member.alarms.isEmpty && $0.member.revision == 2 })
 
-        let bad = group.shells.keys.first { $0 != leader.member.id.rawValue }!
-        try overwrite(group[bad].disks, value: "wrong")
-        group.shells[bad] = try group[bad].crashed(options: options)
+        // Corrupt a follower's database and restart it. The next check must raise the alarm.
+        let corruptID = group.shells.keys.first { $0 != leader.member.id.rawValue }!
+        try overwrite(group[corruptID].disks, value: "wrong")
+        group.shells[corruptID] = try group[corruptID].crashed(options: options)
         group.wait(milliseconds: 300)
-        if row.isLeader { leader.send(.moveLeader, MoveLeaderRequest(targetID: MemberID(rawValue: bad))) }
+        if row.isLeader { leader.send(.moveLeader, MoveLeaderRequest(targetID: MemberID(rawValue: corruptID))) }
         if row.comparesCompactions { leader.send(.compact, CompactionRequest(revision: 2)) }
         group.wait(milliseconds: 1500)
-        #expect(group[bad].isLeader == row.isLeader)
-        let alarm = AlarmMember(memberID: row.isNamed ? MemberID(rawValue: bad) : .none, alarm: .corrupt)
+        #expect(group[corruptID].isLeader == row.isLeader)
+        let alarm = AlarmMember(memberID: row.isNamed ? MemberID(rawValue: corruptID) : .none, alarm: .corrupt)
         #expect(group.shells.values.allSatisfy { $0.member.alarms == [alarm] })
         let put = leader.put("b", "1")
         group.wait(milliseconds: 300)
         #expect(leader.errors[put] == .corrupt)
 
-        try overwrite(group[bad].disks, value: "right")
-        group.shells[bad] = try group[bad].crashed(options: options)
+        // Repair the database and clear the alarm. It must not come back.
+        try overwrite(group[corruptID].disks, value: "right")
+        group.shells[corruptID] = try group[corruptID].crashed(options: options)
         _ = try group.elect()
         group.wait(milliseconds: 300)
         _ = leader.responses()
@@ -109,8 +111,8 @@ struct CorruptionCheckerTests {
             leader.member.advance(toMilliseconds: leader.now, into: &leader.output)
             leader.turn()
         }
-        let whole = try leader.member.keyspaceHash()
-        #expect(leader.comparisons == [whole], "a partial hash would raise a false alarm")
+        let fullHash = try leader.member.keyspaceHash()
+        #expect(leader.comparisons == [fullHash], "a partial hash would raise a false alarm")
     }
 
     @Test("missing answers raise no alarm, and only an undecided compaction check tries the previous compaction")

@@ -23,13 +23,13 @@ struct MemberCrashTests {
         let request = RangeRequest(key: ByteSlice(utf8: key), serializable: true).encoded()
         shell.execute()
         shell.member.request(.range, request.view, as: RequestID(rawValue: 1 << 40), into: &shell.output)
-        var found: KeyValue?
-        for order in shell.output.effects {
-            guard case .reply(_, let from, let count) = order else { continue }
-            found = try RangeResponse(decoding: shell.output.bytes.view[from..<from + count]).kvs.first
+        var keyValue: KeyValue?
+        for effect in shell.output.effects {
+            guard case .reply(_, let from, let count) = effect else { continue }
+            keyValue = try RangeResponse(decoding: shell.output.bytes.view[from..<from + count]).kvs.first
         }
         shell.output.removeAll()
-        return found
+        return keyValue
     }
 
     @Test("Member-M2: a write gets its response only when it is on disk, and a crash before that may lose it")
@@ -126,8 +126,8 @@ struct MemberCrashTests {
         shell = try shell.crashed(limits: limits)
         shell.runUntilIdle()
         for (key, version) in expected {
-            let found = try Self.look(shell, key)
-            #expect(found?.version == version, "\(key)")
+            let keyValue = try Self.look(shell, key)
+            #expect(keyValue?.version == version, "\(key)")
         }
         #expect(shell.member.revision == 25)
         #expect(shell.member.membership.own?.name == "m1" && shell.member.membership.version != nil)

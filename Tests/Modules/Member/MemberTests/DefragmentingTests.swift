@@ -15,7 +15,9 @@ import Testing
 @Suite("Making the database file smaller")
 struct DefragmentingTests {
     /// A member with about 8 MB of old revisions. A compaction has deleted most of them if `compacting`.
-    private func full(_ options: Member.Options = TestShell.options, compacting: Bool = true) throws -> TestShell {
+    private func bloatedMember(_ options: Member.Options = TestShell.options, compacting: Bool = true) throws
+        -> TestShell
+    {
         let shell = try FirstStepsTests.ready(options)
         for number in 0..<2000 {
             shell.put("k\(number % 100)", String(repeating: "x", count: 4000))
@@ -30,11 +32,12 @@ struct DefragmentingTests {
 
     @Test("the file becomes smaller while the member serves other requests")
     func online() throws {
-        let shell = try full()
+        let shell = try bloatedMember()
         let bytes = shell.member.backendBytes
         let length = shell.disks.length
         #expect(bytes > 7 << 20 && shell.member.backendBytesInUse < bytes / 10)
         let request = shell.send(.defragment, DefragmentRequest())
+
         var turns = 0
         while shell.member.isDefragmenting || turns == 0 {
             turns += 1
@@ -62,8 +65,9 @@ struct DefragmentingTests {
 
     @Test("without clients and ticks, the member itself asks for the turns that a defragmentation needs")
     func withoutOtherEvents() throws {
-        // Nothing has to move in this file, so most steps write no pages, and no report of the disk follows them.
-        let shell = try full(compacting: false)
+        // Nothing has to move in this file, so most steps write no pages, and no disk completion triggers the next
+        // turn.
+        let shell = try bloatedMember(compacting: false)
         let request = shell.send(.defragment, DefragmentRequest())
         shell.turn()
         while shell.hasWork || !shell.batches.isEmpty {
@@ -140,7 +144,7 @@ struct DefragmentingTests {
         for (threshold, isExpected) in [(1 << 20, true), (100 << 20, false), (0, false)] {
             var options = TestShell.options
             options.defragmentsAbove = threshold
-            let shell = try full(options, compacting: false)
+            let shell = try bloatedMember(options, compacting: false)
             let bytes = shell.member.backendBytes
             shell.send(.compact, CompactionRequest(revision: shell.member.revision))
             shell.runUntilIdle()
@@ -153,7 +157,7 @@ struct DefragmentingTests {
     func atStart() throws {
         var options = TestShell.options
         options.defragmentsAtStartAbove = 1 << 20
-        let shell = try full().crashed(options: options)
+        let shell = try bloatedMember().crashed(options: options)
         shell.runUntilIdle()
         #expect(shell.responses().contains("defragmented: true"))
         #expect(shell.member.backendBytes < 2 << 20)

@@ -28,23 +28,25 @@ struct EntryBytesTests {
             requests.append(put)
         }
         for request in requests { shell.send(.put, request) }
-        // The fields are in another order, and one number is longer than necessary.
-        let odd = ByteSlice([0x20, 0x81, 0x00, 0x12, 0x01, 0x76, 0x0a, 0x01, 0x6b])
-        shell.member.request(.put, odd.view, as: RequestID(rawValue: 5000), into: &shell.output)
+        // The fields are in reverse order (4, 2, 1), and the varint for true takes two bytes instead of one.
+        let noncanonical = ByteSlice([0x20, 0x81, 0x00, 0x12, 0x01, 0x76, 0x0a, 0x01, 0x6b])
+        shell.member.request(.put, noncanonical.view, as: RequestID(rawValue: 5000), into: &shell.output)
         requests.append(PutRequest(key: "k", value: "v", prevKV: true))
         shell.turn()
         let entries = shell.writes.flatMap(\.entries)
         #expect(entries.count == requests.count)
-        var last: UInt64 = 0
+        var previousID: UInt64 = 0
         for (entry, request) in zip(entries, requests) {
             let decoded = try InternalRaftRequest(decoding: entry.data)
             #expect(decoded.command == .put(request))
-            let number = try #require(decoded.header?.id)
+            let requestID = try #require(decoded.header?.id)
             #expect(
-                entry.data == InternalRaftRequest(command: .put(request), header: RequestHeader(id: number)).encoded())
-            // The number contains the member ID, the start time (1 ms) and a counter, and it increases.
-            #expect(number >> 48 == 1 && number > last && (number & 0xFFFF_FFFF_FFFF) >> 8 == 1)
-            last = number
+                entry.data
+                    == InternalRaftRequest(command: .put(request), header: RequestHeader(id: requestID)).encoded())
+            // Request IDs increase. The top 16 bits hold the member ID, the next 40 the start time (1 ms), and the low
+            // 8 a counter.
+            #expect(requestID >> 48 == 1 && requestID > previousID && (requestID & 0xFFFF_FFFF_FFFF) >> 8 == 1)
+            previousID = requestID
         }
         // These bytes are from a log that etcd wrote.
         #expect(

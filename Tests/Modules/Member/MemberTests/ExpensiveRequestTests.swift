@@ -83,27 +83,28 @@ private struct Request {
     let name: () -> String
 
     init(_ choices: inout Choices, keys: Int, revision: Revision) {
-        let builder = { (choices: inout Choices) in Self.range(&choices, keys, revision) }
+        let randomRange = { (choices: inout Choices) in Self.range(&choices, keys, revision) }
         switch choices.below(20) {
         case 0, 1:
-            let range = builder(&choices)
+            let range = randomRange(&choices)
             kind = .call(.range, range.encoded())
             name = { "range \(range)" }
         case 2: (kind, name) = Self.call(.txn, Self.txn(&choices, keys, revision, depth: 0))
         case 3:
             let width = 2 + choices.below(44)
             let depth = 1 + choices.below(5)
-            var next = 0
+            var operationCount = 0
             let isDeletion = choices.once(in: 2)
-            let around = choices.pick([0, 0, 5, 50])
+            let wrappers = choices.pick([0, 0, 5, 50])
             let padding = choices.pick([0, 0, 100, 10_000])
             // As many operations as the limits for their total and for the size of a request allow.
-            let most = min(31_000 / (depth + around) / (1 + padding / 256), 1_400_000 / (20 + padding))
-            var txn = Self.wide(width, depth, &next, upTo: most, padding: padding, isDeletion: isDeletion)
-            for _ in 0..<around { txn = TxnRequest(success: [RequestOp(request: .requestTxn(txn))]) }
-            let count = next
+            let operationLimit = min(31_000 / (depth + wrappers) / (1 + padding / 256), 1_400_000 / (20 + padding))
+            var txn = Self.nestedTxn(
+                width, depth, &operationCount, upTo: operationLimit, padding: padding, isDeletion: isDeletion)
+            for _ in 0..<wrappers { txn = TxnRequest(success: [RequestOp(request: .requestTxn(txn))]) }
+            let count = operationCount
             kind = .call(.txn, txn.encoded())
-            name = { "txn with \(count) operations, \(width) in each of \(depth) levels, inside \(around) more" }
+            name = { "txn with \(count) operations, \(width) in each of \(depth) levels, inside \(wrappers) more" }
         case 4, 5: (kind, name) = Self.call(.deleteRange, Self.deletion(&choices, keys))
         case 6: (kind, name) = Self.call(.put, Self.put(&choices, keys))
         case 7, 8:
@@ -133,7 +134,7 @@ private struct Request {
             // 127 gets or comparisons of the keys with long histories or long values.
             let isGet = choices.once(in: 2)
             let count = choices.pick([1, 127])
-            var get = builder(&choices)
+            var get = randomRange(&choices)
             (get.key, get.rangeEnd) = choices.pick([
                 (MeasuredMember.key(0), MeasuredMember.key(MeasuredMember.longCount)), ("k", "l"),
             ])
@@ -146,7 +147,7 @@ private struct Request {
             if choices.once(in: 2) { txn = TxnRequest(success: [RequestOp(request: .requestTxn(txn))]) }
             kind = .call(.txn, txn.encoded())
             name = { "txn without writes: \(count) times \(isGet ? "get" : "compare") \(get)" }
-        default: (kind, name) = Self.call(.rangeStream, builder(&choices))
+        default: (kind, name) = Self.call(.rangeStream, randomRange(&choices))
         }
     }
 
@@ -201,19 +202,22 @@ private struct Request {
             prevKV: choices.once(in: 2))
     }
 
-    /// Transactions inside each other, with puts or deletions. `padding` makes their keys longer.
-    private static func wide(
-        _ width: Int, _ depth: Int, _ next: inout Int, upTo most: Int, padding: Int, isDeletion: Bool
+    /// A tree of transactions with `width` children per level, whose leaves are puts or deletions. `operationCount`
+    /// counts the leaves, and `padding` makes their keys longer.
+    private static func nestedTxn(
+        _ width: Int, _ depth: Int, _ operationCount: inout Int, upTo operationLimit: Int, padding: Int,
+        isDeletion: Bool
     ) -> TxnRequest {
         var txn = TxnRequest()
-        for _ in 0..<width where next < most {
+        for _ in 0..<width where operationCount < operationLimit {
             if depth > 1 {
-                let inner = wide(width, depth - 1, &next, upTo: most, padding: padding, isDeletion: isDeletion)
+                let inner = nestedTxn(
+                    width, depth - 1, &operationCount, upTo: operationLimit, padding: padding, isDeletion: isDeletion)
                 txn.success.append(RequestOp(request: .requestTxn(inner)))
                 continue
             }
-            next += 1
-            let key = ByteSlice(MeasuredMember.key(next).array + [UInt8](repeating: 1, count: padding))
+            operationCount += 1
+            let key = ByteSlice(MeasuredMember.key(operationCount).array + [UInt8](repeating: 1, count: padding))
             txn.success.append(
                 RequestOp(
                     request: isDeletion
@@ -260,11 +264,11 @@ private final class MeasuredMember {
     /// Who sends the requests. While auth is on, it is alice, whose permissions are checked for each key.
     private var client = Credentials.none
     /// For the current request: the longest turn, in microseconds of CPU time, and the most work of a turn.
-    private(set) var longest = 0
+    private(set) var longestTurnMicroseconds = 0
     private(set) var mostWork = 0
     private(set) var turns = 0
     /// The longest time that a short get of another client would have waited: for a turn, or for a job.
-    private(set) var longestWait = 0
+    private(set) var longestWaitMicroseconds = 0
     private var jobs = 0
     private var request: UInt64 = 1_000_000
     private var isMeasuring = false
@@ -291,8 +295,8 @@ private final class MeasuredMember {
         shell.watch(
             1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "k", rangeEnd: "l", prevKV: true))))
         fill()
-        let busy = (0..<4).map { RequestOp(request: .requestPut(PutRequest(key: Self.key($0)))) }
-        for _ in 0..<keys / 10 { call(.txn, TxnRequest(success: busy).encoded()) }
+        let historyPuts = (0..<4).map { RequestOp(request: .requestPut(PutRequest(key: Self.key($0)))) }
+        for _ in 0..<keys / 10 { call(.txn, TxnRequest(success: historyPuts).encoded()) }
         for number in 0..<Self.longCount {
             call(.put, PutRequest(key: Self.key(number), value: Self.longValue(number)).encoded())
         }
@@ -346,11 +350,11 @@ private final class MeasuredMember {
     }
 
     func execute(_ next: Request) {
-        longest = 0
+        longestTurnMicroseconds = 0
         mostWork = 0
         turns = 0
         isMeasuring = true
-        longestWait = 0
+        longestWaitMicroseconds = 0
         jobs = 0
         defer { #expect(jobs == 0 || !next.isRead, "a read needs a job: \(next.name().prefix(400))") }
         switch next.kind {
@@ -391,10 +395,10 @@ private final class MeasuredMember {
         shell.member.finishTurn(into: &shell.output)
         let time = Self.microseconds - start
         if isMeasuring {
-            longest = max(longest, time)
+            longestTurnMicroseconds = max(longestTurnMicroseconds, time)
             mostWork = max(mostWork, shell.member.lastTurnWork)
             turns = turns + 1
-            longestWait = max(longestWait, time)
+            longestWaitMicroseconds = max(longestWaitMicroseconds, time)
         }
         for case .stop(let reason) in shell.output.effects { preconditionFailure("the member has stopped: \(reason)") }
     }
@@ -410,7 +414,7 @@ private final class MeasuredMember {
             if let job {
                 let start = Self.microseconds
                 job.run()
-                longestWait = max(longestWait, Self.microseconds - start)
+                longestWaitMicroseconds = max(longestWaitMicroseconds, Self.microseconds - start)
                 jobs = jobs + 1
                 turn { $0.takeBack(job, into: &$1) }
             }
@@ -446,10 +450,12 @@ private final class MeasuredMember {
 
 @Suite("The most expensive request", .serialized)
 struct ExpensiveRequestTests {
-    private struct Found {
+    /// One of the most expensive requests so far. Its cost is its longest turn: in microseconds during a timed search,
+    /// and otherwise in units of work.
+    private struct Candidate {
         let choices: Choices
         let cost: Int
-        let words: String
+        let summary: String
     }
 
     private static let environment = ProcessInfo.processInfo.environment
@@ -483,24 +489,25 @@ struct ExpensiveRequestTests {
     @Test(
         "the most expensive requests that are known make no turn too long", .needsOptimizer, arguments: [false, true])
     func knownRequests(withUsers: Bool) throws {
-        let searched = try MeasuredMember(keys: Self.keys, withUsers: withUsers)
+        let measured = try MeasuredMember(keys: Self.keys, withUsers: withUsers)
         for (name, numbers) in Self.known {
             var choices = Choices(numbers, seed: 1)
-            searched.execute(Request(&choices, keys: Self.keys, revision: searched.shell.member.revision))
-            #expect(searched.mostWork <= Self.limit, "\(name)")
+            measured.execute(Request(&choices, keys: Self.keys, revision: measured.shell.member.revision))
+            #expect(measured.mostWork <= Self.limit, "\(name)")
             if Self.seconds != nil {
                 print(
-                    "\(name)\(withUsers ? ", with auth" : ""): longest turn \(searched.longest) us, a get waits \(searched.longestWait) us"
+                    "\(name)\(withUsers ? ", with auth" : ""): longest turn \(measured.longestTurnMicroseconds) us, "
+                        + "a get waits \(measured.longestWaitMicroseconds) us"
                 )
             }
-            searched.fillIfNeeded()
+            measured.fillIfNeeded()
         }
     }
 
     @Test("no request is found that makes a turn too long", .needsOptimizer, arguments: [false, true])
     func search(withUsers: Bool) throws {
-        let searched = try MeasuredMember(keys: Self.keys, withUsers: withUsers)
-        var worst: [Found] = []
+        let measured = try MeasuredMember(keys: Self.keys, withUsers: withUsers)
+        var worst: [Candidate] = []
         let end = Date().addingTimeInterval((Self.seconds ?? 0) / 2)
         var seed = Self.firstSeed
         while seed < Self.firstSeed + 20 || Date() < end {
@@ -508,20 +515,23 @@ struct ExpensiveRequestTests {
             var choices =
                 seed % 3 == 0 || worst.isEmpty
                 ? Choices(seed: seed) : worst[Int(seed / 3) % worst.count].choices.changed(seed: seed)
-            searched.fillIfNeeded()
-            let request = Request(&choices, keys: Self.keys, revision: searched.shell.member.revision)
-            searched.execute(request)
-            let cost = Self.seconds == nil ? searched.mostWork : searched.longest
+            measured.fillIfNeeded()
+            let request = Request(&choices, keys: Self.keys, revision: measured.shell.member.revision)
+            measured.execute(request)
+            let cost = Self.seconds == nil ? measured.mostWork : measured.longestTurnMicroseconds
             if worst.count == 10, cost <= worst[9].cost { continue }
-            let words =
-                "\(searched.longest) us, wait \(searched.longestWait) us, work \(searched.mostWork), \(searched.turns) turns: "
-            worst.append(Found(choices: choices, cost: cost, words: words + request.name().prefix(400)))
+            let summary =
+                "\(measured.longestTurnMicroseconds) us, wait \(measured.longestWaitMicroseconds) us, "
+                + "work \(measured.mostWork), \(measured.turns) turns: "
+            worst.append(Candidate(choices: choices, cost: cost, summary: summary + request.name().prefix(400)))
             worst = Array(worst.sorted { $0.cost > $1.cost }.prefix(10))
         }
         if Self.seconds != nil {
-            for found in worst { print("longest turn: \(found.words) \(found.choices.numbers.prefix(40))") }
+            for candidate in worst {
+                print("longest turn: \(candidate.summary) \(candidate.choices.numbers.prefix(40))")
+            }
         }
         let limit = Self.seconds == nil ? Self.limit : 50_000
-        #expect(worst[0].cost <= limit, "\(worst[0].words)")
+        #expect(worst[0].cost <= limit, "\(worst[0].summary)")
     }
 }

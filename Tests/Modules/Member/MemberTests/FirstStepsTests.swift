@@ -241,10 +241,10 @@ struct FirstStepsTests {
     @Test("a cancelled call gets no response, but its proposed write is still applied")
     func cancelled() throws {
         let shell = try Self.ready()
-        let gone = shell.put("a", "1")
+        let canceled = shell.put("a", "1")
         shell.put("b", "2")
         shell.turn()
-        shell.member.cancel(gone)
+        shell.member.cancel(canceled)
         shell.runUntilIdle()
         #expect(shell.responses() == ["#2 put at 3"])
         shell.get("a")

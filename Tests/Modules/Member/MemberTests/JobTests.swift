@@ -30,7 +30,7 @@ struct JobTests {
 
     /// Puts twenty keys, and leaves the shell in the job that deletes them.
     @discardableResult
-    private func leave(_ shell: TestShell, _ settle: () -> Void) throws -> RequestID {
+    private func startDeletionJob(_ shell: TestShell, _ settle: () -> Void) throws -> RequestID {
         for number in 10..<30 { shell.put("k\(number)", "v") }
         settle()
         _ = shell.responses()
@@ -45,7 +45,7 @@ struct JobTests {
     func leaderStays() throws {
         let group = try Group(3, options: Self.options)
         let leader = try group.elect()
-        let id = try leave(leader, group.runUntilIdle)
+        let id = try startDeletionJob(leader, group.runUntilIdle)
         let term = leader.member.term
         group.wait(milliseconds: 5_000)
         #expect(leader.isLeader && leader.member.term == term && leader.responses() == [])
@@ -61,7 +61,7 @@ struct JobTests {
         let leader = try group.elect()
         let followers = group.shells.values.filter { $0 !== leader }
         for follower in followers { follower.holdsJobs = true }
-        try leave(leader, group.runUntilIdle)
+        try startDeletionJob(leader, group.runUntilIdle)
         leader.holdsJobs = false
         let id = leader.put("a", "1")
         group.runUntilIdle()
@@ -74,7 +74,7 @@ struct JobTests {
     @Test("requests wait in their order, and a cancelled one has no effect")
     func order() throws {
         let shell = try FirstStepsTests.ready(Self.options)
-        let deletion = try leave(shell, shell.runUntilIdle)
+        let deletion = try startDeletionJob(shell, shell.runUntilIdle)
         let read = shell.get("k10", serializable: true)
         let cancelled = shell.put("a", "no")
         shell.member.cancel(cancelled)
@@ -94,7 +94,7 @@ struct JobTests {
         var options = Self.options
         options.waitingRequests = 30
         let shell = try FirstStepsTests.ready(options)
-        try leave(shell, shell.runUntilIdle)
+        try startDeletionJob(shell, shell.runUntilIdle)
         // Idle watch streams take up no room.
         shell.member.openWatch(WatchStreamID(rawValue: 1))
         let ids = (0..<40).map { _ in shell.get("a", serializable: true) }
@@ -108,7 +108,7 @@ struct JobTests {
         var options = Self.options
         options.waitingRequests = 30
         let shell = try FirstStepsTests.ready(options)
-        try leave(shell, shell.runUntilIdle)
+        try startDeletionJob(shell, shell.runUntilIdle)
         for _ in 0..<30 { shell.get("a") }
         for stream: UInt64 in [1, 2] {
             shell.member.openWatch(WatchStreamID(rawValue: stream))
@@ -123,7 +123,7 @@ struct JobTests {
     @Test("a member whose disk fails during a job acknowledges nothing afterward")
     func failingDisk() throws {
         let shell = try FirstStepsTests.ready(Self.options)
-        try leave(shell, shell.runUntilIdle)
+        try startDeletionJob(shell, shell.runUntilIdle)
         shell.member.storageFailed("I/O error", into: &shell.output)
         shell.shell.finishJob()
         #expect(shell.responses() == ["stop: I/O error"])
@@ -136,7 +136,7 @@ struct JobTests {
         let shell = try FirstStepsTests.ready(options)
         shell.member.openWatch(WatchStreamID(rawValue: 1))
         shell.watch(1, Self.watchAll)
-        try leave(shell, shell.runUntilIdle)
+        try startDeletionJob(shell, shell.runUntilIdle)
         if isStopping { shell.member.stop() }
         shell.shell.finishJob()
         shell.turn()
@@ -150,7 +150,7 @@ struct JobTests {
     @Test("after a crash during a job, the entry is applied once")
     func crash() throws {
         let shell = try FirstStepsTests.ready(Self.options)
-        try leave(shell, shell.runUntilIdle)
+        try startDeletionJob(shell, shell.runUntilIdle)
         let next = try shell.crashed(options: Self.options)
         next.runUntilIdle()
         next.wait(milliseconds: 3_000)
@@ -167,7 +167,7 @@ struct JobTests {
         let leader = try group.elect()
         let follower = try #require(group.shells.values.first { $0 !== leader })
         follower.holdsJobs = true
-        try leave(leader, group.runUntilIdle)
+        try startDeletionJob(leader, group.runUntilIdle)
         leader.holdsJobs = false
         group.isolated = [follower.member.id.rawValue]
         for number in 0..<40 {
@@ -269,16 +269,17 @@ struct JobTests {
         shell.put("k1", "later")
         shell.runUntilIdle()
         let events = shell.responses().filter { $0.contains("@") }
-        let rule = shell.member.violatedInvariant
+        let violation = shell.member.violatedInvariant
         let deletions = (100..<400).map { " delete k\($0)@302" }.joined()
         #expect(
-            events == ["watch 2/0" + deletions, "watch 2/0 put k1@303"] && shell.counts["job"] == nil && rule == nil)
+            events == ["watch 2/0" + deletions, "watch 2/0 put k1@303"] && shell.counts["job"] == nil
+                && violation == nil)
     }
 
     @Test("what waits for a job times out, and a write that has timed out in the inbox never happens")
     func deadlines() throws {
         let shell = try FirstStepsTests.ready(Self.options)
-        let deletion = try leave(shell, shell.runUntilIdle)
+        let deletion = try startDeletionJob(shell, shell.runUntilIdle)
         shell.wait(milliseconds: 3_000)
         let early = shell.put("a", "no")
         shell.wait(milliseconds: 4_000)

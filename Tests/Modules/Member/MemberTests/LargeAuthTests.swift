@@ -15,7 +15,7 @@ struct LargeAuthTests {
     private static let turnWork = 200
 
     /// A member with 1,000 users, who all have the role `web`.
-    private static func crowded() throws -> TestShell {
+    private static func memberWithManyUsers() throws -> TestShell {
         var options = TestShell.options
         options.work.turn = turnWork
         options.work.slice = turnWork / 10
@@ -33,7 +33,7 @@ struct LargeAuthTests {
 
     @Test("a change of a role reaches its users in a job", arguments: [false, true])
     func changeOfRole(deletes: Bool) throws {
-        let shell = try Self.crowded()
+        let shell = try Self.memberWithManyUsers()
         shell.counts = [:]
         let id =
             deletes ? shell.send(.command(.authRoleDelete), AuthRoleDeleteRequest(role: "web")) : shell.grant("a")
@@ -43,7 +43,7 @@ struct LargeAuthTests {
 
     @Test("after a crash during the deletion of a role, none of its users keeps it")
     func crash() throws {
-        let shell = try Self.crowded()
+        let shell = try Self.memberWithManyUsers()
         shell.send(.command(.authRoleDelete), AuthRoleDeleteRequest(role: "web"))
         shell.holdsJobs = true
         shell.runUntilIdle()
@@ -61,7 +61,7 @@ struct LargeAuthTests {
 
     @Test("a long list of users makes no turn long, and does not contain later changes")
     func list() throws {
-        let shell = try Self.crowded()
+        let shell = try Self.memberWithManyUsers()
         let id = shell.send(.command(.authUserList), AuthUserListRequest())
         shell.send(.command(.authUserDelete), AuthUserDeleteRequest(name: "u1999"))
         shell.add(user: "zoe")

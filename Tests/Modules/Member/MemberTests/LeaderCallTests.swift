@@ -100,7 +100,7 @@ struct LeaderCallTests {
 
     @Test("a leader that cannot hand over shuts down after an election timeout, or at once if no voter is connected")
     func failedTransfer() throws {
-        let (group, leader, follower) = try MemberChangeTests.connected()
+        let (group, leader, _) = try MemberChangeTests.connected()
         group.isolated = [leader.member.id.rawValue]
         leader.member.stop()
         group.wait(milliseconds: 500)
@@ -112,7 +112,6 @@ struct LeaderCallTests {
         next.member.stop()
         next.runUntilIdle()
         #expect(next.isClosed && next !== leader)
-        _ = follower
     }
 
     @Test("if the whole cluster shuts down, the old leader does not wait for a new one")

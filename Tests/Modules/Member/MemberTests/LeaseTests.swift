@@ -22,8 +22,8 @@ struct LeaseTests {
         shell.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: id))
     }
 
-    /// The responses to these requests, without their numbers.
-    private func last(_ shell: TestShell) -> String? {
+    /// Consumes the pending responses and returns the last one, without its request number.
+    private func lastResponse(_ shell: TestShell) -> String? {
         shell.responses().last.map { String($0.drop { $0 != " " }.dropFirst()) }
     }
 
@@ -53,7 +53,7 @@ struct LeaseTests {
         #expect(shell.member.leaseCounts.renewed == 1)
         shell.send(.leaseGrant, LeaseGrantRequest(ttl: 5))
         shell.runUntilIdle()
-        #expect(last(shell)?.hasSuffix(", 5 s") == true)
+        #expect(lastResponse(shell)?.hasSuffix(", 5 s") == true)
     }
 
     @Test("a lease isn't granted if the database is full")
@@ -63,7 +63,8 @@ struct LeaseTests {
         let shell = try FirstStepsTests.ready(options)
         grant(shell, 7, ttl: 100)
         shell.runUntilIdle()
-        #expect(last(shell) == "rejected: etcdserver: mvcc: database space exceeded" && shell.member.leaseIDs == [])
+        #expect(
+            lastResponse(shell) == "rejected: etcdserver: mvcc: database space exceeded" && shell.member.leaseIDs == [])
     }
 
     @Test("a long list of leases is sorted in several turns")
@@ -78,7 +79,7 @@ struct LeaseTests {
         shell.send(.leaseLeases, LeaseLeasesRequest())
         #expect(shell.responses() == [] && shell.hasWork)
         shell.runUntilIdle()
-        #expect(last(shell) == "leases \(leases.reversed().map { "\($0)" })")
+        #expect(lastResponse(shell) == "leases \(leases.reversed().map { "\($0)" })")
     }
 
     @Test("Member-L1: a lease expires after its TTL, but not before, and each renewal starts it again")
@@ -89,7 +90,7 @@ struct LeaseTests {
         for _ in 0..<3 {
             shell.wait(milliseconds: 4900)
             _ = renew(shell, 7)
-            #expect(last(shell) == "renewed, 5 s")
+            #expect(lastResponse(shell) == "renewed, 5 s")
         }
         shell.wait(milliseconds: 5000)
         shell.runUntilIdle()
@@ -129,7 +130,7 @@ struct LeaseTests {
         shell.runUntilIdle()
         #expect((200...400).contains(shell.member.leaseIDs.count))
         _ = renew(shell, 500)
-        #expect(last(shell) == "renewed, 10 s")
+        #expect(lastResponse(shell) == "renewed, 10 s")
         shell.wait(milliseconds: 800)
         shell.runUntilIdle()
         #expect(shell.member.leaseIDs.count == 1)
@@ -144,14 +145,14 @@ struct LeaseTests {
         shell.diskHangs = true
         shell.wait(milliseconds: 5300)
         shell.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 7))
-        #expect(last(shell) == "0 of 5 s, keys []")
+        #expect(lastResponse(shell) == "0 of 5 s, keys []")
         _ = renew(shell, 7)
         shell.wait(milliseconds: 300)
         #expect(shell.responses() == [] && shell.member.leaseIDs.count == 1)
         shell.diskHangs = false
         shell.runUntilIdle()
         shell.wait(milliseconds: 100)
-        #expect(last(shell) == "renewed, 0 s" && shell.member.leaseIDs.count == 0)
+        #expect(lastResponse(shell) == "renewed, 0 s" && shell.member.leaseIDs.count == 0)
     }
 
     @Test("during the alarm CORRUPT, the leader tries to revoke an expired lease every three seconds")
@@ -183,13 +184,13 @@ struct LeaseTests {
         group.wait(milliseconds: 2000)
         follower.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 7, keys: true))
         group.runUntilIdle()
-        #expect(last(follower) == "57 of 60 s, keys [\"a\"]")
+        #expect(lastResponse(follower) == "57 of 60 s, keys [\"a\"]")
         _ = renew(follower, 7)
         group.runUntilIdle()
-        #expect(last(follower) == "renewed, 60 s")
+        #expect(lastResponse(follower) == "renewed, 60 s")
         _ = renew(follower, 8)
         group.runUntilIdle()
-        #expect(last(follower) == "renewed, 0 s")
+        #expect(lastResponse(follower) == "renewed, 0 s")
 
         group.isolated = [leader.member.id.rawValue]
         _ = renew(follower, 7)
@@ -197,7 +198,7 @@ struct LeaseTests {
         #expect(follower.responses() == [])
         _ = try group.elect()
         group.wait(milliseconds: 500)
-        #expect(last(follower) == "renewed, 60 s")
+        #expect(lastResponse(follower) == "renewed, 60 s")
         // Without a leader, the request fails after the request timeout.
         group.isolated = [1, 2, 3]
         group.wait(milliseconds: 5000)
@@ -205,10 +206,10 @@ struct LeaseTests {
         group.wait(milliseconds: 6900)
         #expect(follower.responses().isEmpty)
         group.wait(milliseconds: 300)
-        #expect(last(follower) == "rejected: etcdserver: no leader")
+        #expect(lastResponse(follower) == "rejected: etcdserver: no leader")
     }
 
-    @Test("a flood of renewals at a follower neither delays nor displaces those of another connection")
+    @Test("a burst of renewals at a follower neither delays nor displaces those of another connection")
     func flood() throws {
         var options = TestShell.options
         options.waitingRequests = 1_000
@@ -289,7 +290,7 @@ struct LeaseTests {
             group.wait(milliseconds: 5000)
             _ = renew(next, 7)
             group.runUntilIdle()
-            #expect(last(next) == "renewed, 10 s")
+            #expect(lastResponse(next) == "renewed, 10 s")
         }
         group.shells[id] = old
         old.now = next.now
@@ -301,10 +302,10 @@ struct LeaseTests {
         group.wait(milliseconds: 5000)
         #expect(!old.isLeader && next.isLeader)
         #expect(next.member.leaseIDs.count == 1 && old.member.leaseIDs.count == 1 && next.member.revision == 2)
-        _ = last(old)
+        _ = lastResponse(old)
         _ = renew(old, 7)
         group.runUntilIdle()
-        #expect(last(old) == "renewed, 10 s")
+        #expect(lastResponse(old) == "renewed, 10 s")
     }
 
     @Test("a leader that was just replaced does not deny a lease that its successor has granted")
@@ -323,7 +324,7 @@ struct LeaseTests {
         #expect(old.isLeader && old.responses() == [])
         group.shells[id] = old
         group.wait(milliseconds: 1000)
-        #expect(last(old) == "renewed, 60 s")
+        #expect(lastResponse(old) == "renewed, 60 s")
     }
 
     @Test("a new leader continues from the last checkpoint, which a renewal deletes")
@@ -337,7 +338,7 @@ struct LeaseTests {
         _ = leader.responses()
         _ = renew(leader, 8)
         group.wait(milliseconds: 200)
-        #expect(last(leader) == "renewed, 3600 s")
+        #expect(lastResponse(leader) == "renewed, 3600 s")
         group.isolated = [leader.member.id.rawValue]
         let next = try group.elect()
         next.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 7))
@@ -363,11 +364,11 @@ struct LeaseTests {
         #expect(leader.responses() == [])
         group.holding = nil
         group.wait(milliseconds: 1000)
-        #expect(last(leader) == "renewed, 3600 s")
+        #expect(lastResponse(leader) == "renewed, 3600 s")
         group.isolated = [leader.member.id.rawValue]
         let next = try group.elect()
         next.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 7))
         group.runUntilIdle()
-        #expect(last(next) == "3600 of 3600 s, keys []")
+        #expect(lastResponse(next) == "3600 of 3600 s, keys []")
     }
 }

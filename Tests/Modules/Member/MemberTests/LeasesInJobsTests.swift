@@ -91,7 +91,7 @@ struct LeasesInJobsTests {
         #expect(follower.member.leaseIDs == [1])
     }
 
-    @Test("questions that the leader cannot answer do not keep a follower from forwarding renewals")
+    @Test("TimeToLive requests that the leader cannot answer do not keep a follower from forwarding renewals")
     func manyQuestions() {
         for _ in 0..<100 { follower.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 1)) }
         follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))

@@ -121,12 +121,12 @@ struct LimitTests {
         shell.turn()
         shell.syncLog()
         // `syncLog` runs two turns.
-        var shares: [Int] = [shell.responses().count]
+        var responsesPerTurn: [Int] = [shell.responses().count]
         while shell.member.hasWork {
             shell.turn()
-            shares.append(shell.responses().count)
+            responsesPerTurn.append(shell.responses().count)
         }
-        #expect(shares.allSatisfy { $0 <= 20 } && shares.reduce(0, +) == 35)
+        #expect(responsesPerTurn.allSatisfy { $0 <= 20 } && responsesPerTurn.reduce(0, +) == 35)
     }
 
     @Test("the first slices of many ranges that arrive together do not add up to a long turn")
@@ -243,8 +243,8 @@ struct LimitTests {
         shell.runUntilIdle()
         shell.send(.hashKV, HashKVRequest())
         shell.runUntilIdle()
-        let whole = try shell.member.keyspaceHash().hash
-        #expect(shell.responses().last == "#21 hashKV \(whole) compacted -1")
+        let fullHash = try shell.member.keyspaceHash().hash
+        #expect(shell.responses().last == "#21 hashKV \(fullHash) compacted -1")
     }
 
     @Test("the hash of the whole file can be computed while keys are written")

@@ -26,11 +26,12 @@ struct MemberBenchmarkTests {
         var requests: [ByteSlice] = []
         let value = ByteSlice([UInt8](repeating: 0x76, count: 256))
         for number in 0..<min(keys, count) {
-            let key = ByteSlice(utf8: "key-\(1_000_000_000_00 + (number &* 7919) % keys)")
+            // The offset gives all keys the same length, and the prime stride scatters the writes.
+            let key = ByteSlice(utf8: "key-\(100_000_000_000 + (number &* 7919) % keys)")
             requests.append(PutRequest(key: key, value: value).encoded())
         }
         var sent = 0
-        var pending: [UInt64] = []
+        var pageTransactions: [UInt64] = []
         while sent < count {
             for _ in 0..<min(batch, count - sent) {
                 shell.member.request(
@@ -40,27 +41,29 @@ struct MemberBenchmarkTests {
             }
             shell.member.finishTurn(into: &shell.output)
             var ticket = Raft.Ticket.zero
-            digest &+= drain(shell, &ticket, &pending)
+            digest &+= drain(shell, &ticket, &pageTransactions)
             shell.member.logDurable(ticket, into: &shell.output)
             shell.now += 1
             shell.member.advance(toMilliseconds: shell.now, into: &shell.output)
             shell.member.finishTurn(into: &shell.output)
-            digest &+= drain(shell, &ticket, &pending)
-            for transaction in pending { shell.member.pagesDurable(transaction, into: &shell.output) }
-            pending.removeAll(keepingCapacity: true)
+            digest &+= drain(shell, &ticket, &pageTransactions)
+            for transaction in pageTransactions { shell.member.pagesDurable(transaction, into: &shell.output) }
+            pageTransactions.removeAll(keepingCapacity: true)
         }
         return digest
     }
 
-    private func drain(_ shell: TestShell, _ ticket: inout Raft.Ticket, _ pending: inout [UInt64]) -> Int {
+    /// Consumes the member's effects, recording the WAL ticket and page transactions to report as durable. Returns the
+    /// total size of the replies.
+    private func drain(_ shell: TestShell, _ ticket: inout Raft.Ticket, _ pageTransactions: inout [UInt64]) -> Int {
         var digest = 0
-        for order in shell.output.effects {
-            switch order {
+        for effect in shell.output.effects {
+            switch effect {
             case .persist(let write): ticket = max(ticket, write.ticket)
             case .reply(_, _, let count): digest &+= count
             case .pages(let batch):
                 shell.disks.write(batch)
-                pending.append(batch.transaction)
+                pageTransactions.append(batch.transaction)
             default: break
             }
         }
@@ -73,9 +76,10 @@ struct MemberBenchmarkTests {
         let shell = try FirstStepsTests.ready()
         let rounds = Self.isFull ? 200_000 : 500
         var digest = 0
-        let warm = put(shell, count: rounds / 10 + batch, batch: batch, keys: 100_000)
-        let nanoseconds = Self.cpu { digest = put(shell, count: rounds, batch: batch, keys: 100_000) } / rounds
-        #expect(digest > 0 && warm > 0)
+        let warmUpDigest = put(shell, count: rounds / 10 + batch, batch: batch, keys: 100_000)
+        let nanoseconds =
+            Self.cpuNanoseconds { digest = put(shell, count: rounds, batch: batch, keys: 100_000) } / rounds
+        #expect(digest > 0 && warmUpDigest > 0)
         if Self.isFull { print("puts, \(batch) a turn: \(nanoseconds) ns of CPU each; digest \(digest)") }
     }
 
@@ -89,11 +93,11 @@ struct MemberBenchmarkTests {
         let rounds = Self.isFull ? 2_000_000 : 500
         let requests = (0..<keys).map { number in
             RangeRequest(
-                key: ByteSlice(utf8: "key-\(1_000_000_000_00 + number)"), serializable: serializable
+                key: ByteSlice(utf8: "key-\(100_000_000_000 + number)"), serializable: serializable
             ).encoded()
         }
         var digest = 0
-        let nanoseconds = Self.cpu {
+        let nanoseconds = Self.cpuNanoseconds {
             for round in 0..<rounds {
                 shell.member.request(
                     .range, requests[(round &* 7919) % keys].view, as: RequestID(rawValue: 1), into: &shell.output)
@@ -112,7 +116,7 @@ struct MemberBenchmarkTests {
     }
 
     /// The CPU time that `body` takes, in nanoseconds. Unlike elapsed time, it does not depend on other processes.
-    private static func cpu(_ body: () -> Void) -> Int {
+    private static func cpuNanoseconds(_ body: () -> Void) -> Int {
         let start = clock()
         body()
         return Int(clock() - start) * (1_000_000_000 / Int(CLOCKS_PER_SEC))

@@ -70,6 +70,7 @@ struct MemberChangeTests {
             let error = shell.errors[id]
             #expect(error.map { "\($0.code.rawValue) \($0.text)" } ?? "ok" == parts[1], "\(line)")
             #expect(shell.responses().contains { $0.hasPrefix("#\(id.rawValue) ") }, "\(line): no response")
+
             let known = Set(ids.values)
             if let added = leader.member.membership.peers.first(where: { !known.contains($0.id) }) {
                 ids["new"] = added.id

@@ -84,6 +84,7 @@ struct PageBatchTests {
         leader.member.operate(.campaign, into: &leader.output)
         leader.turn()
         leader.syncLog()
+
         var rejection = Message(type: .appResp, to: 1, from: first.member.membership.learners[0], term: 3)
         rejection.index = first.member.lastEntry
         rejection.reject = true

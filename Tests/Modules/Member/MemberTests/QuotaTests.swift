@@ -10,7 +10,8 @@ import Testing
 
 @Suite("Quota")
 struct QuotaTests {
-    private static var small: Member.Options {
+    /// A quota that even an empty database exceeds.
+    private static var tinyQuota: Member.Options {
         var options = TestShell.options
         options.quotaBytes = 1
         return options
@@ -20,15 +21,16 @@ struct QuotaTests {
 
     @Test("a put that does not fit raises the alarm, and puts are rejected until it is cleared")
     func full() throws {
-        let shell = try FirstStepsTests.ready(Self.small)
+        let shell = try FirstStepsTests.ready(Self.tinyQuota)
         let delete = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: "a")))
         let put = RequestOp(request: .requestPut(PutRequest(key: "a")))
         shell.put("a", "1")
         #expect(shell.responses() == [], "the client gets its error when the alarm is active")
         shell.runUntilIdle()
-        let news = shell.responses()
-        #expect(news.first?.hasPrefix("warning: alarm raised: NOSPACE of member 1: its database has reached") == true)
-        #expect(news.last == "#1 \(Self.noSpace)")
+        let responses = shell.responses()
+        #expect(
+            responses.first?.hasPrefix("warning: alarm raised: NOSPACE of member 1: its database has reached") == true)
+        #expect(responses.last == "#1 \(Self.noSpace)")
         shell.put("a", "1")
         #expect(shell.responses() == ["#2 \(Self.noSpace)"])
         shell.send(.txn, TxnRequest(success: [put]))
@@ -58,7 +60,7 @@ struct QuotaTests {
 
     @Test("a transaction that does not fit is rejected before there is an alarm")
     func transaction() throws {
-        let shell = try FirstStepsTests.ready(Self.small)
+        let shell = try FirstStepsTests.ready(Self.tinyQuota)
         let id = shell.send(.txn, TxnRequest(success: [RequestOp(request: .requestPut(PutRequest(key: "a")))]))
         shell.runUntilIdle()
         #expect(shell.errors[id] == .noSpace)
@@ -80,7 +82,7 @@ struct QuotaTests {
     @Test("a member whose own database is full raises the alarm after it has applied a put of another member")
     func follower() throws {
         let group = try Group(3)
-        group.shells[2] = try TestShell(MemoryDisks(initialMembers: 3), id: 2, options: Self.small)
+        group.shells[2] = try TestShell(MemoryDisks(initialMembers: 3), id: 2, options: Self.tinyQuota)
         _ = try group.elect()
         group.wait(milliseconds: 500)
         _ = group[1].responses()
@@ -125,7 +127,7 @@ struct QuotaTests {
     @Test("a full member adds no alarm of its own if another one already stops all puts")
     func secondAlarm() throws {
         let group = try Group(3)
-        group.shells[2] = try TestShell(MemoryDisks(initialMembers: 3), id: 2, options: Self.small)
+        group.shells[2] = try TestShell(MemoryDisks(initialMembers: 3), id: 2, options: Self.tinyQuota)
         _ = try group.elect()
         group[1].put("a", "1")
         group[1].send(.alarm, AlarmRequest(action: .activate, memberID: 1, alarm: .nospace))

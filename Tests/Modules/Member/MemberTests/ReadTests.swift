@@ -50,6 +50,7 @@ struct ReadTests {
         let (group, leader, _) = try Self.three()
         for _ in 0..<5_000 { leader.get("a") }
         leader.turn()
+
         if fails {
             leader.member.advance(toMilliseconds: leader.now + 60_000, into: &leader.output)
         } else {
@@ -62,12 +63,14 @@ struct ReadTests {
                 }
             }
         }
-        var shares: [Int] = []
+        var responsesPerTurn: [Int] = []
         repeat {
             leader.turn()
-            shares.append(leader.responses().count)
+            responsesPerTurn.append(leader.responses().count)
         } while leader.member.hasWork
-        #expect(shares.allSatisfy { $0 <= 2_500 } && shares.reduce(0, +) == 5_000, "\(shares)")
+        #expect(
+            responsesPerTurn.allSatisfy { $0 <= 2_500 } && responsesPerTurn.reduce(0, +) == 5_000, "\(responsesPerTurn)"
+        )
     }
 
     @Test("a linearizable read on a follower waits until earlier writes are applied there")
@@ -215,9 +218,9 @@ struct ReadTests {
     @Test("a cancelled read gets no response")
     func cancelled() throws {
         let (group, _, follower) = try Self.three()
-        let gone = follower.get("a")
+        let canceled = follower.get("a")
         follower.get("b")
-        follower.member.cancel(gone)
+        follower.member.cancel(canceled)
         group.runUntilIdle()
         #expect(follower.responses() == ["#2 [] at 1"])
     }
@@ -226,9 +229,9 @@ struct ReadTests {
     func others() throws {
         let (group, _, follower) = try Self.three()
         let get = RequestOp(request: .requestRange(RangeRequest(key: "a")))
-        let quick = RequestOp(request: .requestRange(RangeRequest(key: "a", serializable: true)))
-        follower.send(.txn, TxnRequest(success: [get], failure: [quick]))
-        follower.send(.txn, TxnRequest(success: [quick], failure: [quick]))
+        let serializableGet = RequestOp(request: .requestRange(RangeRequest(key: "a", serializable: true)))
+        follower.send(.txn, TxnRequest(success: [get], failure: [serializableGet]))
+        follower.send(.txn, TxnRequest(success: [serializableGet], failure: [serializableGet]))
         follower.send(.memberList, MemberListRequest(linearizable: true))
         follower.send(.memberList, MemberListRequest())
         let atOnce = follower.responses()
@@ -308,12 +311,12 @@ struct DeadlineTests {
         group.isolated = [1, 2, 3]
         group.wait(milliseconds: 3000)
         #expect(leader.member.leader == .none)
-        var gone: Set<UInt64> = []
+        var canceled: Set<UInt64> = []
         for number in 0..<5000 {
             let id = leader.put("k\(number)", "v")
             if number % 3 == 0 {
                 leader.member.cancel(id)
-                gone.insert(id.rawValue)
+                canceled.insert(id.rawValue)
             }
         }
         leader.wait(milliseconds: 6900)
@@ -323,7 +326,7 @@ struct DeadlineTests {
             leader.member.advance(toMilliseconds: leader.now, into: &leader.output)
             leader.turn()
         }
-        let remaining = (1...5000 as ClosedRange<UInt64>).filter { !gone.contains($0) }
+        let remaining = (1...5000 as ClosedRange<UInt64>).filter { !canceled.contains($0) }
         #expect(leader.responses() == remaining.map { "#\($0) rejected: context deadline exceeded" })
         group.isolated = []
         _ = try group.elect()

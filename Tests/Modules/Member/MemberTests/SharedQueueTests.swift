@@ -9,7 +9,7 @@ import StateMachine
 import Testing
 
 @Suite struct SharedQueueTests {
-    private let modest = ClientConnection(number: 1, hasFewRequests: true)
+    private let lightClient = ClientConnection(number: 1, hasFewRequests: true)
 
     /// Sends requests until one is rejected. Then the same request must be accepted from a client that holds little.
     private func fill(_ shell: TestShell, with send: (ClientConnection) -> RequestID) {
@@ -18,7 +18,7 @@ import Testing
             shell.execute()
         }
         let greedy = send(ClientConnection())
-        let other = send(modest)
+        let other = send(lightClient)
         shell.execute()
         #expect(shell.errors[greedy] == .tooManyRequests && shell.errors[other] == nil)
     }

@@ -39,7 +39,7 @@ struct SlowDiskTests {
         #expect(responses.count == 2 && responses.contains("#401 400 keys at 401"), "\(responses)")
     }
 
-    @Test("so do entries and a compaction")
+    @Test("applying entries and compacting touch a few keys in each turn")
     func writes() {
         for number in 1_000..<1_400 { shell.put("k\(number)", "w") }
         shell.send(.compact, CompactionRequest(revision: 801))

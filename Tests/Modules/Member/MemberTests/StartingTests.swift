@@ -42,9 +42,9 @@ struct StartingTests {
             (.downgradeVersionTest(DowngradeVersionTestRequest()), "unrecognized")
         ]
         for (command, what) in rows {
-            let collected = rejection(disks(endingIn: command))
+            let message = rejection(disks(endingIn: command))
             #expect(
-                collected?.hasPrefix("the command \(what) in entry 2 of the log is not supported by this server yet")
+                message?.hasPrefix("the command \(what) in entry 2 of the log is not supported by this server yet")
                     == true)
         }
         #expect(rejection(disks(endingIn: .put(PutRequest(key: "a", value: "b")))) == nil)
@@ -61,20 +61,20 @@ struct StartingTests {
     }
 
     @Test(
-        "a database that contains a damaged lease, alarm, user or role",
+        "a database that contains a corrupt lease, alarm, user or role",
         arguments: [
             (BackendBucket.lease, "the bucket \"lease\" of the database contains something else"),
             (.alarm, "the bucket \"alarm\" of the database contains something else"),
             (.authUsers, "the users and roles in the database cannot be decoded"),
             (.authRoles, "the users and roles in the database cannot be decoded"),
         ])
-    func buckets(bucket: BackendBucket, collected: String) throws {
+    func buckets(bucket: BackendBucket, expectedError: String) throws {
         let disks = MemoryDisks(initialMembers: 1)
         try disks.change { backend in
             let key: ByteSlice = "12345678"
             try backend.put(key.view, key.view, in: bucket)
         }
-        #expect(rejection(disks)?.hasPrefix(collected) == true)
+        #expect(rejection(disks)?.hasPrefix(expectedError) == true)
     }
 
     @Test("an expensive entry that the database does not contain yet is applied in a job")
@@ -112,8 +112,8 @@ struct StartingTests {
         behind.snapshot.metadata.term = 1
         behind.hardState.commit = 5
         behind.snapshot.data = Membership(clusterID: TestShell.cluster, ownID: 1).snapshotData
-        let collected = rejection(behind)
-        #expect(collected?.contains("the database contains entries up to 0 only") == true, "\(collected ?? "nothing")")
+        let message = rejection(behind)
+        #expect(message?.contains("the database contains entries up to 0 only") == true, "\(message ?? "nothing")")
     }
 
     @Test("a member can only start below its database's cluster version if that came from a supported backup")

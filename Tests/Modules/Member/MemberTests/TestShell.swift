@@ -131,24 +131,25 @@ final class TestShell {
 
     // MARK: Turns
 
-    func execute() { shell.execute(note) }
+    /// Carries out and records the member's pending effects.
+    func execute() { shell.execute(record) }
 
-    private func note(_ effect: Member.Output.Effect) {
+    private func record(_ effect: Member.Output.Effect) {
         counts[TestShell.kind(of: effect), default: 0] += 1
         switch effect {
         case .send(let message, _): outbox.append(message)
         case .reply(let id, let from, let count):
             let response = output.bytes.view[from..<from + count]
             if methods[id.rawValue]?.isForLeases == true { leaseResponses[id] = ByteSlice(copying: response) }
-            collected.append(words(id, response))
+            collected.append(describe(id, response))
         case .streamMessage(let id, let from, let count):
             parts.append((id, ByteSlice(copying: output.bytes.view[from..<from + count])))
         case .measured(let id, _, _): receive(ByteView(), of: id)
         case .piece(let id, let from, let count, let isLast):
             receive(output.bytes.view[from..<from + count], of: id)
             guard isLast else { break }
-            let whole = ByteSlice(pieces.removeValue(forKey: id) ?? [])
-            withExtendedLifetime(whole) { collected.append(words(id, whole.view)) }
+            let response = ByteSlice(pieces.removeValue(forKey: id) ?? [])
+            withExtendedLifetime(response) { collected.append(describe(id, response.view)) }
         case .reject(let id, let error):
             errors[id] = error
             collected.append("#\(id.rawValue) rejected: \(error.text)")
@@ -158,7 +159,7 @@ final class TestShell {
         case .malformedWatch(let stream, let error):
             collected.append("watch \(stream.rawValue) malformed: \(error)")
         case .rejectWatch(let stream, let error): collected.append("watch \(stream.rawValue) rejected: \(error.text)")
-        case .watch(let stream, let message): collected.append(words(stream, message.takeWhole()))
+        case .watch(let stream, let message): collected.append(describe(stream, message.takeWhole()))
         case .releaseLog(let index): collected.append("release log up to \(index)")
         case .pinned(let id, let version): pinned.append((id, version))
         case .sendSnapshot(let offer): offers.append(offer)
@@ -320,96 +321,98 @@ final class TestShell {
 
     // MARK: Words
 
-    private func words(_ id: RequestID, _ bytes: ByteView) -> String {
-        let head = "#\(id.rawValue) "
+    /// Summarizes a response. For example, "#3 put at 5" answers request 3 at revision 5.
+    private func describe(_ id: RequestID, _ bytes: ByteView) -> String {
+        let label = "#\(id.rawValue) "
         do {
             switch methods[id.rawValue] {
             case .put:
                 let put = try PutResponse(decoding: bytes)
-                return head + "put at \(put.header?.revision ?? 0)"
+                return label + "put at \(put.header?.revision ?? 0)"
             case .rangeStream:
                 let part = try RangeStreamResponse(decoding: bytes).rangeResponse
-                return head + "last \(words(part ?? RangeResponse())) of \(part?.count ?? -1)"
+                return label + "last \(describe(part ?? RangeResponse())) of \(part?.count ?? -1)"
             case .range:
                 let range = try RangeResponse(decoding: bytes)
-                return head + words(range)
+                return label + describe(range)
             case .deleteRange:
                 let delete = try DeleteRangeResponse(decoding: bytes)
-                return head + "deleted \(delete.deleted) at \(delete.header?.revision ?? 0)"
+                return label + "deleted \(delete.deleted) at \(delete.header?.revision ?? 0)"
             case .txn:
                 let txn = try TxnResponse(decoding: bytes)
-                return head
+                return label
                     + "txn \(txn.succeeded ? "yes" : "no"), \(txn.responses.count) at \(txn.header?.revision ?? 0)"
             case .compact:
                 let compact = try CompactionResponse(decoding: bytes)
-                return head + "compacted, at \(compact.header?.revision ?? 0)"
+                return label + "compacted, at \(compact.header?.revision ?? 0)"
             case .memberList, .memberRemove, .memberUpdate, .memberPromote:
-                return head + words(try MemberListResponse(decoding: bytes).members)
+                return label + describe(try MemberListResponse(decoding: bytes).members)
             case .memberAdd:
                 let added = try MemberAddResponse(decoding: bytes)
-                return head + "added \(added.member?.peerURLs ?? []), " + words(added.members)
-            case .moveLeader: return head + (bytes.isEmpty ? "moved" : "an unexpected message")
-            case .defragment: return head + (bytes.isEmpty ? "done" : "an unexpected message")
+                return label + "added \(added.member?.peerURLs ?? []), " + describe(added.members)
+            case .moveLeader: return label + (bytes.isEmpty ? "moved" : "an unexpected message")
+            case .defragment: return label + (bytes.isEmpty ? "done" : "an unexpected message")
             case .downgrade:
-                return head + "a downgrade of \(try DowngradeResponse(decoding: bytes).version) is possible"
+                return label + "a downgrade of \(try DowngradeResponse(decoding: bytes).version) is possible"
             case .status:
                 let status = try StatusResponse(decoding: bytes)
-                return head
+                return label
                     + "status leader=\(status.leader) index=\(status.raftIndex) applied=\(status.raftAppliedIndex) "
                     + "errors=\(status.errors)"
-            case .hash: return head + "hash \(try HashResponse(decoding: bytes).hash != 0)"
+            case .hash: return label + "hash \(try HashResponse(decoding: bytes).hash != 0)"
             case .hashKV:
                 let hash = try HashKVResponse(decoding: bytes)
-                return head + "hashKV \(hash.hash) compacted \(hash.compactRevision)"
+                return label + "hashKV \(hash.hash) compacted \(hash.compactRevision)"
             case .command(.authenticate):
-                return head + "token \(try AuthenticateResponse(decoding: bytes).token)"
-            case .command(.authUserList): return head + "names \(try AuthUserListResponse(decoding: bytes).users)"
-            case .snapshot: return head + "an unexpected response"
-            case .command: return head + "\(bytes.count) bytes"
+                return label + "token \(try AuthenticateResponse(decoding: bytes).token)"
+            case .command(.authUserList): return label + "names \(try AuthUserListResponse(decoding: bytes).users)"
+            case .snapshot: return label + "an unexpected response"
+            case .command: return label + "\(bytes.count) bytes"
             case .alarm:
                 let alarms = try AlarmResponse(decoding: bytes).alarms
-                return head + "alarms [\(alarms.map { "\($0.alarm) \($0.memberID)" }.joined(separator: ", "))]"
+                return label + "alarms [\(alarms.map { "\($0.alarm) \($0.memberID)" }.joined(separator: ", "))]"
             case .leaseGrant:
                 let lease = try LeaseGrantResponse(decoding: bytes)
-                return head + "lease \(lease.id), \(lease.ttl) s"
+                return label + "lease \(lease.id), \(lease.ttl) s"
             case .leaseRevoke:
                 let revocation = try LeaseRevokeResponse(decoding: bytes)
-                return head + "revoked at \(revocation.header?.revision ?? 0)"
-            case .leaseKeepAlive: return head + "renewed, \(try LeaseKeepAliveResponse(decoding: bytes).ttl) s"
+                return label + "revoked at \(revocation.header?.revision ?? 0)"
+            case .leaseKeepAlive: return label + "renewed, \(try LeaseKeepAliveResponse(decoding: bytes).ttl) s"
             case .leaseTimeToLive:
                 let lease = try LeaseTimeToLiveResponse(decoding: bytes)
-                return head + "\(lease.ttl) of \(lease.grantedTTL) s, keys \(lease.keys.map(\.view.lossyText))"
+                return label + "\(lease.ttl) of \(lease.grantedTTL) s, keys \(lease.keys.map(\.view.lossyText))"
             case .leaseLeases:
-                return head + "leases \(try LeaseLeasesResponse(decoding: bytes).leases.map { "\($0.id)" })"
-            case nil: return head + "answered, and was never asked"
+                return label + "leases \(try LeaseLeasesResponse(decoding: bytes).leases.map { "\($0.id)" })"
+            case nil: return label + "answered, and was never asked"
             }
         } catch {
-            return head + "cannot be decoded: \(error)"
+            return label + "cannot be decoded: \(error)"
         }
     }
 
     /// Members are shown by name. A `?` is a member that has not started, and a `~` a learner.
-    private func words(_ members: [ClusterMember]) -> String {
+    private func describe(_ members: [ClusterMember]) -> String {
         "members "
             + members.map { ($0.isLearner ? "~" : "") + ($0.name.isEmpty ? "?" : $0.name) }.joined(separator: " ")
     }
 
-    private func words(_ range: RangeResponse) -> String {
+    private func describe(_ range: RangeResponse) -> String {
         if range.kvs.count > 8 { return "\(range.kvs.count) keys at \(range.header?.revision ?? 0)" }
         let kvs = range.kvs.map { "\($0.key.lossyText)=\($0.value.lossyText)" }.joined(separator: " ")
         return "[\(kvs)] at \(range.header?.revision ?? 0)"
     }
 
-    private func words(_ stream: WatchStreamID, _ bytes: ByteSlice) -> String {
+    /// For example, "watch 1/0 put a@2" is an event at revision 2 for watcher 0 of stream 1.
+    private func describe(_ stream: WatchStreamID, _ bytes: ByteSlice) -> String {
         guard let response = try? WatchResponse(decoding: bytes) else { return "watch cannot be decoded" }
-        var words = "watch \(stream.rawValue)/\(response.watchID)"
-        if response.created { words += " created" }
-        if response.canceled { words += " canceled" }
+        var text = "watch \(stream.rawValue)/\(response.watchID)"
+        if response.created { text += " created" }
+        if response.canceled { text += " canceled" }
         for event in response.events {
             let kv = event.kv ?? KeyValue()
-            words += " \(event.type == .put ? "put" : "delete") \(kv.key.lossyText)@\(kv.modRevision)"
+            text += " \(event.type == .put ? "put" : "delete") \(kv.key.lossyText)@\(kv.modRevision)"
         }
-        return words
+        return text
     }
 }
 
@@ -453,6 +456,7 @@ final class Group {
                 let messages = shell.outbox
                 shell.outbox = []
                 for message in messages { isBusy = deliver(message, from: id) || isBusy }
+
                 if shell.wantsVersions, answersVersionRequests {
                     isBusy = true
                     reportVersions(to: shell)
@@ -481,11 +485,12 @@ final class Group {
     private func forward(_ request: RequestID, _ learner: MemberID, from shell: TestShell) {
         let leader = shell.member.leader.rawValue
         var response = (status: 0, text: "")
-        if let there = shells[leader], !isolated.contains(leader), !isolated.contains(shell.member.id.rawValue) {
-            let id = there.send(.memberPromote, MemberPromoteRequest(id: learner))
+        if let leaderShell = shells[leader], !isolated.contains(leader), !isolated.contains(shell.member.id.rawValue) {
+            let id = leaderShell.send(.memberPromote, MemberPromoteRequest(id: learner))
             runUntilIdle()
-            response = there.errors[id]?.promotionResponse ?? (200, there.member.membership.peersJSON.lossyText)
-            there.collected.removeAll { $0.hasPrefix("#\(id.rawValue) ") }
+            response =
+                leaderShell.errors[id]?.promotionResponse ?? (200, leaderShell.member.membership.peersJSON.lossyText)
+            leaderShell.collected.removeAll { $0.hasPrefix("#\(id.rawValue) ") }
         }
         let body = ByteSlice(utf8: response.text)
         shell.member.promotionForwarded(request, status: response.status, body: body.view, into: &shell.output)
@@ -494,22 +499,23 @@ final class Group {
     /// Forwards a request about a lease to the leader, and returns the HTTP response.
     private func forwardLease(_ isRenewal: Bool, _ body: ByteSlice, from shell: TestShell) -> (Int, ByteSlice) {
         let leader = shell.member.leader.rawValue
-        guard let there = shells[leader], there.isLeader, !isolated.contains(leader),
+        guard let leaderShell = shells[leader], leaderShell.isLeader, !isolated.contains(leader),
             !isolated.contains(shell.member.id.rawValue)
         else { return (0, ByteSlice()) }
         if isRenewal {
             guard let request = try? LeaseKeepAliveRequest(decoding: body) else { return (400, ByteSlice()) }
-            let id = there.send(.leaseKeepAlive, request, from: .server)
+            let id = leaderShell.send(.leaseKeepAlive, request, from: .server)
             runUntilIdle()
-            guard let response = there.leaseResponses[id] else { return (0, ByteSlice()) }
+            guard let response = leaderShell.leaseResponses[id] else { return (0, ByteSlice()) }
             return ((try? LeaseKeepAliveResponse(decoding: response))?.ttl == 0 ? 404 : 200, response)
         }
         guard let request = try? LeaseInternalRequest(decoding: body).leaseTimeToLiveRequest else {
             return (400, ByteSlice())
         }
-        let id = there.send(.leaseTimeToLive, request, from: .server)
+        let id = leaderShell.send(.leaseTimeToLive, request, from: .server)
         runUntilIdle()
-        guard let bytes = there.leaseResponses[id], let response = try? LeaseTimeToLiveResponse(decoding: bytes) else {
+        guard let bytes = leaderShell.leaseResponses[id], let response = try? LeaseTimeToLiveResponse(decoding: bytes)
+        else {
             return (0, ByteSlice())
         }
         return (response.ttl < 0 ? 404 : 200, LeaseInternalResponse(leaseTimeToLiveResponse: response).encoded())
@@ -528,11 +534,11 @@ final class Group {
     /// Tells a member the versions of the others, as far as it can reach them.
     private func reportVersions(to shell: TestShell) {
         shell.wantsVersions = false
-        var found: [MemberID: String] = [:]
+        var reported: [MemberID: String] = [:]
         for id in shells.keys where !isolated.contains(id) && !isolated.contains(shell.member.id.rawValue) {
-            found[MemberID(rawValue: id)] = versions[id] ?? "3.5.33"
+            reported[MemberID(rawValue: id)] = versions[id] ?? "3.5.33"
         }
-        shell.member.versionsReported(found, into: &shell.output)
+        shell.member.versionsReported(reported, into: &shell.output)
     }
 
     /// Passes the hashes of the other members to the leader, as the server does over HTTP.
@@ -588,7 +594,7 @@ final class Group {
             wait(milliseconds: 100)
             for offer in leader.offers {
                 snapshots += 1
-                carry(offer, from: leader, to: follower)
+                transferSnapshot(offer, from: leader, to: follower)
             }
             leader.offers = []
             runUntilIdle()
@@ -597,7 +603,7 @@ final class Group {
     }
 
     /// Copies the leader's database to the follower, which adopts it once the snapshot is in its log.
-    private func carry(_ offer: Member.Output.Offer, from leader: TestShell, to follower: TestShell) {
+    private func transferSnapshot(_ offer: Member.Output.Offer, from leader: TestShell, to follower: TestShell) {
         let database = leader.shell.database(for: offer)
         follower.member.received(offer.message, into: &follower.output)
         follower.runUntilIdle()

@@ -13,9 +13,9 @@ import Trace
 
 @Suite("Trace events of a member")
 struct TracingTests {
-    /// Starts a member with a trace. The function returns the events since its last call, as names with those of their
-    /// causes.
-    private func reporting() throws -> (TestShell, () -> [String]) {
+    /// Starts a member with a trace. The returned closure lists the events since its last call, each in the form "name
+    /// <- causes".
+    private func tracedMember() throws -> (TestShell, () -> [String]) {
         let memory = MemoryTraceSink()
         let origin = TraceOrigin(member: 1, epoch: BootEpoch(rawValue: 1))
         let shell = try TestShell(
@@ -24,7 +24,7 @@ struct TracingTests {
         _ = shell.responses()
         var names: [EventSequence: String] = [:]
         var seen = 0
-        let responses = { () -> [String] in
+        let newEvents = { () -> [String] in
             let records = memory.records
             let lines = records[seen...].map { record in
                 let name = "\(type(of: record.event.payload).kind.name)"
@@ -35,16 +35,16 @@ struct TracingTests {
             seen = records.count
             return lines
         }
-        _ = responses()
-        return (shell, responses)
+        _ = newEvents()
+        return (shell, newEvents)
     }
 
     @Test("each step of a write is an event, caused by the step before")
     func write() throws {
-        let (shell, responses) = try reporting()
+        let (shell, newEvents) = try tracedMember()
         shell.put("a", "1")
         shell.runUntilIdle()
-        let lines = responses()
+        let lines = newEvents()
         for expected in [
             "request-received", "request-proposed <- request-received", "log-synced",
             "write-durable <- log-synced",
@@ -65,15 +65,15 @@ struct TracingTests {
 
     @Test("events for page batches, rejected requests, cancelled requests and the end")
     func others() throws {
-        let (shell, responses) = try reporting()
+        let (shell, newEvents) = try tracedMember()
         shell.put("", "1")
-        let gone = shell.put("a", "1")
-        shell.member.cancel(gone)
+        let canceled = shell.put("a", "1")
+        shell.member.cancel(canceled)
         shell.wait(milliseconds: 300)
         shell.syncLog()
         shell.wait(milliseconds: 300)
         shell.syncPages()
-        let lines = responses()
+        let lines = newEvents()
         #expect(lines.contains("request-rejected <- request-received"))
         #expect(lines.contains("request-cancelled <- request-received"))
         #expect(lines.contains { $0.hasPrefix("pages-issued") })
@@ -82,7 +82,7 @@ struct TracingTests {
         shell.member.stop()
         shell.turn()
         shell.syncPages()
-        let last = try #require(responses().last)
+        let last = try #require(newEvents().last)
         #expect(last.hasPrefix("member-stopped"))
     }
 

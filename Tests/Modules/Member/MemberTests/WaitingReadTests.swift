@@ -161,19 +161,20 @@ struct WaitingReadTests {
         group.runUntilIdle()
         leader.send(.put, PutRequest(key: "b", lease: 1), from: .server)
         group.runUntilIdle()
+
         let request = LeaseTimeToLiveRequest(id: 1, keys: true)
-        let there = leader.send(.leaseTimeToLive, request, from: .server)
-        let here = follower.send(.leaseTimeToLive, request, from: alice)
+        let leaderRequest = leader.send(.leaseTimeToLive, request, from: .server)
+        let followerRequest = follower.send(.leaseTimeToLive, request, from: alice)
         follower.execute()
         follower.leaseForwards = []
         group.runUntilIdle()
-        let lease = try LeaseTimeToLiveResponse(decoding: try #require(leader.leaseResponses[there]))
+        let lease = try LeaseTimeToLiveResponse(decoding: try #require(leader.leaseResponses[leaderRequest]))
         try #require(lease.keys == ["b"])
         let body = LeaseInternalResponse(leaseTimeToLiveResponse: lease).encoded()
-        follower.member.receivedLeaseResponse(here, status: 200, body: body, into: &follower.output)
+        follower.member.receivedLeaseResponse(followerRequest, status: 200, body: body, into: &follower.output)
         group.isolated = []
         group.wait(milliseconds: 500)
-        #expect(follower.errors[here] == .invalidAuthToken)
+        #expect(follower.errors[followerRequest] == .invalidAuthToken)
     }
 
     @Test("the keys of a lease, at a follower that doesn't know yet that auth is enabled")
