@@ -25,6 +25,7 @@ private struct InstantCluster {
     private var output = Raft.Output()
     /// The messages that are being delivered.
     private var inbox = Raft.Output()
+    /// The sum of the first and last index of every applied batch.
     var digest: UInt64 = 0
     var messages = 0
 
@@ -52,13 +53,14 @@ private struct InstantCluster {
         deliver()
     }
 
-    /// Executes the effects of a member since `start`, except messages.
+    /// Executes a member's effects from position `start` on, except messages. Doing so can append more effects.
     private mutating func execute(_ memberIndex: Int, from start: Int) {
+        // The latest write that still needs an fsync, or zero.
         var ticket = Raft.Ticket.zero
         var position = start
         while position < output.effects.count || ticket > .zero {
             if position == output.effects.count {
-                // One sync covers all writes.
+                // All effects so far are handled, so one fsync covers all their writes.
                 members[memberIndex].step(.durable(ticket), into: &output)
                 ticket = .zero
                 continue
@@ -74,6 +76,7 @@ private struct InstantCluster {
         }
     }
 
+    /// Delivers messages in rounds until no member has anything left to send.
     private mutating func deliver() {
         while !output.effects.isEmpty {
             swap(&inbox, &output)
@@ -96,6 +99,7 @@ private struct InstantCluster {
 
 @Suite("Raft benchmarks", .serialized)
 struct BenchmarkTests {
+    /// `limit` is the CPU time allowed per entry, in microseconds. Only a full benchmark run enforces it.
     @Test("bench: propose to commit through three members", arguments: [(batch: 1, limit: 1.5), (64, 0.4)])
     func proposeToCommit(batch: Int, limit: Double) throws {
         let entries = Settings.isBenchmark ? 2_000_000 : 6_400

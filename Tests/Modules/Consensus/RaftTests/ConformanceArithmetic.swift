@@ -24,6 +24,8 @@ enum QuorumConformance {
         }
     }
 
+    /// Parses the incoming (cfg) and outgoing (cfgj) voters. Also returns them in order of first appearance, which is
+    /// the order in which a script lists their indexes or votes.
     private static func voters(_ step: ScriptStep) -> (Raft.JointMajority, [MemberID], isJoint: Bool) {
         func members(_ key: String) -> [MemberID] {
             (step.list(key) ?? []).compactMap { UInt64($0) }.map { MemberID(rawValue: $0) }
@@ -34,6 +36,7 @@ enum QuorumConformance {
         return (joint, order, step.value("cfgj") != nil)
     }
 
+    /// Checks the commit index that follows from each voter's acknowledged index.
     private static func committed(_ step: ScriptStep) throws {
         let (joint, order, _) = voters(step)
         var acknowledged: [MemberID: LogIndex] = [:]
@@ -42,6 +45,7 @@ enum QuorumConformance {
         }
         let result = joint.committed { acknowledged[$0] ?? .zero }
 
+        // Swapping the two halves of a joint configuration must not change the result.
         var swapped = joint
         swapped.incoming = joint.outgoing
         swapped.outgoing = joint.incoming
@@ -49,6 +53,7 @@ enum QuorumConformance {
             throw Difference(description: "the halves of a joint quorum are not treated alike")
         }
 
+        // The last line has the expected commit index, which is infinite if there are no voters.
         guard let last = step.expected.last else { throw Difference(description: "nothing is expected") }
         let expectedIndex = last.hasSuffix("∞") ? UInt64.max : UInt64(last.trimmingPrefix { !$0.isNumber })
         guard expectedIndex == result.rawValue else {
@@ -67,6 +72,7 @@ enum QuorumConformance {
         }
     }
 
+    /// Checks an election's result. Each vote is "y", "n", or "_" if it hasn't arrived.
     private static func vote(_ step: ScriptStep) throws {
         let (joint, order, _) = voters(step)
         var replies: [MemberID: Bool] = [:]
@@ -83,6 +89,7 @@ enum QuorumConformance {
 struct ChangeConformance {
     private var tracker = try! Raft.ProgressTracker(
         ConfState(), next: 1, emptyInflights: Raft.Inflights(maxMessages: 10))
+    /// Stands in for the log's last index, and grows by one with each command.
     private var last = LogIndex.zero
 
     mutating func run(_ step: ScriptStep) throws {

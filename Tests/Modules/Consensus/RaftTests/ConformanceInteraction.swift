@@ -7,7 +7,7 @@
 //     effects of several steps    Ready
 //     persist, persist, ...  ->   HardState, Entries, Snapshot     (merged: later entries replace earlier ones)
 //     send, send, ...        ->   Messages
-//     promise, ...           ->   Messages after those of `send`; with asynchronous writes, the "Responses" of the
+//     sendDeferred, ...      ->   Messages after those of `send`; with asynchronous writes, the "Responses" of the
 //                                 append thread
 //     apply                  ->   CommittedEntries
 //
@@ -25,6 +25,7 @@ import Trace
 
 /// A cluster that executes the commands of the scripts.
 final class ScriptedCluster {
+    /// A message between members, or a completion report from a member's own append or apply thread.
     private enum InFlightItem {
         case message(Message)
         case durable(MemberID, Raft.Ticket)
@@ -50,6 +51,8 @@ final class ScriptedCluster {
         var messagesAfterAppend: [Message] = []
         var applies: [(from: LogIndex, through: LogIndex)] = []
 
+        /// Folds a write into the pending one. A snapshot replaces all entries, and new entries replace the suffix they
+        /// overlap.
         mutating func merge(_ write: Raft.Write) {
             ticket = write.ticket
             hardState = write.hardState ?? hardState
@@ -67,6 +70,7 @@ final class ScriptedCluster {
         }
     }
 
+    /// A write queued for the append thread, and the transcript lines that describe it.
     private struct AppendWork {
         var header: [String]
         var pending: PendingEffects
@@ -75,7 +79,9 @@ final class ScriptedCluster {
     private final class Node {
         var raft: Raft
         var pending = PendingEffects()
+        /// Whether the script drives this node's storage through separate append and apply threads.
         var isAsync: Bool
+        /// The stored entries, which start right after `diskBase`.
         var disk: [Entry] = []
         var diskBase: LogIndex
         /// The state as of the last Ready. A Ready only reports what has changed since.
@@ -110,6 +116,7 @@ final class ScriptedCluster {
     /// Executes a command. Returns its output in the short form of OutputNormalizer.swift.
     func run(_ step: ScriptStep) throws -> [String] {
         transcript = []
+        // A log-level argument applies to this command only, unlike the log-level command.
         let wasSilent = isSilent
         if let level = step.value("log-level") { isSilent = level == "none" }
         try execute(step)
@@ -179,6 +186,7 @@ final class ScriptedCluster {
         options.validatesChanges = step.value("disable-conf-change-validation") != "true"
         options.stepsDownOnRemoval = step.value("step-down-on-removal") == "true"
         for _ in 0..<(step.numbers.first ?? 1) {
+            // Every node starts from a snapshot at the script's index.
             let id = MemberID(rawValue: UInt64(nodes.count + 1))
             var stored = Raft.PersistentState()
             stored.confState.voters = members("voters")
@@ -192,6 +200,7 @@ final class ScriptedCluster {
             let node = Node(raft, isAsync: step.value("async-storage-writes") == "true")
             node.reportedHardState = stored.hardState
 
+            // Our trace events take the place of the library's log messages.
             let subscriber = TraceSubscriber { [unowned self] record in
                 if let line = OutputNormalizer.event(record.event, at: id) { transcript.append(line) }
             }
@@ -199,6 +208,7 @@ final class ScriptedCluster {
             node.raft.trace = Tracer(to: TraceRecorder(origin, sink: subscriber))
             nodes.append(node)
 
+            // Print what the library logs when it creates a node.
             let log = raft.log
             let peers = raft.configuration.voters.all.map(\.description).joined(separator: ",")
             transcript.append("config \(id) \(raft.configuration)")
@@ -230,6 +240,7 @@ final class ScriptedCluster {
 
     // MARK: - Steps
 
+    /// Feeds a node one input and collects the effects for its next Ready.
     private func step(_ node: Node, _ input: Raft.Input) {
         var output = Raft.Output()
         let before = node.raft
@@ -240,7 +251,7 @@ final class ScriptedCluster {
             case .persist(let write): node.pending.merge(write)
             case .send(let message, _), .sendSnapshot(let message, _): node.pending.messages.append(message)
             case .sendDeferred(let message, after: _, _):
-                // The head of this file explains this difference.
+                // The library sends vote requests right away (see the file header).
                 if message.type == .vote {
                     node.pending.messages.append(message)
                 } else {
@@ -273,6 +284,7 @@ final class ScriptedCluster {
 
     // MARK: - Ready
 
+    /// Prints a node's Ready and carries it out: writes to disk, applies entries and sends messages.
     private func processReady(_ node: Node) {
         guard node.isReady else {
             node.pending = PendingEffects()
@@ -311,6 +323,7 @@ final class ScriptedCluster {
         inFlight += messages.map { .message($0) }
     }
 
+    /// Returns the opening lines of a Ready, and marks the state in them as reported.
     private func describeStates(_ node: Node, _ pending: PendingEffects) -> [String] {
         var lines = ["Ready MustSync=\(pending.mustSync):"]
         if node.softStateChanged {
@@ -350,6 +363,7 @@ final class ScriptedCluster {
         node.diskBase = index
     }
 
+    /// Applies a range of entries. Only membership changes have any effect.
     private func execute(_ node: Node, _ apply: (from: LogIndex, through: LogIndex)) {
         for entry in node.raft.log.entries(from: apply.from, through: apply.through, limit: .max) {
             if let change = Raft.Change(entry) { step(node, .appliedChange(change.asV2, at: entry.index)) }
@@ -359,6 +373,7 @@ final class ScriptedCluster {
 
     // MARK: - Asynchronous writes
 
+    /// Like `processReady`, but queues the writes and committed entries for the node's storage threads.
     private func processAsync(_ node: Node) {
         let pending = node.pending
         node.pending = PendingEffects()
@@ -457,6 +472,7 @@ final class ScriptedCluster {
         }
     }
 
+    /// Processes Readys, messages and storage work, in that order, until these nodes have nothing left to do.
     private func stabilize(_ nodes: [Node]) {
         var isDone = false
         while !isDone {

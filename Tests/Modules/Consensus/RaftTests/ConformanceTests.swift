@@ -43,6 +43,7 @@ struct ConformanceTests {
         for outcome in outcomes {
             if let difference = outcome.difference { print("  not \(outcome.name): \(difference)") }
         }
+        // The first two checks keep the test from passing on an incomplete set of scripts.
         #expect(outcomes.count >= 40, "scripts are missing from \(directory.path)")
         #expect(comparedLines > 3_000, "too few lines of output were compared")
         #expect(agreeing * 10 >= outcomes.count * 9)

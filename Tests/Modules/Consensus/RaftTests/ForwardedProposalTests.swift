@@ -37,6 +37,7 @@ struct ForwardedProposalTests {
         let stray = try forward("x", from: NodeCluster()[2])
         let cluster = try NodeCluster()
         try cluster.settle(delivering: stray)
+        // Re-electing node 1 starts a new term.
         try cluster.elect(1)
         try cluster.write("a", at: 2)
         #expect(cluster[1].state.hasSuffix("a"), "a must not be mistaken for a duplicate of x")
@@ -77,6 +78,7 @@ struct ForwardedProposalTests {
         let cluster = try NodeCluster(founders: 2)
         let applied = try forward("a", from: cluster[2])
         let veryLate = try forward("b", from: cluster[2])
+        // Each dot is one proposal. Over 8,000 follow b, but only 4,095 follow c.
         let filler = String(repeating: ".", count: 4095)
         var traffic = try forward(filler + ".", from: cluster[2])
         let late = try forward("c", from: cluster[2])

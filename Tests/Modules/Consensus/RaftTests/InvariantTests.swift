@@ -12,6 +12,8 @@ import Trace
 
 @Suite("Rules and bad input")
 struct InvariantTests {
+    /// One of three voters. `entries` lists the term of each log entry. The entries' data is the member's ID, so it
+    /// differs between members.
     private func member(
         _ id: MemberID, term: Term = 1, entries: [Term] = [], commit: LogIndex = 0, flaws: Raft.Flaws = []
     ) -> Raft {
@@ -28,6 +30,7 @@ struct InvariantTests {
         return Raft(id: id, options: options, restoring: stored)
     }
 
+    /// Returns `raft` after it has campaigned and won with the vote of `voter`.
     private func elected(_ raft: Raft, by voter: MemberID) -> Raft {
         var raft = raft
         var output = Raft.Output()
@@ -220,6 +223,7 @@ struct InvariantTests {
         let snapshot = Snapshot(metadata: SnapshotMetadata(confState: members, index: 9, term: 2))
         raft.step(.received(Message(type: .snap, to: 2, from: 1, term: 2, snapshot: snapshot)), into: &output)
 
+        // Write 1 holds the entry, and write 2 the snapshot.
         output.removeAll()
         raft.step(.durable(Raft.Ticket(rawValue: 1)), into: &output)
         raft.step(.campaign, into: &output)
@@ -242,6 +246,7 @@ struct InvariantTests {
         options.maxUncommittedBytes = 10
         var raft = Raft(id: 1, options: options, restoring: stored)
         var output = Raft.Output()
+        // Elect the only voter: write 1 is its vote, and write 2 the first entry of its term.
         raft.step(.campaign, into: &output)
         raft.step(.durable(Raft.Ticket(rawValue: 1)), into: &output)
         raft.step(.durable(Raft.Ticket(rawValue: 2)), into: &output)
@@ -251,6 +256,7 @@ struct InvariantTests {
         raft.step(.proposeChange(change), into: &output)
         #expect(output.effects.contains(.rejectProposal(.tooMuchUncommitted(bytes: 10), [change.entry])))
 
+        // Once the ten bytes are applied, there's room for the change.
         raft.step(.durable(Raft.Ticket(rawValue: 3)), into: &output)
         raft.step(.applied(through: 2), into: &output)
         output.removeAll()
@@ -325,6 +331,7 @@ struct InvariantTests {
         for _ in 0..<2_000 {
             let before = raft
             output.removeAll()
+            // Five in twelve inputs are local events, and the rest are random messages.
             switch random.roll(12) {
             case 0: raft.step(.tick, into: &output)
             case 1: raft.step(.campaign, into: &output)
@@ -348,6 +355,8 @@ struct InvariantTests {
 
     /// A random message. Most of its numbers are plausible.
     private func message(_ random: inout RandomGenerator, term: Term) -> Message {
+        /// Usually small enough to be near the member's real terms and indexes, but sometimes huge, to provoke
+        /// overflows.
         func number(_ random: inout RandomGenerator) -> UInt64 {
             switch random.roll(20) {
             case 0: return UInt64.max

@@ -87,6 +87,7 @@ struct NodeCluster {
         var rounds = 0
         repeat {
             rounds += 1
+            // Both bounds only serve to fail the test instead of hanging.
             try #require(rounds < 200 && messages.count < 100_000, "the nodes never stop sending each other messages")
             for host in connected { try host.receive(messages) }
             messages = connected.flatMap { $0.run() }
@@ -113,6 +114,7 @@ struct NodeCluster {
     /// Drops all messages until the connected nodes have given up on their leader, then lets one of them campaign.
     func elect(_ id: Int) throws {
         for host in hosts where !host.isPartitioned {
+            // Twenty ticks outlast the longest randomized election timeout.
             for _ in 0..<20 { host.node.tick() }
             host.run()
         }

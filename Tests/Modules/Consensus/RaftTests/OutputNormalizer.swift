@@ -210,6 +210,7 @@ enum OutputNormalizer {
             kept.append(stripped)
         }
 
+        // Drop a "receiving messages" heading if another heading or the end of the output follows it.
         var result: [String] = []
         for (index, line) in kept.enumerated() {
             let isHeading = line.hasPrefix("> ") && (line.hasSuffix("receiving messages"))

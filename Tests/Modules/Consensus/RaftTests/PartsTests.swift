@@ -60,6 +60,7 @@ struct PartsTests {
     func quorumsMeet() {
         let all = (1...5 as ClosedRange<UInt64>).map { MemberID(rawValue: $0) }
         func subset(_ bits: Int) -> [MemberID] { all.enumerated().filter { bits >> $0.offset & 1 == 1 }.map(\.element) }
+        // Each set of members is a five-bit mask. Try every incoming set against a sample of outgoing ones.
         for incoming in 1..<32 {
             for outgoing in [0, 7, 19, 28, 31] {
                 let joint = voters(subset(incoming), subset(outgoing))
@@ -123,6 +124,7 @@ struct PartsTests {
         }
     }
 
+    /// Every subset of the voters that can win a vote.
     private func quorums(of configuration: Raft.Configuration) -> [Set<MemberID>] {
         let voters = configuration.voters.all
         return (0..<(1 << voters.count)).compactMap { bits in
@@ -140,6 +142,7 @@ struct PartsTests {
         var model: [Entry] = []
         var term: Term = 1
         for _ in 0..<300 {
+            // Pick an operation: append (half of the time), truncate, commit and apply, compact, or read.
             switch random.roll(10) {
             case 0..<5:
                 if random.happens(perMille: 200) { term = term.next }
@@ -164,6 +167,7 @@ struct PartsTests {
                 log.compact(through: through)
                 model.removeAll { $0.index <= through }
             default:
+                // A read stops at its size limit, but always includes the first entry.
                 let from = log.first + random.roll(model.count + 1)
                 let limit = random.roll(40)
                 var expected: [Entry] = []

@@ -1,4 +1,4 @@
-// RaftScenarioTests.swift: each behaviour of Raft as a short script that a person can follow. Start here.
+// RaftScenarioTests.swift: each behavior of Raft as a short script that a person can follow. Start here.
 //
 // The scripts are in the directory Scripts and contain the exact output of each command. They are named after the
 // sections of Ongaro's thesis. Read 3.4_election.txt first: it explains the notation. After an intended change, update
@@ -41,7 +41,7 @@ struct RaftScenarioTests {
         #expect(!script.steps.isEmpty)
     }
 
-    /// The simulation finds these flaws too, with random faults. A script shows the shortest way to the damage.
+    /// The simulation finds these flaws too, with random faults. A script shows the shortest way to trigger one.
     @Test("each planted flaw changes the output of a script", arguments: Raft.Flaws.all.indices)
     func flaws(index: Int) throws {
         let (flaw, flawName) = Raft.Flaws.all[index]

@@ -67,7 +67,9 @@ final class ScenarioRunner {
 
     private var nodes: [Node] = []
     private var inFlight: [Message] = []
+    /// Messages that are stuck in the network until the script releases them.
     private var delayed: [Message] = []
+    /// The sides of the current network partition. Empty if there is none.
     private var groups: [Set<MemberID>] = []
     private var transcript: [String] = []
     /// Whether only the outcome is printed.
@@ -134,6 +136,7 @@ final class ScenarioRunner {
         }
     }
 
+    /// Runs commands, and keeps only alarms and invariant violations from their output.
     private func quietly(_ commands: [String], at line: Int) throws {
         for words in commands.map(ScriptFile.words) {
             let arguments = Array(words.dropFirst())
@@ -288,10 +291,12 @@ final class ScenarioRunner {
     }
 
     private func report(_ line: String) { transcript.append(line) }
+    /// Like `report`, but omitted when only the outcome is printed.
     private func detail(_ line: String) { if !isBrief { transcript.append(line) } }
 
     // MARK: - Disks
 
+    /// Makes the first `count` pending writes durable, or all of them, and sends the messages that waited for them.
     private func sync(_ node: Node, count: Int? = nil) {
         guard node.isAlive, !node.writes.isEmpty || !node.messagesAfterAppend.isEmpty else { return }
         let writes = Array(node.writes.prefix(count ?? node.writes.count))
@@ -385,6 +390,7 @@ final class ScenarioRunner {
     /// Builds a message from its fields. `entries=(3:2)` is an entry with index 3 and term 2.
     private func forge(_ words: [String], _ step: ScriptStep) throws -> Message {
         func number(_ key: String) -> UInt64 { step.value(key).flatMap { UInt64($0) } ?? 0 }
+        // Find the message type by its name. All raw values in use are below 32.
         let types = (Int32(0)..<32).map { MessageType(rawValue: $0) }
         guard words.count == 3, let type = types.first(where: { TranscriptText.kind($0) == words[2] }) else {
             throw Difference(description: "line \(step.line): forge needs a sender, a receiver and a kind of message")
@@ -461,7 +467,7 @@ final class ScenarioRunner {
     }
 }
 
-/// The texts in the output.
+/// Formats roles, messages, entries and writes for a script's output.
 enum TranscriptText {
     static func leadership(_ now: Raft.Leadership) -> String {
         switch now.role {

@@ -41,6 +41,7 @@ struct SourceTests {
             for rule in text.matches(of: #/Raft-[A-Z]\d/#).map({ String($0.0) }) where !defined.contains(rule) {
                 Issue.record("\(name): \(rule) is not defined in RaftInvariants.swift")
             }
+            // Instead of parsing each call, look for the rule in the 240 characters after its opening parenthesis.
             for check in withoutComments(text).matches(of: #/precondition(Failure)?\((?s:.{0,240})/#).map(\.0) {
                 let isNamed = check.contains("\"Raft-") || check.contains("(violation.description)")
                 #expect(isNamed, "\(name): a precondition without a rule: \(check.prefix(80))")

@@ -90,6 +90,7 @@ struct AbandonedTests {
         #expect(shell.responses() == [])
         shell.put("a", "")
         #expect(shell.responses() == ["#129 \(Self.tooManyRequests)"])
+        // Just past the 7-second request timeout.
         shell.wait(milliseconds: 7100)
         #expect(shell.responses() == (1...128).map { "#\($0) rejected: context deadline exceeded" })
         #expect(shell.member.leftover == nil, "abandoned writes would pile up until there is a leader")
@@ -179,6 +180,7 @@ struct AbandonedTests {
         shell.runUntilIdle()
         let old = try #require(shell.pinned.last).1
 
+        // Replace the database with a copy of itself, so that both pinned versions have the same transaction ID.
         var snapshot = Snapshot()
         snapshot.metadata.index = shell.member.applied
         snapshot.metadata.term = shell.member.term

@@ -42,7 +42,7 @@ struct AutoCompactionTests {
 
     @Test("by time: after the whole period, then every hour")
     func periodic() throws {
-        // The record after n intervals contains revision n, because one key is written after each record.
+        // The member samples its revision once per interval and we write after each sample, so sample n is revision n.
         let long = try compactions(.period(8 * 60 * Self.minute), minutes: 11 * 60, interval: 6)
         #expect(long.map(\.minute) == [480, 540, 600, 660])
         #expect(long.map(\.revision) == [1, 9, 19, 29])
@@ -67,6 +67,7 @@ struct AutoCompactionTests {
         let last = shell.member.lastEntry
         // The WAL isn't fsynced during this wait, so nothing is committed.
         shell.wait(milliseconds: 1100)
+        // The compaction was proposed twice: once when it was due, and again at the next check.
         #expect(shell.member.lastEntry == last.next.next)
     }
 

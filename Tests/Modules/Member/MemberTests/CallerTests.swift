@@ -22,6 +22,8 @@ struct CallerTests {
         return shell
     }
 
+    /// Creates root, alice and carol, each with the password "pw-" plus their name, and enables auth. `run` must run
+    /// the member or its cluster until it's idle.
     static func addUsers(at shell: TestShell, _ run: () -> Void) {
         func send(_ kind: Command.Kind, _ message: some WireMessage) { shell.send(.command(kind), message) }
         for name in ["root", "alice", "carol"] {
@@ -40,7 +42,7 @@ struct CallerTests {
         #expect(isGuarded)
     }
 
-    /// The error of a call, or an empty text.
+    /// Runs a call to completion and returns its error message, or an empty string if it succeeded.
     private static func outcome(
         _ shell: TestShell, _ method: Member.Method, _ message: some WireMessage, _ credentials: Credentials
     ) -> String {
@@ -69,7 +71,7 @@ struct CallerTests {
         "RoleGet": (AuthRoleGetRequest(role: "web"), AuthRoleGetRequest(role: "root")),
     ]
 
-    /// Grants lease 1 with a key of alice, and lease 2 with another one.
+    /// Grants lease 1 with a key that alice may access, and lease 2 with one that she may not.
     private static func grantLeases(_ shell: TestShell) {
         for (id, key) in [(1, "b"), (2, "c")] as [(LeaseID, ByteSlice)] {
             _ = outcome(shell, .leaseGrant, LeaseGrantRequest(ttl: 1000, id: id), .server)
@@ -118,6 +120,7 @@ struct CallerTests {
             }
             #expect(!Self.authErrors.contains(outcome(permitted, .certificate("root"))), "\(call.path) by root")
         }
+        // Make sure that the loop didn't skip most of the API.
         #expect(count > 30)
     }
 
@@ -261,7 +264,8 @@ struct CallerTests {
         #expect(Self.outcome(shell, .put, PutRequest(key: "b"), .token(token)) == "")
         #expect(Self.outcome(shell, .put, PutRequest(key: "b"), .token("abc.1")) == "\(APIError.invalidAuthToken.text)")
 
-        // A token of the future waits for its entry, which may never come.
+        // A token ends in a log index. If the member hasn't reached it, the request waits, here until the 7-second
+        // request timeout.
         let early = shell.send(.range, RangeRequest(key: "b"), from: .token("abc.1000"))
         shell.runUntilIdle()
         #expect(shell.errors[early] == nil && shell.responses() == [])

@@ -56,6 +56,7 @@ struct CancellingTests {
         return follower
     }
 
+    /// Sends a million requests with consecutive IDs, and checks that none is answered yet.
     private func send(_ kind: Kind, to shell: TestShell) throws {
         let message = kind.message
         for number in 1...Self.count {
@@ -90,6 +91,7 @@ struct CancellingTests {
             if number <= 256 { shell.member.cancel(RequestID(rawValue: number)) }
         }
         shell.runUntilIdle()
+        // Canceling doesn't free these slots right away, so the last 300 - 256 requests are rejected.
         #expect(Array(shell.errors.values) == Array(repeating: .tooManyRequests, count: 44))
     }
 
@@ -97,6 +99,7 @@ struct CancellingTests {
     func expireRenewals() throws {
         let shell = try leaderless()
         try send(.lease, to: shell)
+        // Jump past the 7-second request timeout.
         shell.member.advance(toMilliseconds: shell.now + 8000, into: &shell.output)
         var counts: [Int] = []
         while shell.hasWork {

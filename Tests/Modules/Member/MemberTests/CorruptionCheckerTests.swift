@@ -30,6 +30,7 @@ struct CorruptionCheckerTests {
 
     /// Replaces the value of the first revision.
     private func overwrite(_ disks: MemoryDisks, value: ByteSlice) throws {
+        // The database key of revision 2: the main revision, an underscore and the sub-revision.
         let key: ByteSlice = [0, 0, 0, 0, 0, 0, 0, 2, 0x5f, 0, 0, 0, 0, 0, 0, 0, 0]
         let keyValue = KeyValue(key: "a", createRevision: 2, modRevision: 2, version: 1, value: value).encoded()
         try disks.change { backend in try backend.put(key.view, keyValue.view, in: .key) }
@@ -123,6 +124,7 @@ struct CorruptionCheckerTests {
             leader.send(.compact, CompactionRequest(revision: revision))
             group.runUntilIdle()
         }
+        /// Gives the leader these reports, and returns the revisions at which it wants to compare next.
         func followUps(to own: KeyspaceHash, _ reports: [MemberID: HashReport]) -> [Revision] {
             leader.member.hashesReported(reports, comparedWith: own)
             leader.turn()
@@ -163,6 +165,7 @@ struct CorruptionCheckerTests {
         #expect(leader.member.alarms == [AlarmMember(memberID: outvoted, alarm: .corrupt)])
     }
 
+    /// Applies puts and a compaction directly to a stopped member's database, bypassing Raft.
     private func writeOffline(to disks: MemoryDisks, puts: Int, compaction: Revision?) throws {
         let put = PutRequest(key: "offline").encoded()
         try disks.change { backend in

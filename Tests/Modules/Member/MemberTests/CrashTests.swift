@@ -80,6 +80,7 @@ struct MemberCrashTests {
         group.wait(milliseconds: 500)
         let applied = leader.member.applied
         #expect(leader.member.durableApplied == applied)
+        // Roll the WAL's commit index back to the three bootstrap entries.
         leader.disks.hardState.commit = 3
         #expect(try leader.crashed().member.applied == applied)
     }
@@ -129,6 +130,7 @@ struct MemberCrashTests {
             let keyValue = try Self.look(shell, key)
             #expect(keyValue?.version == version, "\(key)")
         }
+        // A store starts at revision 1, and each of the 24 puts adds one.
         #expect(shell.member.revision == 25)
         #expect(shell.member.membership.own?.name == "m1" && shell.member.membership.version != nil)
     }
@@ -144,6 +146,7 @@ struct MemberCrashTests {
         shell.syncPages()
         #expect(shell.isClosed)
         let next = try shell.crashed()
+        // The first start wrote four entries, and the put is the fifth.
         #expect(next.member.durableApplied == 5)
         next.runUntilIdle()
         #expect(next.responses() == ["ready"])
@@ -183,6 +186,7 @@ struct MemberCrashTests {
         shell.member.openWatch(WatchStreamID(rawValue: 1))
         shell.put("a", "1")
         let user = shell.send(.command(.authUserAdd), AuthUserAddRequest(name: "alice", password: "pw"))
+        // An entry that can't be decoded stops the member.
         commit([0xff, 0xff], at: shell)
         try #require(shell.stopped != nil)
 
@@ -226,6 +230,7 @@ struct MemberCrashTests {
         options.snapshotCount = 20
         options.keptEntries = 5
         let shell = try FirstStepsTests.ready(options)
+        // With the four entries from the first start, this makes 20.
         for number in 0..<16 { shell.put("k", "\(number)") }
         shell.turn()
         shell.syncLog()

@@ -38,6 +38,7 @@ struct DefragmentingTests {
         #expect(bytes > 7 << 20 && shell.member.backendBytesInUse < bytes / 10)
         let request = shell.send(.defragment, DefragmentRequest())
 
+        // Keep writing during the defragmentation. The file may grow by at most a tenth along the way.
         var turns = 0
         while shell.member.isDefragmenting || turns == 0 {
             turns += 1
@@ -116,6 +117,7 @@ struct DefragmentingTests {
     func replaced() throws {
         for steps in 1... {
             let shell = try FirstStepsTests.ready()
+            // Compacting away the large first value leaves about 400 KB of free pages.
             shell.put("a", String(repeating: "x", count: 400_000))
             shell.put("a", "1")
             shell.put("b", String(repeating: "x", count: 40_000))
@@ -170,6 +172,7 @@ struct DefragmentingTests {
             options.quotaBytes = 4 << 20
             options.quotaCountsPagesInUse = countsInUse
             let shell = try FirstStepsTests.ready(options)
+            // About 4.4 MB of values, which exceeds the quota.
             for _ in 0..<1100 {
                 shell.put("a", String(repeating: "x", count: 4000))
                 shell.runUntilIdle()

@@ -19,6 +19,8 @@ struct EntryBytesTests {
     func puts() throws {
         let shell = try FirstStepsTests.ready()
         var requests: [PutRequest] = [PutRequest(key: "k000", value: "v0")]
+        // Each of six bits controls one choice: value (1), previous value (2), ignore value (4), lease (8), negative or
+        // large lease ID (16) and ignore lease (32).
         for bits in 0..<64 {
             var put = PutRequest(key: "key", value: bits & 1 == 0 ? "" : "some value", prevKV: bits & 2 != 0)
             // Together with a value or a lease, these options are rejected.
@@ -48,7 +50,7 @@ struct EntryBytesTests {
             #expect(requestID >> 48 == 1 && requestID > previousID && (requestID & 0xFFFF_FFFF_FFFF) >> 8 == 1)
             previousID = requestID
         }
-        // These bytes are from a log that etcd wrote.
+        // These bytes are from a WAL that etcd wrote: field 4 with the put of k000=v0, then the header's tag.
         #expect(
             entries[0].data.view.prefix(15).array.map { $0 }.starts(with: [
                 0x22, 0x0a, 0x0a, 0x04, 0x6b, 0x30, 0x30, 0x30, 0x12, 0x02, 0x76, 0x30, 0xa2, 0x06,

@@ -11,8 +11,8 @@
 //
 // A request is built from a list of random numbers, so every request can be changed in the same way.
 //
-// By default, the test sends 20 random requests to a small store, and judges the counted work, which is the same on
-// every machine. To search for ten minutes with a million keys, and to judge the CPU time:
+// By default, the test sends 20 random requests to a small store and checks the counted work, which is the same on
+// every machine. To search for ten minutes with a million keys and check the CPU time:
 //
 //     ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 .build/release/etcdPackageTests.xctest \
 //         --testing-library swift-testing --filter ExpensiveRequestTests
@@ -52,13 +52,14 @@ private struct Choices: CustomStringConvertible {
         return numbers[next]
     }
 
+    /// A random 31-bit number.
     private mutating func roll() -> UInt32 { UInt32(random.next() >> 33) }
 
     mutating func below(_ limit: Int) -> Int { Int(number()) % limit }
     mutating func once(in count: Int) -> Bool { below(count) == 0 }
     mutating func pick<Element>(_ list: [Element]) -> Element { list[below(list.count)] }
 
-    /// The same list with one to three changes.
+    /// The numbers used so far, with one to three of them incremented or replaced.
     func changed(seed: UInt64) -> Choices {
         var choices = Choices(Array(numbers.prefix(next)), seed: seed)
         for _ in 0...Int(choices.roll() % 3) where !choices.numbers.isEmpty {
@@ -79,11 +80,13 @@ private struct Request {
     }
 
     let kind: Kind
-    /// Describes it. That can take longer than the request.
+    /// Describes the request. It's lazy because formatting can take longer than the request itself.
     let name: () -> String
 
     init(_ choices: inout Choices, keys: Int, revision: Revision) {
         let randomRange = { (choices: inout Choices) in Self.range(&choices, keys, revision) }
+        // The first choice selects the kind of request. The known requests at the end of this file depend on these case
+        // numbers, and on the order in which choices are consumed.
         switch choices.below(20) {
         case 0, 1:
             let range = randomRange(&choices)
@@ -91,6 +94,7 @@ private struct Request {
             name = { "range \(range)" }
         case 2: (kind, name) = Self.call(.txn, Self.txn(&choices, keys, revision, depth: 0))
         case 3:
+            // A tree of nested transactions, optionally wrapped in a chain of further ones.
             let width = 2 + choices.below(44)
             let depth = 1 + choices.below(5)
             var operationCount = 0
@@ -131,7 +135,7 @@ private struct Request {
         case 15: (kind, name) = Self.call(.defragment, DefragmentRequest())
         case 16: (kind, name) = Self.call(.leaseKeepAlive, LeaseKeepAliveRequest(id: Self.lease(&choices)))
         case 18, 19:
-            // 127 gets or comparisons of the keys with long histories or long values.
+            // Up to 127 comparisons or 8 gets that cover the keys with long histories or long values.
             let isGet = choices.once(in: 2)
             let count = choices.pick([1, 127])
             var get = randomRange(&choices)
@@ -226,6 +230,7 @@ private struct Request {
         return txn
     }
 
+    /// A random mix of comparisons and operations, with up to two levels of nested transactions.
     private static func txn(_ choices: inout Choices, _ keys: Int, _ revision: Revision, depth: Int) -> TxnRequest {
         var txn = TxnRequest()
         let compares = choices.pick([0, 1, 10, 120])
@@ -275,6 +280,7 @@ private final class MeasuredMember {
     /// Whether the last request has not been answered yet.
     private var isWaiting = false
 
+    /// The offset gives all keys the same length, so they sort by number.
     static func key(_ number: Int) -> ByteSlice { ByteSlice(utf8: "k" + String(10_000_000 + number)) }
 
     /// The first keys have long values that differ only at their end, and the first four also have long histories.
@@ -320,6 +326,8 @@ private final class MeasuredMember {
 
     /// Puts the keys. A third of them gets a lease.
     private func fill(every step: Int = 1) {
+        // 120 puts per transaction stay below the limit of 128 operations. Multiplying by a prime scrambles the values,
+        // so their order differs from the keys'.
         for start in stride(from: 0, to: keys, by: 120) {
             var txn = TxnRequest()
             for number in stride(from: start, to: min(start + 120, keys), by: step) {
@@ -349,6 +357,7 @@ private final class MeasuredMember {
         if shell.member.existingKeyCount < keys / 2 { fill() } else if !hasLease { fill(every: 3) }
     }
 
+    /// Resets the measurements and runs one request to completion.
     func execute(_ next: Request) {
         longestTurnMicroseconds = 0
         mostWork = 0
@@ -424,6 +433,7 @@ private final class MeasuredMember {
         }
     }
 
+    /// Plays the disks and the clients. Returns the WAL ticket and page transactions to report as durable.
     private func takeEffects() -> (ticket: Raft.Ticket, pages: [UInt64]) {
         var ticket = Raft.Ticket.zero
         var pages = [UInt64]()
@@ -508,10 +518,12 @@ struct ExpensiveRequestTests {
     func search(withUsers: Bool) throws {
         let measured = try MeasuredMember(keys: Self.keys, withUsers: withUsers)
         var worst: [Candidate] = []
+        // The runs with and without users get half of the time each.
         let end = Date().addingTimeInterval((Self.seconds ?? 0) / 2)
         var seed = Self.firstSeed
         while seed < Self.firstSeed + 20 || Date() < end {
             seed += 1
+            // Every third request is new. The others are mutations of the ten worst so far.
             var choices =
                 seed % 3 == 0 || worst.isEmpty
                 ? Choices(seed: seed) : worst[Int(seed / 3) % worst.count].choices.changed(seed: seed)
@@ -531,6 +543,7 @@ struct ExpensiveRequestTests {
                 print("longest turn: \(candidate.summary) \(candidate.choices.numbers.prefix(40))")
             }
         }
+        // A timed search allows 50 ms of CPU time per turn.
         let limit = Self.seconds == nil ? Self.limit : 50_000
         #expect(worst[0].cost <= limit, "\(worst[0].summary)")
     }

@@ -133,6 +133,7 @@ struct FirstStepsTests {
         let get = RequestOp(request: .requestRange(RangeRequest(key: "a")))
         shell.send(.txn, TxnRequest(compare: [], success: [get, get, get], failure: []))
         shell.send(.alarm, AlarmRequest(action: .activate, alarm: .unrecognized(9)))
+        // Field 1 claims five bytes, but only one follows.
         let broken = ByteSlice([0x0a, 0x05, 0x61])
         shell.member.request(.put, broken.view, as: RequestID(rawValue: 77), into: &shell.output)
         #expect(

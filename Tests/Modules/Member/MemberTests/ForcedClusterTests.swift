@@ -55,7 +55,7 @@ struct ForcedClusterTests {
         #expect(again.disks.entries.count == entries + 1, "only the first entry of the new term")
     }
 
-    /// An older version has applied both removals, and then no member could start.
+    /// A regression test: applying both removals used to leave no member that could start.
     @Test(
         "two voters that have removed each other: the last one continues, also when it is forced",
         arguments: [false, true])
@@ -80,7 +80,7 @@ struct ForcedClusterTests {
         shell.wait(milliseconds: 200)
         shell.runUntilIdle()
         let applied = shell.member.state.backend.applied
-        // The log of another member, which has only just begun.
+        // Cut the log back to its first entry, as if it came from a newly created member.
         let old = shell.disks.entries
         shell.disks.entries = Array(old.prefix(1))
         shell.disks.hardState = HardState(term: 1, vote: .none, commit: 1)

@@ -14,6 +14,7 @@ struct HangingDiskTests {
         let (group, leader, _) = try ReadTests.three()
         leader.diskHangs = true
         leader.put("a", "1")
+        // The leader tolerates the stall for one election timeout, which is a second.
         group.wait(milliseconds: 900)
         #expect(leader.isLeader)
         group.wait(milliseconds: 300)
@@ -69,6 +70,7 @@ struct HangingDiskTests {
             leader.put("k\(number)", String(repeating: "v", count: 50))
             group.runUntilIdle()
         }
+        // Only a fraction of the 100 puts fits in the 1,000 uncommitted bytes.
         #expect(leader.member.raft.log.last.index < last + 30)
         group.wait(milliseconds: 5000)
         #expect(leader.isLeader)

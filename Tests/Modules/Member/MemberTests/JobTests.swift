@@ -28,7 +28,8 @@ struct JobTests {
     private static let watchAll = WatchRequest(
         requestUnion: .createRequest(WatchCreateRequest(key: "k", rangeEnd: "l")))
 
-    /// Puts twenty keys, and leaves the shell in the job that deletes them.
+    /// Puts twenty keys (revisions 2 to 21), then starts the job that deletes them and holds it. `settle` must run the
+    /// member or its cluster until it's idle.
     @discardableResult
     private func startDeletionJob(_ shell: TestShell, _ settle: () -> Void) throws -> RequestID {
         for number in 10..<30 { shell.put("k\(number)", "v") }
@@ -245,6 +246,7 @@ struct JobTests {
         #expect(responses.last == "#\(id.rawValue) txn yes, \(isNested ? 1 : 0) at 301")
         let isCompacting = shell.member.isCompacting
         let entries = shell.member.lastEntry - last
+        // The put and the compaction always take an entry. The two transactions only do if they're nested.
         #expect(shell.counts["job"] == nil && !isCompacting && entries == (isNested ? 4 : 2))
     }
 
@@ -280,6 +282,7 @@ struct JobTests {
     func deadlines() throws {
         let shell = try FirstStepsTests.ready(Self.options)
         let deletion = try startDeletionJob(shell, shell.runUntilIdle)
+        // The request timeout is 7 seconds, so the deletion times out at 7 s and the early put at 10 s.
         shell.wait(milliseconds: 3_000)
         let early = shell.put("a", "no")
         shell.wait(milliseconds: 4_000)

@@ -119,6 +119,7 @@ struct KnownEtcdBugsTests {
             let next = try shell.crashed()
             next.runUntilIdle()
             #expect(try MemberCrashTests.look(next, "k")?.version == Int64(turns), "a crash after \(turns) turns")
+            // The initial revision, 500 puts of the other key, and one put per turn.
             #expect(next.member.revision == Revision(rawValue: Int64(501 + turns)))
         }
     }

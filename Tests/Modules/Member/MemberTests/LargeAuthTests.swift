@@ -87,6 +87,7 @@ extension TestShell {
         send(.command(.authUserAdd), AuthUserAddRequest(name: user, options: UserAddOptions(noPassword: true)))
     }
 
+    /// Grants the role "web" read permission for a key.
     fileprivate func grant(_ key: ByteSlice) -> RequestID {
         let request = AuthRoleGrantPermissionRequest(name: "web", perm: AuthPermission(key: key))
         return send(.command(.authRoleGrantPermission), request)

@@ -22,6 +22,7 @@ struct LeaderCallTests {
         group.isolated = [follower.member.id.rawValue]
         _ = leader.responses()
         leader.send(.moveLeader, MoveLeaderRequest(targetID: follower.member.id))
+        // Check just before and just after the 7-second request timeout.
         group.wait(milliseconds: 6900)
         #expect(leader.responses() == [])
         group.wait(milliseconds: 200)
@@ -210,6 +211,7 @@ struct LeaderCallTests {
         options.checksReconfiguration = isStrict
         let (group, leader, _) = try ReadTests.three(options)
         group.connect()
+        // The strict check wants five seconds of uninterrupted connection before it adds a member.
         group.wait(milliseconds: 5100)
         let learner = try learner(group, leader)
 

@@ -39,7 +39,8 @@ extension TestShell {
         return collected.first { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
     }
 
-    /// Delivers the leader's HTTP response to a forwarded call.
+    /// Delivers the leader's HTTP response to a forwarded call. Status 404 means that the lease doesn't exist, and 0
+    /// that there was no response.
     func finishLeaseForward(_ id: RequestID, status: Int, _ lease: LeaseTimeToLiveResponse? = nil) {
         leaseForwards.removeAll { $0.request == id }
         let body = LeaseInternalResponse(leaseTimeToLiveResponse: lease).encoded()
@@ -124,6 +125,7 @@ struct LeaseCallTests {
     @Test("a call that has waited for a connection isn't forwarded once that's pointless", arguments: Change.allCases)
     func waitingForConnection(change: Change) throws {
         let (group, leader, follower) = try ReadTests.three()
+        // Occupy all 32 connections to the leader, so that the next call has to wait for one.
         let inFlight = (0..<32).map { _ in follower.leaseTimeToLive(7) }
         follower.leaseTimeToLive(7)
         follower.turn()
@@ -161,6 +163,7 @@ struct LeaseCallTests {
             for forward in follower.leaseForwards { follower.finishLeaseForward(forward.request, status: 0) }
             follower.turn()
         }
+        // Still the initial number of connections.
         #expect(follower.leaseForwards.count == 32)
     }
 

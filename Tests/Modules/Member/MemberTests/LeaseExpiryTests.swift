@@ -82,6 +82,8 @@ struct LeaseExpiryTests {
         shell.runUntilIdle()
         shell.wait(milliseconds: 100)
         shell.grantLease(101, ttl: 2)
+        // The alarm makes every revocation fail, so the first 100 leases are waiting for a retry when lease 101
+        // expires.
         shell.send(.alarm, AlarmRequest(action: .activate, memberID: 1, alarm: .corrupt))
         for _ in 0..<21 {
             shell.runUntilIdle()
@@ -228,6 +230,7 @@ struct LeaseExpiryTests {
         leader.grantLease(7, ttl: ttl)
         group.runUntilIdle()
         resume(leader, afterSeconds: 300)
+        // Only the long lease needs a checkpoint, which means one append for each follower.
         #expect(leader.outbox.count == (ttl == 3600 ? 2 : 0))
     }
 
@@ -259,6 +262,7 @@ struct LeaseExpiryTests {
     @Test("the invariant check reports a lease whose checkpoint is longer than its TTL")
     func impossibleCheckpoint() throws {
         let old = try FirstStepsTests.ready()
+        // A lease is stored under its big-endian ID.
         let key = ByteSlice([0, 0, 0, 0, 0, 0, 0, 7])
         let lease = StoredLease(id: 7, ttl: 10, remainingTTL: 1000).encoded()
         try old.disks.change { try $0.put(key.view, lease.view, in: .lease) }

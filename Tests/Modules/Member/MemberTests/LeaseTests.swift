@@ -128,6 +128,7 @@ struct LeaseTests {
         #expect(shell.member.leaseIDs.count == 500)
         shell.wait(milliseconds: 200)
         shell.runUntilIdle()
+        // Revocations are rate-limited, so only some of the leases are gone yet.
         #expect((200...400).contains(shell.member.leaseIDs.count))
         _ = renew(shell, 500)
         #expect(lastResponse(shell) == "renewed, 10 s")
@@ -169,6 +170,7 @@ struct LeaseTests {
             }
         }
         wait(seconds: 13)
+        // The lease expired after 5 s, so there were attempts at about 5, 8 and 11 s.
         #expect(shell.disks.entries.count == entries + 3 && shell.member.leaseIDs.count == 1)
         shell.send(.alarm, AlarmRequest(action: .deactivate, memberID: 1, alarm: .corrupt))
         wait(seconds: 3)
@@ -254,6 +256,7 @@ struct LeaseTests {
         group.wait(milliseconds: 9000)
         group.isolated = [leader.member.id.rawValue]
         let next = try group.elect()
+        // The lease now lasts 11 s: its TTL plus the election timeout.
         group.wait(milliseconds: 10_800)
         #expect(next.member.leaseIDs.count == 1)
         group.wait(milliseconds: 500)

@@ -29,6 +29,7 @@ struct LeasesInJobsTests {
         group.runUntilIdle()
     }
 
+    /// Sends a transaction that compares all keys, and holds the job that applies it on this member.
     private func beginJob(at shell: TestShell) throws {
         let compare = Compare(result: .equal, target: .value, key: "k", targetUnion: .value("v"), rangeEnd: "l")
         let put = RequestOp(request: .requestPut(PutRequest(key: "written")))
@@ -50,6 +51,7 @@ struct LeasesInJobsTests {
         return try shell.leaseResponses[id].map { try LeaseKeepAliveResponse(decoding: $0).ttl }
     }
 
+    /// Renews lease 1 once per second, and requires the full 3-second TTL each time.
     private func keepAlive(at shell: TestShell, seconds: Int, as user: Credentials = .none) throws {
         for _ in 0..<seconds {
             try #require(try renew(at: shell, as: user) == 3)
@@ -218,6 +220,7 @@ struct LeasesInJobsTests {
         return alice
     }
 
+    /// Attaches keys to lease 1.
     private func attach(_ keys: [String]) {
         for key in keys { leader.send(.put, PutRequest(key: ByteSlice(utf8: key), lease: 1), from: .server) }
         group.runUntilIdle()

@@ -23,6 +23,7 @@ struct LimitTests {
     func congestion() throws {
         var options = TestShell.options
         options.backlogEntries = 10
+        // With these limits, a single unfinished page batch pauses applying.
         var limits = Backend.Limits()
         limits.batchesInFlight = 1
         limits.changes = 1
@@ -76,6 +77,7 @@ struct LimitTests {
     @Test("while 8 entries are not committed yet, a leader collects the next ones, for at most 10 ms")
     func collecting() throws {
         let (group, leader, _) = try ReadTests.three()
+        /// Sends each put in its own turn, and returns how many entries the leader appended.
         func proposed(after puts: Int) -> Int {
             let last = leader.member.raft.log.last.index
             for number in 0..<puts {
@@ -92,6 +94,7 @@ struct LimitTests {
         leader.member.advance(toMilliseconds: leader.now + 9, into: &leader.output)
         #expect(proposed(after: 1) == 0)
         leader.member.advance(toMilliseconds: leader.now + 10, into: &leader.output)
+        // The five held puts and the two later ones go out together.
         #expect(proposed(after: 1) == 7)
     }
 
@@ -326,6 +329,7 @@ struct PlumbingTests {
     func malformed() throws {
         let shell = try FirstStepsTests.ready()
         shell.member.openWatch(WatchStreamID(rawValue: 1))
+        // Field 1 claims five bytes, but only one follows.
         let broken = ByteSlice([0x0a, 0x05, 0x61])
         shell.member.watchRequest(WatchStreamID(rawValue: 1), broken.view, into: &shell.output)
         #expect(shell.responses().count == 1)

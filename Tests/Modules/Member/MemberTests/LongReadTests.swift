@@ -36,6 +36,7 @@ struct LongReadTests {
         let copied = shell.output.bytes.count
         shell.runUntilIdle()
         let held = shell.member.bytesForClients
+        // The member only holds each request's key, not the value.
         #expect(copied == 0 && held == 600 * "k1".count && requests.allSatisfy { shell.pieces[$0] == [] })
     }
 
@@ -66,6 +67,7 @@ struct LongReadTests {
         let request = TxnRequest(success: keys.map { RequestOp(request: .requestRange(RangeRequest(key: $0))) })
         for _ in 0..<10 { shell.send(.txn, request) }
         shell.runUntilIdle()
+        // The memory limit has room for three of the ten transactions.
         #expect(shell.pieces.count == 3 && shell.errors.values.count { $0 == .tooManyRequests } == 7)
         // The connection that holds the memory loses one of its reads to another client.
         let other = shell.send(.txn, request, over: ClientConnection(number: 1, hasFewRequests: true))
@@ -123,6 +125,7 @@ struct LongReadTests {
         let second = shell.send(.range, all)
         shell.runUntilIdle()
         #expect(shell.pieces[first].map { (1..<1_000_000).contains($0.count) } == true && shell.errors.isEmpty)
+        // The first read blocks the compaction, so it only gets the 7-second request timeout.
         shell.wait(milliseconds: 8000)
         shell.runUntilIdle()
         let isCompacting = shell.member.isCompacting
@@ -158,6 +161,7 @@ struct LongReadTests {
         shell.runUntilIdle()
         let held = shell.member.bytesForClients ?? 0
         let unread = 20 - shell.errors.count
+        // Each stream that was accepted must be charged at least 32 bytes for each of its 4,000 keys.
         #expect((1..<20).contains(unread) && (unread * 4000 * 32...options.readBytes).contains(held))
     }
 

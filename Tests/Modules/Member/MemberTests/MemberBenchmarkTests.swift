@@ -33,6 +33,7 @@ struct MemberBenchmarkTests {
         var sent = 0
         var pageTransactions: [UInt64] = []
         while sent < count {
+            // One turn proposes the batch. After the simulated fsync, a second turn applies it and replies.
             for _ in 0..<min(batch, count - sent) {
                 shell.member.request(
                     .put, requests[sent % requests.count].view, as: RequestID(rawValue: UInt64(sent)),
@@ -101,6 +102,7 @@ struct MemberBenchmarkTests {
             for round in 0..<rounds {
                 shell.member.request(
                     .range, requests[(round &* 7919) % keys].view, as: RequestID(rawValue: 1), into: &shell.output)
+                // End the turn after every 16 reads.
                 if round % 16 == 15 {
                     digest &+= shell.output.bytes.count
                     shell.member.finishTurn(into: &shell.output)

@@ -28,7 +28,7 @@ struct MemberChangeTests {
 
     // MARK: The same responses as from etcd
 
-    /// One line of member_changes.txt.
+    /// Sends the request on one line of member_changes.txt. `ids` maps the file's member names to IDs.
     private func send(_ words: [String], to shell: TestShell, _ ids: [String: MemberID]) -> RequestID {
         func id(_ index: Int) -> MemberID { ids[words[index]] ?? .none }
         switch words[0] {
@@ -53,9 +53,11 @@ struct MemberChangeTests {
         let other = try #require(group.shells.values.first { $0 !== leader && $0 !== follower })
         let shells = ["leader": leader, "follower": follower, "other": other]
         var ids = shells.mapValues { $0.member.id }
+        // An arbitrary ID that no member has.
         ids["unknown"] = 4660
         var count = 0
         for line in try String(contentsOf: file, encoding: .utf8).split(separator: "\n") where !line.hasPrefix("#") {
+            // A line has the form "member: request -> expected result".
             let parts = line.split(separator: "->").map { $0.trimmingCharacters(in: .whitespaces) }
             var request = parts[0]
             for (name, shell) in shells {
@@ -71,6 +73,7 @@ struct MemberChangeTests {
             #expect(error.map { "\($0.code.rawValue) \($0.text)" } ?? "ok" == parts[1], "\(line)")
             #expect(shell.responses().contains { $0.hasPrefix("#\(id.rawValue) ") }, "\(line): no response")
 
+            // Later lines refer to the most recently added member as "new".
             let known = Set(ids.values)
             if let added = leader.member.membership.peers.first(where: { !known.contains($0.id) }) {
                 ids["new"] = added.id
@@ -149,6 +152,7 @@ struct MemberChangeTests {
         let group = try Group(2)
         let leader = try group.elect()
         group.connect()
+        // Just past the five seconds of connection that adding a member requires.
         group.wait(milliseconds: 5100)
         func error(_ method: Member.Method, _ request: some WireMessage) -> APIError? {
             let id = leader.send(method, request)
@@ -198,6 +202,7 @@ struct MemberChangeTests {
         #expect(responses.last?.hasPrefix("warning: this cluster needs 2 of its 2 voting members") == true)
         shell.put("a", "1")
         shell.send(.memberAdd, MemberAddRequest(peerURLs: [Self.url(8)]))
+        // Just past the 7-second request timeout.
         shell.wait(milliseconds: 7200)
         #expect(
             shell.responses() == [

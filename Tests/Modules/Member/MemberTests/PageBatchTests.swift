@@ -79,12 +79,14 @@ struct PageBatchTests {
         first.member.stop()
         first.runUntilIdle()
 
+        // Restart with tiny turns, so that replay is still in progress when the member is elected.
         options.work.turn = 1
         let leader = try first.crashed(options: options)
         leader.member.operate(.campaign, into: &leader.output)
         leader.turn()
         leader.syncLog()
 
+        // The learner rejects an append. The log's start has been compacted, so it needs a snapshot.
         var rejection = Message(type: .appResp, to: 1, from: first.member.membership.learners[0], term: 3)
         rejection.index = first.member.lastEntry
         rejection.reject = true

@@ -51,6 +51,7 @@ struct ReadTests {
         for _ in 0..<5_000 { leader.get("a") }
         leader.turn()
 
+        // Release all reads at once, either by timing them out or by completing their heartbeat round.
         if fails {
             leader.member.advance(toMilliseconds: leader.now + 60_000, into: &leader.output)
         } else {
@@ -273,6 +274,7 @@ struct DeadlineTests {
         leader.put("a", "1")
         leader.get("a")
         leader.send(.status, StatusRequest())
+        // Check just before and just after the 7-second request timeout.
         group.wait(milliseconds: 6900)
         let early = leader.responses()
         #expect(early.count == 1 && early[0].contains(#"leader=0"#) && early[0].contains("etcdserver: no leader"))

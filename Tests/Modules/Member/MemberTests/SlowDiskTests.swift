@@ -15,9 +15,11 @@ import Work
 @Suite("A member with a slow disk")
 struct SlowDiskTests {
     private final class Stopwatch: Sendable {
+        /// In nanoseconds.
         let now = Atomic<UInt64>(0)
     }
 
+    /// Holds 400 keys, at revision 401. A turn with under 100 units of work can only have touched a fraction of them.
     private let shell: TestShell
 
     init() throws {
@@ -64,6 +66,7 @@ struct SlowDiskTests {
         let create = WatchCreateRequest(key: "k", rangeEnd: "l", startRevision: 402, prevKV: true)
         shell.watch(1, WatchRequest(requestUnion: .createRequest(create)))
         #expect(shell.longestTurn() < 100)
+        // Each event is printed with one "@".
         #expect(shell.responses().joined().count { $0 == "@" } == 400)
     }
 

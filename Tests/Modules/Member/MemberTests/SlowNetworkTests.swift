@@ -47,6 +47,8 @@ struct SlowNetworkTests {
     @Test("reads are only pipelined behind a slow request, and only up to a limit")
     func boundedReads() throws {
         let (_, leader, follower) = try ReadTests.three()
+        // If no time passes, one request stays in flight. With 5 ms pauses, they pipeline up to the limit of 32. The
+        // leader sends each round to two followers.
         for (pause, requests) in [(0 as Int64, 1), (5, 32)] {
             for _ in 0..<50 {
                 for shell in [leader, follower] {
@@ -132,11 +134,13 @@ struct SlowNetworkTests {
         follower.member.cancel(puts[1])
         follower.member.cancel(puts[2])
         follower.runUntilIdle()
+        // Eight of the nine puts are forwarded and applied, but the canceled one among them gets no response.
         #expect(follower.outbox.map(\.entries.count) == [2, 2, 2, 2])
         group.runUntilIdle()
         #expect(follower.responses().count == 7 && leader.member.revision == 9)
     }
 
+    /// 43 connections are too few for 400 renewals at a round-trip time of 200 ms, and 512 are enough.
     @Test("a follower warns if it has too few connections for its renewals", arguments: [43, 512])
     func fewConnections(limit: Int) throws {
         var options = TestShell.options
@@ -238,6 +242,7 @@ struct SlowNetworkTests {
         let (_, _, follower) = try ReadTests.three()
         var inFlight: [(request: RequestID, due: Int64)] = []
         for _ in 0..<backlog { follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 7)) }
+        // Simulate two seconds in 10 ms steps. Each completed renewal is replaced with a new one.
         for _ in 0..<200 {
             follower.turn()
             for forward in exchange(&follower.leaseForwards, with: []) {
@@ -256,6 +261,8 @@ struct SlowNetworkTests {
 
     @Test("the renewals in flight grow with the round-trip time, but not without limit or on a saturated link")
     func renewals() throws {
+        // Latencies are in milliseconds. The number in flight starts at 32 and is capped at 512. In the last case,
+        // latency grows with load, as on a saturated link.
         #expect(try renewalsInFlight(backlog: 1_000) { _ in 10 } == 32)
         #expect(try renewalsInFlight(backlog: 1_000) { _ in 100 } == 200)
         #expect(try renewalsInFlight(backlog: 2_000) { _ in 200 } == 512)

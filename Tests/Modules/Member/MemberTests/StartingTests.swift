@@ -177,6 +177,7 @@ struct StartingTests {
 
     @Test("the first election only comes early for a member that reaches a peer and knows no leader")
     func firstElection() throws {
+        /// How many milliseconds earlier a member campaigns with `shortensFirstElection` than without.
         func timeSaved(isConnected: Bool, hasLeader: Bool) throws -> Int64 {
             let times = try [false, true].map { isShortened -> Int64 in
                 var options = TestShell.options
@@ -221,6 +222,7 @@ struct StartingTests {
         let group = try Group(3)
         _ = try group.elect()
         let disks = group[2].disks
+        // Roll the commit index back to the three bootstrap entries.
         disks.hardState.commit = 3
         let restarted = try TestShell(disks, id: 2, seed: 1000)
         #expect(restarted.member.membership[3]?.clientURLs == [])

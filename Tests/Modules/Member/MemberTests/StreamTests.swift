@@ -49,6 +49,7 @@ struct StreamTests {
         shell.runUntilIdle()
         var isCompacting = shell.member.isCompacting
         #expect(isCompacting && shell.errors[request] == nil)
+        // A compaction waits for a stream for the request timeout, which is 7 seconds.
         shell.wait(milliseconds: 8000)
         shell.runUntilIdle()
         isCompacting = shell.member.isCompacting

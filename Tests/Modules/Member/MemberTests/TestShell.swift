@@ -22,7 +22,8 @@ import Trace
 import Watch
 
 extension MemoryDisks {
-    /// The disks of a new member in a cluster of the members 1, 2, ... `count`. Without them, it joins a cluster.
+    /// The disks of a new member in a cluster of the members 1, 2, ... `count`. With a count of zero, they're empty, as
+    /// for a member that joins an existing cluster.
     convenience init(initialMembers count: Int = 0, databaseLimit: Int = 64 << 20) {
         let peers = (1..<UInt64(count + 1)).map {
             ClusterPeer(id: MemberID(rawValue: $0), name: "m\($0)", peerURLs: ["http://127.0.0.1:\(2380 + $0)"])
@@ -41,6 +42,7 @@ extension MemoryDisks {
     }
 }
 
+/// Drives one member, and records its effects for a test to inspect.
 final class TestShell {
     let shell: MemoryShell
     var disks: MemoryDisks { shell.disks }
@@ -56,13 +58,17 @@ final class TestShell {
     var collected: [String] = []
     /// The messages for other members.
     var outbox: [Message] = []
+    /// Snapshots that the member wants to send to followers.
     var offers: [Member.Output.Offer] = []
+    /// The database versions that the member has pinned for backups.
     var pinned: [(RequestID, FrozenVersion)] = []
     /// The messages of streamed responses, except the last ones.
     var parts: [(request: RequestID, message: ByteSlice)] = []
-    /// What has arrived of the long responses, and whether their clients ask for the rest at once.
+    /// The bytes received so far of each unfinished long response.
     var pieces: [RequestID: [UInt8]] = [:]
+    /// Whether clients ask for the next piece of a long response right away.
     var readsPieces = true
+    /// Why the member has stopped, or nil while it's running.
     var stopped: String?
     /// Whether the member wants to know the versions of the others.
     var wantsVersions = false
@@ -82,7 +88,9 @@ final class TestShell {
     var diskHangs = false
     /// Whether jobs wait until the test finishes them.
     var holdsJobs = false
+    /// The member's clock, in milliseconds.
     var now: Int64 = 0
+    /// The method of each request by ID, which determines how to decode its response.
     private var methods: [UInt64: Member.Method] = [:]
     private var nextRequest: UInt64 = 1
     /// The number of effects of each kind.
@@ -185,6 +193,7 @@ final class TestShell {
         if readsPieces { member.continueStream(id) }
     }
 
+    /// The name of the effect's enum case.
     private static func kind(of effect: Member.Output.Effect) -> String {
         Mirror(reflecting: effect).children.first?.label ?? "\(effect)"
     }
@@ -237,6 +246,7 @@ final class TestShell {
         finishDiskWork { if case .restore = $0 { true } else { false } }
     }
 
+    /// Completes the selected disk work, if there is any, and runs a turn so that the member can react.
     private func finishDiskWork(where isFinished: (MemoryShell.DiskWork) -> Bool) {
         let finished = shell.backlog.filter(isFinished)
         guard !finished.isEmpty else { return }
@@ -253,13 +263,14 @@ final class TestShell {
             member.advance(toMilliseconds: now, into: &output)
             member.tick(into: &output)
             turn()
-            // Otherwise the shell would begin one turn after the other without any work.
+            // An idle member must not ask to wake up in the past, or its event loop would spin.
             #expect(hasWork || member.nextWakeMilliseconds ?? .max > now)
         }
     }
 
     /// Restarts the member after a crash. Unfinished writes are lost.
     func crashed(options: Member.Options = TestShell.options, limits: Backend.Limits = .init()) throws -> TestShell {
+        // The seed stands for the start time. A later one keeps request IDs from repeating.
         try TestShell(disks, id: member.id.rawValue, options: options, limits: limits, seed: UInt64(now) + 1000)
     }
 
@@ -319,7 +330,7 @@ final class TestShell {
         return collected
     }
 
-    // MARK: Words
+    // MARK: Responses as text
 
     /// Summarizes a response. For example, "#3 put at 5" answers request 3 at revision 5.
     private func describe(_ id: RequestID, _ bytes: ByteView) -> String {
@@ -457,6 +468,7 @@ final class Group {
                 shell.outbox = []
                 for message in messages { isBusy = deliver(message, from: id) || isBusy }
 
+                // Handle what a real server sends over HTTP: version polls, hash checks and forwarded calls.
                 if shell.wantsVersions, answersVersionRequests {
                     isBusy = true
                     reportVersions(to: shell)
@@ -496,7 +508,8 @@ final class Group {
         shell.member.promotionForwarded(request, status: response.status, body: body.view, into: &shell.output)
     }
 
-    /// Forwards a request about a lease to the leader, and returns the HTTP response.
+    /// Forwards a lease request to the leader, and returns the HTTP status and body. The status is 404 if the lease
+    /// doesn't exist, and 0 if the leader is unreachable or doesn't respond.
     private func forwardLease(_ isRenewal: Bool, _ body: ByteSlice, from shell: TestShell) -> (Int, ByteSlice) {
         let leader = shell.member.leader.rawValue
         guard let leaderShell = shells[leader], leaderShell.isLeader, !isolated.contains(leader),
@@ -550,6 +563,7 @@ final class Group {
         shell.member.hashesReported(hashes, comparedWith: own)
     }
 
+    /// Returns false if the message was dropped or held back.
     private func deliver(_ message: Message, from: UInt64) -> Bool {
         let to = message.to.rawValue
         guard let shell = shells[to], !isolated.contains(to), !isolated.contains(from) else { return false }

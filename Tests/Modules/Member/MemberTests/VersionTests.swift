@@ -24,11 +24,13 @@ struct VersionTests {
         var options = TestShell.options
         options.version = version
         change(&options)
+        // Derive the seed from the log's length, so that request IDs differ after each restart.
         let shell = try TestShell(disks, options: options, seed: UInt64(disks.entries.count + 1) * 1000)
         settle(shell)
         return shell
     }
 
+    /// Runs the member for half a second, so that timed page batches are written too, and discards its responses.
     private func settle(_ shell: TestShell) {
         for _ in 0..<5 {
             shell.runUntilIdle()
@@ -143,6 +145,7 @@ struct VersionTests {
         let lease = LeaseID(rawValue: 1)
         func stored() throws -> [UInt8]? {
             let backend = try disks.openDatabase()
+            // A lease is stored under its big-endian ID.
             let key = ByteSlice([0, 0, 0, 0, 0, 0, 0, 1])
             return try backend.get(key.view, in: .lease)?.array
         }
@@ -255,6 +258,7 @@ struct VersionTests {
     func lowerVersionWithoutAll() throws {
         let group = try restoredGroup(lastMemberAt: .v3_6)
         group.isolated = [3]
+        // Bring member 3 back, and isolate whichever of the others isn't the leader.
         group.isolated = try group.elect() === group[1] ? [2] : [1]
         group.answersVersionRequests = true
         group.wait(milliseconds: 500)

@@ -19,6 +19,7 @@ struct WaitingReadTests {
 
         var error: APIError { self == .role ? .permissionDenied : .invalidAuthToken }
 
+        /// Sends the auth changes. They take effect once the test runs the member.
         func begin(at shell: TestShell) {
             func send(_ kind: Command.Kind, _ message: some WireMessage) {
                 shell.send(.command(kind), message, from: .server)
@@ -47,6 +48,7 @@ struct WaitingReadTests {
     }
 
     private static let secret = PutRequest(key: "b", value: "secret")
+    /// Would reveal the secret through the result of its comparison.
     private static let guess = TxnRequest(compare: [
         Compare(result: .equal, target: .value, key: "b", targetUnion: .value("secret"))
     ])
@@ -162,6 +164,8 @@ struct WaitingReadTests {
         leader.send(.put, PutRequest(key: "b", lease: 1), from: .server)
         group.runUntilIdle()
 
+        // Forward the request by hand, so that the leader's response arrives before the follower learns that alice was
+        // deleted.
         let request = LeaseTimeToLiveRequest(id: 1, keys: true)
         let leaderRequest = leader.send(.leaseTimeToLive, request, from: .server)
         let followerRequest = follower.send(.leaseTimeToLive, request, from: alice)
