@@ -34,6 +34,10 @@ from harness.storage.snapshots import (
 pytestmark = pytest.mark.etcd
 each_tool = pytest.mark.parametrize("tool", TOOLS)
 PAGE = 4096
+#: Sizes in a bbolt page: its header, and each entry in the element table that follows it.
+PAGE_HEADER_BYTES = 16
+ELEMENT_BYTES = 16
+LEAF_PAGE_FLAG = 2
 
 
 @pytest.fixture(scope="module")
@@ -47,7 +51,7 @@ def backup_of_etcd():
 
 
 def restore(tool, path, *flags):
-    """Returns the new data directory."""
+    """Restores a backup into a new data directory, and returns that directory."""
     data = os.path.join(folder(), "data")
     must(tool, "snapshot", "restore", path, "--data-dir", data, *flags)
     return data
@@ -83,6 +87,7 @@ def test_a_restore_with_a_higher_revision_hides_the_older_ones(backup_of_etcd):
         ask(server, "Put", key=b"last")
         states.add(state_of(server))
         counts.add(ask(server, "Range", key=b"\0", range_end=b"\0").count)
+    # Both servers must agree. The put has added one revision after the bump.
     assert [(state.compacted, state.revision) for state in states] == [(revision + 1000, revision + 1001)]
     assert len(counts) == 1
 
@@ -98,6 +103,7 @@ def test_a_backup_of_a_newer_etcd_is_restored_with_keys_leases_and_users(version
     server = Server(kind, data).start()
     root = ask(server, "Authenticate", name="root", password="root").token
     alice = ask(server, "Authenticate", name="alice", password="secret").token
+    # The hash, the compacted revision and the current revision at the time of the backup.
     assert state_of(server, root) == (original_hash, 10, 25)
     keys = {pair.key: pair.value for pair in ask(server, "Range", alice, key=b"key/", range_end=b"key0").kvs}
     assert len(keys) == 19 and keys[b"key/3"] == b"changed-3" and b"key/5" not in keys
@@ -131,18 +137,25 @@ def test_a_file_that_has_lost_its_buckets_is_not_restored_as_an_empty_cluster():
     server.stop()
     path = Path(server.directory, "member/snap/db")
     pages = bytearray(path.read_bytes())
-    # Find the root in the meta page with the higher transaction ID. See bbolt's page.go and db.go for the fields.
-    metas = [struct.unpack_from("<IIIIQQQQQ", pages, start + 16) for start in (0, PAGE)]
+    # Take the root page (field 4) from the meta page with the higher transaction ID (field 8).
+    metas = [struct.unpack_from("<IIIIQQQQQ", pages, start + PAGE_HEADER_BYTES) for start in (0, PAGE)]
     root = max(metas, key=lambda meta: meta[8])[4]
 
     def has_keys(page):
+        """Whether this is a single-page leaf with several keys. An element with flags would be a bucket."""
         _, flags, count, overflow = struct.unpack_from("<QHHI", pages, page * PAGE)
-        kinds = (struct.unpack_from("<I", pages, page * PAGE + 16 + 16 * place)[0] for place in range(count))
-        return flags == 2 and overflow == 0 and count > 3 and not any(kinds)
+        kinds = (
+            struct.unpack_from("<I", pages, page * PAGE + PAGE_HEADER_BYTES + ELEMENT_BYTES * place)[0]
+            for place in range(count)
+        )
+        return flags == LEAF_PAGE_FLAG and overflow == 0 and count > 3 and not any(kinds)
 
+    # Copy such a leaf over the root, except for the first 8 bytes, which hold the page's own number.
     source = next(page for page in range(2, len(pages) // PAGE) if page != root and has_keys(page))
     pages[root * PAGE + 8 : (root + 1) * PAGE] = pages[source * PAGE + 8 : (source + 1) * PAGE]
     path.write_bytes(pages)
+
+    # Every tool must refuse the file and suggest a proper backup, and the server must refuse to start.
     target = os.path.join(folder(), "new")
     for command in (
         ["snapshot", "restore", path, "--data-dir", target],
@@ -169,6 +182,7 @@ def test_the_log_can_be_restored_anywhere_in_the_data_directory(backup, log):
 @pytest.mark.programs
 def test_a_restore_that_is_killed_at_any_rename_leaves_no_log_without_a_database(backup):
     """A server would start from such a WAL as an empty cluster."""
+    # strace kills the restore at its first rename, then at its second, and so on until a restore completes.
     for number in range(1, 10):
         place = folder()
         data = f"{place}/data"
@@ -193,6 +207,7 @@ def test_a_restore_that_is_killed_at_any_rename_leaves_no_log_without_a_database
     assert code == 0 and number >= 4, errors[-500:]
     assert os.listdir(data) == ["member"] and os.listdir(f"{place}/disk") == ["wal"]
     server = Server("ours", data, [f"--wal-dir={log}"]).start()
+    # The backup's history writes 25 keys and deletes 3 of them.
     assert ask(server, "Range", key=b"key", range_end=b"kez", count_only=True).count == 22
 
 

@@ -57,7 +57,11 @@ class OurShell(Shell):
         super().__init__([program("etcdctl"), program("etcdutl")], "exec 2>&1\n", **variables)
 
     def prints(self, command, pattern, status=0):
-        """Checks a command's exit status, unless `status` is None, and that its output contains the pattern."""
+        """Checks a command's exit status, unless `status` is None, and that its output contains the pattern.
+
+        The statuses are the original's: 1 for an error, 2 for a bad connection, 3 for invalid input, 5 for an
+        interruption and 128 for bad arguments. 124 comes from `timeout`.
+        """
         result = self.run(command)
         assert status in (result.status, None) and re.search(pattern, result.output, re.DOTALL), f"{command}\n{result}"
 
@@ -81,6 +85,7 @@ def with_tls(keys, *flags):
 
 @pytest.fixture(scope="module")
 def keys():
+    """The directory with the test certificates and their private keys."""
     return certificates()
 
 
@@ -226,7 +231,8 @@ def test_history_shows_each_version_of_a_key(kind):
         "    red\n$",
     )
     shell.prints("etcdctl history nothing", "the key has no history", status=1)
-    # The member reads a long history in pieces. There is no later version of the key that would end the wait.
+    # The member sends this history (60 puts and a delete) in several batches. etcdctl must notice when it has them all,
+    # although no later version of the key marks the end.
     shell.prints(
         "head -c 100000 /dev/zero | tr '\\0' x >big; for i in $(seq 60); do etcdctl put long <big; done; "
         "etcdctl del long; timeout 9 etcdctl history long | grep -c ^revision",
@@ -370,7 +376,7 @@ def test_users_log_in_with_passwords_from_flags_and_pipes(shell):
         "etcdctl --user=root:b get a; etcdctl --user=root:a auth disable",
         "Authentication Enabled\nroot\nError: etcdserver: authentication failed.*Disabled",
     )
-    # The server's error, and the exit status of the original. etcd 3.5.16 does not reject these calls.
+    # We pass on the server's error, with the original etcdctl's exit status. (etcd 3.5.16 allows these calls.)
     shell.prints(
         "etcdctl auth enable; for c in 'move-leader 1' 'lease list' 'lease timetolive 1'; do etcdctl $c; echo $?; "
         "done; etcdctl --user=root:a auth disable",
@@ -484,6 +490,7 @@ def test_a_pipe_that_another_program_made_non_blocking_loses_nothing(shell):
     shell.prints(
         "head -c 1000000 /dev/zero | tr '\\0' x | etcdctl put pipe; "
         "(python3 -c 'import os; os.set_blocking(1, False)'; etcdctl get pipe) | (sleep 0.5; wc -c); etcdctl del pipe",
+        # The output is the value, the four-byte key and two newlines.
         "OK\n1000006\n1\n$",
     )
 
@@ -499,6 +506,8 @@ def test_bash_completes_commands(shell):
 @pytest.mark.etcd_tools
 def test_missing_doubled_and_misspelt_words_are_rejected_and_change_nothing(shell):
     shell.prints("etcdctl put color red && etcdctl user add root:a", "created")
+
+    # Record the cluster's state with the original etcdctl.
     views = [
         "endpoint hashkv",
         "member list",
@@ -509,6 +518,9 @@ def test_missing_doubled_and_misspelt_words_are_rejected_and_change_nothing(shel
     ]
     state = " && ".join(f"{ETCDCTL} --command-timeout=60s --dial-timeout=60s {view}" for view in views)
     before = shell.run(state)
+
+    # Break each command's example: omit the arguments, add an unknown flag, misspell the command, and repeat the
+    # arguments.
     accepted = []
     for command in WRITING:
         text, _, status = shell.run(f"etcdctl {command} --help")
@@ -525,6 +537,7 @@ def test_missing_doubled_and_misspelt_words_are_rejected_and_change_nothing(shel
 
 
 def test_each_command_and_flag_of_the_help_has_a_test():
+    # Rejoin wrapped string literals, because a flag only counts if it's on the same line as its command.
     tests = "".join(
         re.sub(r'"\n +"', "", Path(CHECKOUT, "Tests/Processes", name).read_text()) for name in TESTS
     ).splitlines()
@@ -538,6 +551,7 @@ def test_each_command_and_flag_of_the_help_has_a_test():
         if not lines:
             untested.append(command)
         own = shell.run(f"etcdctl {command} --help").output.partition("GLOBAL OPTIONS")[0]
+        # Each option is listed as `-x, --name` or just `--name`.
         flags = re.findall(r"^    (?:-(\w), |    )--([a-z-]+)", own, re.MULTILINE)
         flag_count += len(flags)
         for short, flag in flags:

@@ -19,7 +19,10 @@ SCRIPT = Path(__file__).with_name("etcdctl_output.txt")
 
 
 class Side:
-    """A server, and an etcdctl that talks to it. `clean` removes the errors that need not be equal."""
+    """One side of a comparison: a server, and an etcdctl that talks to it.
+
+    `clean` filters stderr down to the part that must be equal on both sides.
+    """
 
     def __init__(self, kind, etcdctl, clean=lambda errors: errors):
         self.name = f"{etcdctl} with the server `{kind}`"
@@ -30,11 +33,13 @@ class Side:
         self.shell = Shell([etcdctl, ETCDUTL], ETCDCTL_API="3", ETCDCTL_ENDPOINTS=self.server.address, **LONG_TIMEOUTS)
 
     def run(self, command):
+        """Runs a command, and returns its result with the values that vary between runs masked."""
         result = self.shell.run(command)
         return result._replace(errors=self.clean(result.errors)).masked(command, self.server.address)
 
 
 def compare(lines, part, *sides):
+    """Runs one part of the script on both sides in lockstep, and fails with every line whose results differ."""
     lines = [line for line in lines if line.part == part]
     wrong = []
     assert lines

@@ -50,6 +50,7 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
     ask(last, "Range", key=b"key")  # This waits until the member has applied all writes.
     state = state_of(last)
 
+    # With one member down, the cluster refuses to grow, and the error says what to do instead.
     cluster.members[0].stop()
     cluster.leader()
     code, _, errors = run(
@@ -66,12 +67,14 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
         "Error: etcdserver: unhealthy cluster\nIf a member has failed, remove it first."
     )
 
+    # Given a majority of the data directories, `recover` advises an ordinary restart.
     for member in cluster.members[1:]:
         member.stop()
     for present, advice in ((2, "Start them as usual, and then replace the others"), (3, "Start them as usual.\n")):
         text = must("ours", "recover", *(member.directory for member in cluster.members[-present:]))
         assert f"A majority has every acknowledged write. {advice}" in text
 
+    # Given only one, it prints the commands that rebuild the cluster from that member.
     text = must("ours", "recover", last.directory + "/")
     assert f"--backup-dir {last.directory}.backup\n" in text
     for member in cluster.members:
@@ -112,9 +115,11 @@ def test_wrong_arguments_damaged_files_and_a_full_disk_change_nothing():
         ["migrate", "--data-dir", data, "--target-version", "3.6"],
         ["backup", "--data-dir", data, "--backup-dir", new],
     ]
+    # Derive invalid command lines: drop a word, add a word, or misspell the flags.
     lines = [command[:missing] + command[missing + 1 :] for command in commands for missing in range(1, len(command))]
     lines += [command + [extra] for command in commands for extra in (file, "--froce")]
     lines += [[word + "x" if word.startswith("--") else word for word in command] for command in commands]
+    # Then add unreadable backups, a target that already exists, and invalid combinations of flags.
     lines.append(["snapshot", "status", f"{place}/changed"])
     lines += [["snapshot", "restore", f"{place}/{name}", "--data-dir", new] for name in (*damaged, "missing")]
     lines += [
@@ -134,6 +139,8 @@ def test_wrong_arguments_damaged_files_and_a_full_disk_change_nothing():
     for line in lines:
         assert run("ours", *line)[0] != 0, line
         assert contents(place) == before, line
+
+    # A file size limit imitates a full disk. With SIGXFSZ ignored, the write fails instead of killing the tool.
     with_full_disk = 'trap \'\' XFSZ; ulimit -f 8; exec "$0" backup --data-dir "$1" --backup-dir "$2"'
     assert run("sh", "-c", with_full_disk, TOOLS["ours"], data, new)[0] == 1
     assert contents(place) == before
@@ -178,6 +185,8 @@ def set_version(directory, before, after):
     for path in Path(directory).glob("member/snap/*"):
         data = path.read_bytes().replace(before, after)
         if path.suffix == ".snap":
+            # A snapshot file is a protobuf message: tag, CRC, tag, length, payload. Each tag is one byte, and the CRC
+            # covers only the payload.
             _, place = decoder._DecodeVarint(data, 1)
             _, start = decoder._DecodeVarint(data, place + 1)
             data = data[:1] + encoder._VarintBytes(crc32c(data[start:])) + data[place:]
@@ -194,6 +203,8 @@ def test_the_tools_read_a_directory_of_3_6_that_a_server_of_3_5_refuses():
         assert (
             "invalid downgrade; server version is lower than determined cluster version" in Path(server.log).read_text()
         )
+
+    # The golden directory ends with entry 572 of term 2. It's at revision 539, and was compacted at 461.
     database = f"{directory}/member/snap/db"
     assert "572@2" in must("ours", "recover", directory)
     assert "entry 572@2  alarm" in must("ours", "wal", "dump", directory)
@@ -214,6 +225,7 @@ def test_check_v2store_finds_keys_of_the_old_api_in_the_log_and_in_snapshots():
     server = Server("real", flags=["--enable-v2=true", "--snapshot-count=10", f"--wal-dir={log}"]).start()
 
     def check(status, finding):
+        """Stops the server, and asserts the exit status and the message of the v2 store check."""
         server.stop()
         code, output, errors = run("ours", "check", "v2store", "--data-dir", server.directory, "--wal-dir", log)
         assert code == status and finding in output + errors
@@ -225,6 +237,7 @@ def test_check_v2store_finds_keys_of_the_old_api_in_the_log_and_in_snapshots():
     ).close()
     check(1, "is PUT /1/color")
     server.start()
+    # Write enough entries to trigger a Raft snapshot, which then contains the v2 key.
     for number in range(30):
         ask(server, "Put", key=b"%d" % number)
     check(1, "snapshot file has the key /1/color")

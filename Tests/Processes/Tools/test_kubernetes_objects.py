@@ -21,6 +21,7 @@ from harness.members import wait_for
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.kubernetes]
 OBJECTS = pathlib.Path(__file__).with_name("kubernetes_objects.yaml")
+#: The AES-256 key with which the API server encrypts objects at rest.
 SECRET = b"k" * 32
 #: Fragments for building strings that YAML must quote, escape or wrap.
 PIECES = [
@@ -61,6 +62,7 @@ PIECES = [
     "---",
     "x" * 40,
 ]
+#: Strings that YAML would read as a boolean, null, number or timestamp unless they're quoted, and near misses.
 TEXTS = [
     "",
     "no",
@@ -88,16 +90,23 @@ TEXTS = [
     "=",
     "0xFFFFFFFFFFFFFFFFF",
 ]
+#: Values other than strings, including numbers on either side of the switch to exponent notation.
 NUMBERS = [0, -1, 1.5, 1e-7, 0.0001, 1234567.5, 1e20, 1e21, 2**63 - 1, None, True, [], {}, [[1, [2]], [{}]]]
 
 
 def awkward_objects():
+    """Returns a JSON manifest whose objects exercise YAML's quoting, line wrapping and key ordering."""
     rng = random.Random(57)
+    # Short strings test quoting. Long ones, made mostly of words and spaces, test wrapping.
     texts = TEXTS + ["".join(rng.choices(PIECES, k=rng.choice([1, 2, 3, 5, 9]))) for _ in range(1500)]
     for _ in range(500):
         texts.append("".join(rng.choices(PIECES[:5] + rng.sample(PIECES, 2), k=40)))
+
+    # Some of them also serve as keys. The fixed keys test the sort order, and the syntax for keys over 128 bytes.
     keys = {f"k{number} {text}": [text, {"a": text}] for number, text in enumerate(texts[::7])}
     keys |= {name: 1 for name in ["a2", "a10", "a01", "A", "a_b", "a.b", "ab", "10", "9", "y", "z" * 129]}
+
+    # The API server stores a custom resource as JSON, and a ConfigMap as protobuf.
     widget = {
         "apiVersion": "example.com/v1",
         "kind": "Widget",
@@ -136,6 +145,7 @@ def write_keys(name, secret):
 
 
 def tool(name, *arguments, fails=False):
+    """Runs one of our tools and returns its stdout. With `fails`, expects a failure and returns stderr."""
     done = subprocess.run([servers.program(name), *arguments], capture_output=True, timeout=300)
     assert (done.returncode != 0) == fails, f"{name} {' '.join(arguments)}: {done.returncode} {done.stderr}"
     return (done.stderr if fails else done.stdout).decode()
@@ -170,15 +180,18 @@ def etcdctl(store, plane):
 
 
 def items(text):
+    """Splits a YAML `List` into the text of its items."""
     return re.split(r"\n- ", text.rpartition("\nkind: List\n")[0])[1:]
 
 
 def assert_same(ours, theirs):
+    """Compares two texts line by line. The trailing None catches one that ends early."""
     for our_line, their_line in zip(ours.split("\n") + [None], theirs.split("\n") + [None]):
         assert our_line == their_line, f"we print {our_line!r}, kubectl prints {their_line!r}, in {theirs[:150]!r}"
 
 
 def test_each_object_is_printed_as_kubectl_prints_it(plane, etcdctl):
+    # Ask kubectl for everything, except resources that have no keys of their own and the two encrypted ones.
     not_stored = {"componentstatuses", "events.events.k8s.io"}
     resources = (
         set(plane.kubectl("api-resources", "--verbs=list", "-o", "name").split())
@@ -192,6 +205,7 @@ def test_each_object_is_printed_as_kubectl_prints_it(plane, etcdctl):
         return re.search(r'\n    resourceVersion: "(\d+)"', item)[1]
 
     def stored(*flags):
+        """Returns our YAML for each stored object, by resourceVersion."""
         return {
             version(item): item
             for item in items(etcdctl("get", "/registry/", "--prefix", "-w", "yaml", *flags))
@@ -200,7 +214,7 @@ def test_each_object_is_printed_as_kubectl_prints_it(plane, etcdctl):
 
     ours = stored()
     for item in theirs:
-        # The API server keeps renewing its Lease.
+        # The API server keeps renewing its Lease, so we may have to read an object at the revision that kubectl saw.
         assert_same(ours.get(version(item)) or stored(f"--rev={version(item)}")[version(item)], item)
     kinds = {re.search(r"\n  kind: (\w+)", item)[1] for item in theirs}
     assert kinds >= set(re.findall(r"^kind: (\w+)", OBJECTS.read_text(), re.M)) - {"PodTemplate", "LimitRange"}, (
@@ -249,6 +263,7 @@ def test_deleted_and_encrypted_objects_return_from_a_snapshot(plane, etcdctl):
     }
 
     def contents():
+        """Returns each object's payload without IP addresses and UIDs, which change when it's recreated."""
         found = json.loads(plane.kubectl("get", *keys, "-o", "json"))["items"]
         assigned = r'"(10\.\d+\.\d+\.\d+|[0-9a-f-]{36})"'
         return [
@@ -262,8 +277,10 @@ def test_deleted_and_encrypted_objects_return_from_a_snapshot(plane, etcdctl):
     etcdctl("snapshot", "save", snapshot)
 
     def saved(key, *flags, fails=False):
+        """Extracts an object's manifest from the snapshot."""
         return tool("etcdutl", "snapshot", "object", snapshot, f"/registry/{key}", *flags, fails=fails)
 
+    # The snapshot still has the deleted objects in its history. Applying their manifests must bring them back.
     manifests = "---\n".join(saved(key, write_keys("right.json", SECRET)) for key in keys.values())
     assert not re.search(r"^(status|  (uid|resourceVersion|ownerReferences|deletionTimestamp)):", manifests, re.M), (
         manifests
@@ -271,11 +288,15 @@ def test_deleted_and_encrypted_objects_return_from_a_snapshot(plane, etcdctl):
     plane.kubectl("apply", "-f", "-", input=manifests)
     for old, new in zip(before, contents(), strict=True):
         assert old == new, f"{old} has become {new}"
+
+    # An encrypted object needs the right key.
     for key in (keys["podtemplate/cbc"], keys["limitrange/gcm"]):
         assert "Add --encryption-provider-config" in saved(key, fails=True), "no advice without keys"
         assert "does not decrypt" in saved(key, write_keys("wrong.json", b"w" * 32), fails=True), (
             "a wrong key is not named"
         )
+
+    # --rev selects an older version.
     created = re.match(r"revision (\d+)", etcdctl("history", "/registry/deployments/default/web"))[1]
     assert "\n  replicas: 3\n" in saved(keys["deployment/web"], f"--rev={created}"), (
         "--rev does not select the first version"

@@ -22,15 +22,19 @@ from harness import servers
 ATTACK = "\x1b[2J\u009b2J\a\r".encode()
 #: The CPU time limit per command. The slowest one needs a few seconds.
 CPU_SECONDS = 600 if servers.SANITIZE else 30
+#: A command that prints this many bytes is killed, which fails the test.
 OUTPUT_LIMIT = 40 << 20
+MEMORY_LIMIT_BYTES = 1 << 30
 
 
 def varint(number):
+    """Encodes a protobuf varint: seven bits per byte, lowest first, with the top bit set if more bytes follow."""
     return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
 def message(*fields):
     """Encodes (field number, integer or bytes) pairs as a protobuf message."""
+    # The low three bits of a tag are the wire type: 0 for a varint, and 2 for length-prefixed bytes.
     return b"".join(
         varint(number << 3) + varint(value)
         if isinstance(value, int)
@@ -40,11 +44,15 @@ def message(*fields):
 
 
 def stored(version, kind, *fields):
+    """Encodes an object as the API server stores it: a magic prefix, the type (field 1) and the object (field 2)."""
     return b"k8s\0" + message((1, message((1, version), (2, kind))), (2, message(*fields)))
 
 
 def pod(name, *spec):
+    """Encodes a Pod with one container. `spec` adds fields to its spec."""
+    # Fields 1, 2 and 8 are the name, the image and the resources (a CPU limit).
     container = message((1, name), (2, b"nginx"), (8, message((1, message((1, b"cpu"), (2, message((1, b"1"))))))))
+    # Fields 1, 8 and 11 are the name, the creation timestamp and a label.
     metadata = message((1, name), (8, message((1, 1_800_000_000))), (11, message((1, name), (2, name))))
     return stored(b"v1", b"Pod", (1, metadata), (2, message((2, container), *spec)))
 
@@ -61,6 +69,7 @@ class Store:
         urllib.request.urlopen(f"http://{self.address}/v3/kv/put", json.dumps(body).encode(), timeout=200).close()
 
     def command(self, name, *arguments):
+        """Returns the command line that runs one of our tools."""
         connection = (
             []
             if name == "visualizer"
@@ -81,7 +90,7 @@ class Store:
         ) as process:
             resource.prlimit(process.pid, resource.RLIMIT_CPU, (CPU_SECONDS, CPU_SECONDS))
             if not servers.SANITIZE:
-                resource.prlimit(process.pid, resource.RLIMIT_DATA, (1 << 30, 1 << 30))
+                resource.prlimit(process.pid, resource.RLIMIT_DATA, (MEMORY_LIMIT_BYTES, MEMORY_LIMIT_BYTES))
             text = process.stdout.read(OUTPUT_LIMIT)
             if len(text) == OUTPUT_LIMIT:
                 process.kill()
@@ -91,6 +100,7 @@ class Store:
         return text.decode()
 
     def save(self, name):
+        """Saves a snapshot and returns its path."""
         path = os.path.join(servers.work_directory(), name)
         self.shown("etcdctl", "snapshot", "save", path)
         return path
@@ -102,6 +112,7 @@ def store(server):
 
 
 def check_printable(text, arguments):
+    """Returns the text, after checking that it has no control characters other than newlines."""
     found = re.search("[\0-\t\x0b-\x1f\x7f-\x9f]", text)
     assert not found, f"{arguments} writes a control character"
     return text
@@ -129,6 +140,7 @@ def test_unknown_kinds_and_fields_are_shown_by_number_and_left_out_of_manifests(
 
 def test_damaged_values_are_shown_as_bytes(store):
     rng = random.Random(57)
+    # Try every truncation of a Pod, deeply nested protobuf and JSON, and random one-byte changes.
     whole = pod(b"web")
     nested = b""
     for _ in range(2000):
@@ -141,6 +153,8 @@ def test_damaged_values_are_shown_as_bytes(store):
         store.put(b"/damaged", value)
     count = len(re.findall(r"^revision ", store.shown("etcdctl", "history", "/damaged"), re.M))
     assert count == len(values), f"history shows {count} of {len(values)} versions"
+
+    # A truncated Pod, and one with 300,000 empty containers, fall back to raw bytes.
     for value in (whole[:-1], stored(b"v1", b"Pod", (2, b"\x12\0" * 300_000))):
         store.put(b"/large", value)
         assert store.shown("etcdctl", "get", "/large", "-w", "yaml").startswith("bytes: k8s\\x00"), (
@@ -176,6 +190,7 @@ def test_every_command_that_formats_a_value_escapes_control_bytes(store):
     store.shown("etcdctl", "history", "/attack/history")
     store.shown("etcdctl", "tree", "/attack/")
     snapshot = store.save("after.db")
+    # Only the two Pods and the JSON value are readable objects. The others are refused with status 1.
     for key, status in zip(keys, [1, 1, 1, 0, 0, 0, 1]):
         store.shown("etcdutl", "snapshot", "object", snapshot, key, status=status)
     store.shown("etcdutl", "snapshot", "diff", empty, snapshot)
@@ -185,6 +200,8 @@ def test_every_command_that_formats_a_value_escapes_control_bytes(store):
     assert plain == ATTACK + b"\n", "plain get must not escape anything"
     revision = json.loads(store.shown("etcdctl", "del", "/attack/", "--prefix", "-w", "json"))["header"]["revision"]
     store.shown("etcdctl", "undelete", "/attack/", f"--rev={revision - 1}")
+
+    # `top` only shows writes that happen while it runs, so keep writing until it has seen one.
     text = ""
     while "attack" not in text:
         with subprocess.Popen(store.command("etcdctl", "top", "/attack/", "--count=1"), stdout=subprocess.PIPE) as top:
@@ -196,6 +213,7 @@ def test_every_command_that_formats_a_value_escapes_control_bytes(store):
 
 
 def custom(kind="Thing", version="a/v1", metadata=(), **fields):
+    """Encodes a custom resource, which the API server stores as JSON."""
     return json.dumps(
         {"apiVersion": version, "kind": kind, "metadata": {"name": "a", **dict(metadata)}, **fields},
         separators=(",", ":"),
@@ -204,21 +222,25 @@ def custom(kind="Thing", version="a/v1", metadata=(), **fields):
 
 
 def nested(value, depth, name="a"):
+    """Wraps a value in `depth` levels of dictionaries."""
     return nested({name: value}, depth - 1, name) if depth else value
 
 
 def definition(versions, **spec):
+    """Encodes a v1beta1 CustomResourceDefinition with this many versions, which all share the fields in `spec`."""
     return custom(
         "CustomResourceDefinition", "apiextensions.k8s.io/v1beta1", spec={"versions": [{}] * versions, **spec}
     )
 
 
 def slice_with(attribute, fields):
+    """Encodes a ResourceSlice with one device, whose named attribute has these protobuf fields."""
     device = message((1, b"gpu"), (2, message((1, attribute), (2, message(*fields)))))
     return stored(b"resource.k8s.io/v1", b"ResourceSlice", (1, message((1, b"a"))), (2, message((6, device))))
 
 
 def managed(selectors, count=1):
+    """Returns metadata in which `count` field managers each own the selected parts of the spec."""
     return {"managedFields": [{"manager": "m", "fieldsV1": {"f:spec": selectors}}] * count}
 
 

@@ -26,6 +26,7 @@ from harness.ui.playground import PlaygroundCLI, Terminal
 pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
 OPERATIONS = Path(CHECKOUT, "Tutorials/deploy")
+#: How many seconds to wait for the control plane.
 PATIENCE = 300
 
 
@@ -46,6 +47,8 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
     assert "get nodes" in terminal.output, terminal.output
     kubectl = functools.partial(control_plane.kubectl, re.search(r"--kubeconfig=(\S+)", terminal.output)[1])
     terminal.expect("playground> ")
+
+    # Kill the leader while a Deployment scales up. All its pods must still appear.
     for command, text in [
         ("kubectl create deployment web --image=nginx", "web created"),
         ("kubectl get pod none", "exited with code 1"),
@@ -58,6 +61,8 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
     wait_for(lambda: "20/20" in kubectl("get", "deployment", "web", check=False), "20 pods", PATIENCE)
     terminal.type("draw kubernetes\r")
     terminal.expect("scales Deployment web from 1 to 20")
+
+    # Lose quorum. A read with resourceVersion=0 comes from the API server's cache, so only that still works.
     cached = "get", "--raw", "/api/v1/namespaces/default?resourceVersion=0"
     cli.run("kill follower")
     assert "Active" in kubectl(*cached), "the cache should answer without a majority"
@@ -66,6 +71,8 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
         assert "web-" not in printed and "created" not in printed, (
             f"without a majority, `kubectl {command[0]}` prints {printed}"
         )
+
+    # Once quorum returns, so do writes.
     terminal.type("start\r")
     terminal.expect("became ready in")
     wait_for(
@@ -92,6 +99,7 @@ class Container:
         folder = tempfile.mkdtemp(prefix="volume-", dir=work_directory())
 
         def translated(text):
+            """Replaces the pod's host names, volume path and ports with their local stand-ins."""
             for number, name in enumerate(hosts):
                 text = text.replace(f"//{name}:", f"//127.0.0.{2 + number}:")
             text = text.replace("0.0.0.0", self.address).replace(volume, folder)
@@ -128,6 +136,7 @@ class Container:
         return done.stdout if done.returncode == 0 else None
 
     def responds(self, path):
+        """Whether an HTTP probe of this path succeeds."""
         try:
             return urllib.request.urlopen(f"http://{self.address}:{self.ports[2379]}{path}", timeout=30).status == 200
         except OSError:
@@ -135,6 +144,7 @@ class Container:
 
 
 def survive_restarts(containers, is_healthy):
+    """Restarts the members one at a time and then all at once, and checks that no write is lost."""
     for number, container in enumerate(containers):
         wait_for(lambda: container.run("etcdctl", "put", f"key{number}", "value"), "a write")
         container.kill()
@@ -152,10 +162,12 @@ def survive_restarts(containers, is_healthy):
         keys = wait_for(
             lambda: container.run("etcdctl", "get", "--prefix", "key", "--keys-only"), "the keys after a restart of all"
         )
+        # We wrote two keys for each of the three members.
         assert len(keys.split()) == 6, f"a member has only the keys {keys.split()}"
 
 
 def check_statefulset(kubectl):
+    """Applies the book's StatefulSet, runs its pods' commands, and checks that the cluster survives restarts."""
     kubectl("apply", "--validate=strict", "--warnings-as-errors", "-f", str(OPERATIONS / "statefulset.yaml"))
 
     def three_pods():
@@ -168,6 +180,7 @@ def check_statefulset(kubectl):
     ports = dict(zip((2379, 2380), free_ports(2)))
     containers = []
     for host, pod in zip(hosts, pods):
+        # Do the kubelet's job: fill in the environment from the pod's metadata, and expand $(NAME) in the command.
         container = pod["spec"]["containers"][0]
         variables = {
             variable["name"]: pod["metadata"][variable["valueFrom"]["fieldRef"]["fieldPath"].removeprefix("metadata.")]
@@ -188,6 +201,8 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
     checksums = ["0" * 64]
 
     class Site(http.server.BaseHTTPRequestHandler):
+        """Serves the same empty script for every binary, with a checksum that starts out wrong."""
+
         def do_GET(self):
             requests.append(self.path)
             self.send_response(200)
@@ -203,6 +218,7 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
     at_end(site.shutdown)
     cli = PlaygroundCLI("download")
     tools = Path(tempfile.mkdtemp(dir=work_directory()))
+    # Hide any installed Kubernetes binaries, so the playground has to download them.
     path = [folder for folder in os.environ["PATH"].split(":") if not os.path.exists(f"{folder}/kube-scheduler")]
     cli.environment |= {
         "ETCD_TOOLS": str(tools),
@@ -212,6 +228,7 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
     }
 
     def answer(word, outcome):
+        """Starts the playground, answers its download prompt, and expects it to print `outcome` and exit."""
         terminal = Terminal(cli, "--kubernetes")
         terminal.expect("[y/N]")
         terminal.type(word + "\r")

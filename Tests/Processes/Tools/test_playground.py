@@ -35,7 +35,10 @@ def seconds(text):
 
 
 def leader(cli, line):
-    """The port of the leader, according to etcdctl."""
+    """Waits for exactly one leader, and returns its client port. The last two digits are the member's number.
+
+    `line` is the output of `playground start`, which has the connection flags for etcdctl.
+    """
 
     def find():
         rows = [row for row in cli.etcdctl(line, "endpoint status", seconds=5).splitlines() if ", true, " in row]
@@ -52,7 +55,7 @@ def test_each_command_has_help_and_the_tutorials_examples_work(cli):
     assert commands, f"found no commands in the help:\n{listing}"
     for command in commands:
         assert "example: " in cli.run(f"help {command}"), f"`help {command}` has no example"
-    # The commands of the page can be pasted, with their comments.
+    # A reader must be able to paste the page's commands, including their comments.
     pasted = text[text.index("    put color blue ") :].partition("\n\n")[0] + "\n"
     assert "acknowledged writes are there" in cli.run("", script=pasted), "the commands of the page should work"
 
@@ -96,7 +99,7 @@ def test_a_cluster_in_the_background_survives_kills_and_restarts(cli):
     for command in ("status", "draw replication"):
         assert max(map(len, cli.run(command).splitlines())) <= 80, f"`{command}` should fit into 80 columns"
 
-    target = next(port for port in (1, 2, 3) if leader(cli, line) % 100 != port)
+    target = next(node for node in (1, 2, 3) if leader(cli, line) % 100 != node)
     cli.run(f"transfer n{target}")
     assert leader(cli, line) % 100 == target, "`transfer` should change the leader"
     old = cli.processes("n1")
@@ -169,6 +172,7 @@ def test_etcdctl_notices_each_fault_and_heal_ends_it(cli):
     for command in ["isolate leader", "pause leader", "hang-disk leader"]:
         before = leader(cli, line)
         cli.run(command)
+        # Remove the faulty leader from --endpoints.
         others = re.sub(
             r"(?<==)\S+", lambda urls: ",".join(url for url in urls.group().split(",") if str(before) not in url), line
         )
@@ -176,6 +180,7 @@ def test_etcdctl_notices_each_fault_and_heal_ends_it(cli):
         # that second could fail.
         wait_for(lambda: "OK" in cli.etcdctl(others, "put a b", seconds=2), f"the first put after `{command}`")
         wait_for(
+            # These are the columns IS LEADER and IS LEARNER.
             lambda: "true, false" in cli.etcdctl(others, "endpoint status", seconds=2),
             f"a new leader after `{command}`",
         )
@@ -189,11 +194,15 @@ def test_etcdctl_notices_each_fault_and_heal_ends_it(cli):
             lambda: cli.etcdctl(line, "endpoint status", seconds=5).count("true, false") == 1,
             f"one leader after `{command}`",
         )
-    follower = next(port for port in (1, 2, 3) if leader(cli, line) % 100 != port)
+
+    # A cut link shows up in `status` until it's healed.
+    follower = next(node for node in (1, 2, 3) if leader(cli, line) % 100 != node)
     cli.run(f"cut n{leader(cli, line) % 100} n{follower}")
     assert "are lost" in cli.run("status"), "`status` should list the faults"
     cli.run("heal")
     assert "are lost" not in cli.run("status"), "`heal` should end them"
+
+    # With 300 ms added to every member's fsync, a put takes at least that long.
     for member in (1, 2, 3):
         cli.run(f"slow-disk n{member} 300")
     begin = time.monotonic()
@@ -206,6 +215,7 @@ def test_an_idle_cluster_takes_little_space(cli):
     """--wal-file-bytes keeps the WAL small, and --trace-thin-idle shrinks old traces."""
     port = re.search(r"127.0.0.1:(\d+)", cli.run("start --tag small"))[1]
     paths = [os.path.join(folder, name) for folder, _, names in os.walk(cli.directory) for name in names]
+    # Count allocated space, which `st_blocks` gives in units of 512 bytes.
     size = sum(os.stat(path).st_blocks * 512 for path in paths if not path.endswith(".ndjson"))
     assert size < 10e6, f"without traces, the cluster takes {size} bytes"
     cli.run("put color blue")
@@ -213,6 +223,7 @@ def test_an_idle_cluster_takes_little_space(cli):
     connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=PATIENCE)
 
     def fill():
+        """Sends a batch of requests, and returns the fourth trace file in a list once it exists."""
         for _ in range(500):
             connection.request("POST", "/v3/maintenance/status", "{}")
             connection.getresponse().read()
@@ -233,6 +244,8 @@ def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(cli
         "draw mvcc\ndraw timeline\ndraw replication\ndraw election " + cli.directory + ".svg\n",
     )
     assert "acknowledged writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
+
+    # The outage that the clients measured must match the one in the diagram to within 50 ms.
     pause = seconds(re.search(r"without an acknowledged write was (.*)\.\n", output).group(1))
     picture = output[output.index("> draw election") : output.index("> draw write")]
     drawn = time_of(picture, "an entry of its own term") - time_of(picture, "crashed")
@@ -261,6 +274,8 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(c
     )
     keys = cli.run("draw mvcc")
     assert "color" in keys and not re.search(r"load/\d", keys), f"the keys of the load should be left out:\n{keys}"
+
+    # Isolate the leader until it has been replaced and has fallen behind. After `heal`, its log must be repaired.
     old = re.match(r"\w+", cli.run("isolate leader"))[0]
     election = rf"partitioned {old} \(the leader\).*Votes for (?!{old}).*: a majority\."
     wait_for(lambda: re.search(election, " ".join(cli.run("draw election --details").split())), "another leader")
@@ -272,9 +287,12 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(c
         ),
         "the repair",
     )[1]
+    # Count the members' rows that have a log cell, which is labeled with its term.
     assert len(re.findall(r"^n\d\b.*[│┃]t(?:erm )?\d", repair, re.M)) == 5, (
         f"each member should have entries:\n{repair}"
     )
+
+    # A pause must be shown even if it began before the diagram's time window.
     paused = re.match(r"\w+", cli.run("pause follower"))[0]
     time.sleep(3)
     wait_for(
@@ -289,6 +307,7 @@ def test_slow_motion_makes_an_election_long_enough_to_watch(cli):
     cli.run("kill leader")
     cli.run("put color blue")
     duration = seconds(re.search(r"was elected (\S+ \w+) later", cli.run("draw election --details")).group(1))
+    # In slow motion, the election timeout is five seconds.
     assert duration > 4, f"the election took only {duration} s"
     cli.run("clean")
 

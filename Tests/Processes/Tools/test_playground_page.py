@@ -49,6 +49,7 @@ def chromium():
 
 @pytest.fixture
 def browser(chromium):
+    """The shared browser, reset after each test."""
     yield chromium
     chromium.reset()
 
@@ -79,6 +80,7 @@ def test_every_path_checks_the_token_the_host_and_the_origin(live):
     assert live.request("/command?token=TOKEN&kill%20n1")[0] == 404, "a GET shouldn't run a command"
     assert len(live.cli.processes()) == 3 and live.output() == [], "a rejected request ran its command"
 
+    # Loopback names are accepted with any port, so port forwarding works.
     for path, body in {**PATHS, "/command": "help"}.items():
         for host in (f"127.0.0.1:{live.port}", "localhost:1234", "[::1]:1234"):
             assert live.request(path + "?token=TOKEN", body, Host=host, Origin=f"http://{host}")[0] == 200, (
@@ -103,6 +105,7 @@ def test_the_page_cannot_run_programs_or_write_files(live):
         ("exit", ""),
     ]
     for path in ("/command?token=TOKEN", "/diagram?token=TOKEN"):
+        # Quotes and leading flags mustn't hide a forbidden command. The page reports a failed command as HTTP 409.
         for name, rest in forbidden:
             for disguise in (
                 name,
@@ -118,6 +121,7 @@ def test_the_page_cannot_run_programs_or_write_files(live):
                 reply = live.request(path, f"{disguise} {rest}")
                 assert reply == (409, f"Error: `{name}` only works in the playground's terminal"), f"{disguise} {rest}"
         for line in (
+            # Ways to name an output file.
             "draw x.svg",
             f"draw timeline {file}.png",
             'draw election "x.txt"',
@@ -138,6 +142,7 @@ def test_the_page_cannot_run_programs_or_write_files(live):
             status, text = live.request(path, line)
             assert status == 409 and "can't write files" in text, f"`{line}` returned {status}: {text[:200]}"
         for line in (
+            # Flags that refer to other files or clusters.
             f"draw --from {file}",
             f"draw kubernetes --traces {file}",
             "draw --tag other",
@@ -145,6 +150,7 @@ def test_the_page_cannot_run_programs_or_write_files(live):
         ):
             assert live.request(path, line)[0] == 409, f"`{line}` should fail"
         for line in (
+            # Other unavailable commands, injection attempts and invalid arguments.
             "clean",
             "status; replay",
             "status\nreplay",
@@ -205,6 +211,7 @@ def on_another_machine(name, printed):
 def test_a_named_host_opens_only_the_page_to_the_network_and_keeps_its_checks():
     live = on_another_machine("Lab.Test", "lab.test")
     assert live.port == 8080 and "isn't encrypted" in live.introduction
+    # Pairs of Host and Origin headers.
     accepted = [
         ("lab.test:8080", "http://lab.test:8080"),
         ("LAB.test:9000", "http://lab.test:9000"),
@@ -247,6 +254,7 @@ def test_a_stranger_cannot_hold_unlimited_connections_or_lock_others_out():
         for _ in range(800):
             stack.enter_context(socket.create_connection(("127.0.0.1", live.port), source_address=("127.0.0.2", 0)))
         live.run("help")
+        # The page keeps at most 500 connections. The margin is for the playground's other file descriptors.
         assert len(os.listdir(f"/proc/{live.process.pid}/fd")) < 700
 
 
@@ -300,6 +308,7 @@ def forward(port):
     class Relay(socketserver.BaseRequestHandler):
         def handle(self):
             with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as remote:
+                # Read from whichever socket is ready and write to the other, until one of them closes.
                 other = {remote: self.request, self.request: remote}
                 while data := (source := select.select(list(other), [], [])[0][0]).recv(65536):
                     other[source].sendall(data)
@@ -330,7 +339,10 @@ def test_a_chosen_port_can_be_forwarded_from_a_different_one(browser):
 
 
 def assert_steady(browser):
-    """Takes 30 samples, spread over several polls. Returns their captions."""
+    """Checks that 30 samples of the page each show three members, one leader and no transient caption.
+
+    The samples span several polls. Returns their distinct captions.
+    """
     samples = browser.evaluate("""(async () => {
         const samples = [], count = (selector) => document.querySelectorAll(selector).length;
         while (samples.length < 30) {
@@ -348,6 +360,7 @@ def assert_steady(browser):
 
 
 def wait_for_entry(browser, label):
+    """Waits until all three members show a committed entry with this label."""
     wait_for(
         lambda: all(browser.texts(f'[data-name="n{n}"] .cell.is-committed[data-label="{label}"]') for n in (1, 2, 3)),
         f"the entry {label} in every log",
@@ -395,10 +408,12 @@ def test_the_page_shows_typed_and_external_requests_and_completes_their_keys(slo
 
 
 def bounds(browser, selector):
+    """Returns an element's bounding rectangle."""
     return browser.evaluate(f"document.querySelector('{selector}').getBoundingClientRect().toJSON()")
 
 
 def enter_and_wait(browser, line):
+    """Types a command into the page and waits for its output."""
     browser.enter(line)
     browser.expect("#output .is-typed:not(.is-pending):has(+ div)", f"› {line}$")
     browser.evaluate("live.commandQueue")
@@ -432,6 +447,7 @@ def test_output_is_readable_and_never_resizes_the_stage(slow_motion, browser, wi
     stage = bounds(browser, "#ring")
 
     # Only output that is larger than the stage may scroll, and we must see its beginning.
+    # On a phone, tables also scroll sideways.
     table_edges = {"right"} if width < 600 else set()
     commands = {
         "status": table_edges,
@@ -484,7 +500,10 @@ def test_long_output_only_covers_the_stage_while_it_is_wanted(slow_motion, brows
 )
 def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(slow_motion, browser, restarts, unsynced, pattern):
     """The page knows a log's end at the last restart, and its last eight appends. Losing those in a crash exposes the
-    gap in between."""
+    gap in between.
+
+    `pattern` lists the expected cells from left to right, with `e` for an entry and `g` for the gap.
+    """
     leader, follower, _ = slow_motion.roles()
     if restarts:
         slow_motion.run(f"restart {follower}")
@@ -519,6 +538,7 @@ def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(slow_motion, b
 
 
 def role(name):
+    """Returns the CSS selector for the label that shows a member's role."""
     return f'.member[data-name="{name}"] .part'
 
 
@@ -556,6 +576,7 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     assert browser.text("#now") == "Go live"
     browser.keep_screenshot("rewound")
 
+    # Open the episode's diagram and download it.
     downloads = work_directory()
     browser.call("Page.setDownloadBehavior", behavior="allow", downloadPath=downloads)
     browser.click("#open-diagram")
@@ -567,12 +588,14 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     assert "put before" in " ".join(ElementTree.parse(file).getroot().itertext()).replace("\xa0", " ")
     browser.click("#diagram button")
 
+    # The detailed replay also shows the old leader still in charge.
     browser.click("#details")
     browser.wait_for(f"""[...document.querySelector('#replay[open] iframe')\
 ?.contentDocument.querySelectorAll('.head') ?? []]
         .some((head) => head.textContent.startsWith('{old}leader'))""")
     browser.click("#replay button")
 
+    # Return to the present and restart the killed member.
     browser.click("#now")
     browser.expect(role(old), "down")
     assert browser.text("#now") != "Go live"
@@ -628,6 +651,7 @@ def test_a_delayed_write_is_not_answered_on_the_stage_before_it_commits(slow_mot
     slow_motion.run("put slow 1")
     browser.begin(slow_motion.url)
     browser.expect("#told", "put slow 1: revision")
+    # Just after the reply leaves for the client, the leader's last entry must already be drawn as committed.
     assert (
         browser.evaluate("""live.animationAt(live.episode.start).then((animation) => {
         const reply = animation.packets.find(({ to }) => to === "");
@@ -657,6 +681,8 @@ def test_each_menu_item_has_the_effect_of_its_command(slow_motion, browser):
         else:
             browser.click("#heal")
         wait_for(lambda: not slow_motion.faults(), f"`{command}` to end")
+
+        # The equivalent shell command must cause exactly the same faults.
         slow_motion.cli.run(f"{command} {name} {amount}")
         assert slow_motion.faults() == faults
         slow_motion.retry("heal")

@@ -14,6 +14,8 @@ from harness.members import wait_for
 from harness.servers import work_directory
 from harness.ui.playground import PlaygroundCLI, Terminal
 
+CTRL_C = "\x03"
+
 
 @pytest.fixture
 def cli(monkeypatch):
@@ -122,23 +124,29 @@ def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(cli):
     one.expect("OK")
     two.type("del color\r")
     two.expect("\n0\r\n")
+
+    # The up arrow recalls the put, and four backspaces erase `blue`.
     one.type("\x1b[A\x7f\x7f\x7f\x7fred\r")
     one.expect("color red")
     one.expect("OK")
+
+    # Tab completes `transfer` and `kill`. In between, Ctrl-C discards the unfinished line.
     one.type("tra\t\tle")
     one.expect("leader")
-    one.type("\x03")
+    one.type(CTRL_C)
     one.type("ki\tn2\r")
     # The live table may show the crash first.
     one.expect("n2 was killed", "n2      -", "stopped")
-    two.type("\x03")
+    two.type(CTRL_C)
     two.expect("`exit` stops the cluster")
     two.type("exit\r")
     assert two.wait() == 0, "`exit` should end the prompt"
     assert len(cli.processes()) == 2, "its member should end with it"
+
+    # Interrupting a load still verifies its writes.
     one.type("load 100\r")
     one.expect("second 1")
-    one.type("\x03")
+    one.type(CTRL_C)
     one.expect("acknowledged writes are there")
     one.type("exit\r")
     assert one.wait() == 0, "`exit` should end the prompt"
@@ -225,10 +233,10 @@ def test_each_command_works_at_the_prompt(cli):
 
 
 def interrupt(terminal, command, delay):
-    """Types a command and then Ctrl-C. The prompt must accept the next command soon."""
+    """Types a command, and Ctrl-C `delay` seconds later. The prompt must accept the next command soon."""
     terminal.type(command + "\r")
     time.sleep(delay)
-    terminal.type("\x03")
+    terminal.type(CTRL_C)
     begin = time.monotonic()
     terminal.type("help del\r")
     terminal.expect("example: del")
@@ -242,6 +250,7 @@ def test_ctrl_c_ends_only_the_running_command(cli):
     terminal.expect("playground> ")
     for number, (command, _) in enumerate(TYPED):
         before = set(cli.processes())
+        # Vary the delay to interrupt commands at different stages. The command itself may stop one member.
         interrupt(terminal, command, (0.01, 0.1, 0.4)[number % 3])
         assert len(before - set(cli.processes())) <= 1, f"Ctrl-C during `{command}` should not end other members"
     terminal.type("heal\r")
@@ -311,7 +320,7 @@ def test_a_killed_prompt_ends_its_own_members_and_no_others(cli):
     )
     cli.run("clean")
 
-    # `start` must not continue the cluster of a prompt that was killed, because the next prompt would remove it.
+    # `start` mustn't reuse a killed prompt's cluster, because the next prompt would delete it.
     terminal = Terminal(cli)
     terminal.expect("playground> ")
     terminal.process.kill()

@@ -35,12 +35,18 @@ from harness.storage.salvage import (
     restored,
 )
 
+SECTOR = 512
+#: WAL segments are preallocated, so we only search their beginning, where the tests' entries are.
+WAL_SEARCH_BYTES = 1 << 20
+
 
 def value(number, size=300):
+    """Returns a value that starts with a marker such as `<020>`, by which a test can find it in a file."""
     return b"<%03d>" % number + b"v" * size
 
 
 def filled(kind, count=40, flags=()):
+    """Starts a server and writes `count` numbered keys."""
     server = Server(kind, flags=flags).start()
     for number in range(count):
         ask(server, "Put", key=b"key%03d" % number, value=value(number))
@@ -48,9 +54,11 @@ def filled(kind, count=40, flags=()):
 
 
 def runs_with(salvaged, truth, kind="ours"):
+    """Checks that the salvage lost nothing, and that a server started from it has the keys in `truth`."""
     assert salvaged.code == 0, salvaged
     server = Server(kind, salvaged.directory).start()
     assert keys_of(server) == truth, salvaged
+    # Salvage bumps the revision and marks the older ones as compacted, which makes clients refresh their caches.
     assert ask(server, "Put", key=b"later").header.revision > 10**9
     with pytest.raises(grpc.RpcError, match="compacted"):
         ask(server, "Range", key=b"later", revision=salvaged.revision)
@@ -61,6 +69,12 @@ def runs_with(salvaged, truth, kind="ours"):
 #
 # Few reports show the corruption itself, so each test corrupts the files in a way that causes the same error. etcd
 # issue 9214 shows the corruption, but no error.
+#
+# Each function in REPORTS takes a data directory and an early copy of its database. They rely on bbolt's layout:
+#
+#     page header   bytes 0-7: page number, 8-9: type (1 is a branch, 0x10 a freelist), 10-11: element count
+#     branch page   from byte 16, one 16-byte element per child, whose last 8 bytes are the child's page number
+#     meta page     from byte 16, 56 bytes of fields and then their checksum (pages 0 and 1)
 
 
 def lose_writes_to_the_database(directory, old):
@@ -68,6 +82,7 @@ def lose_writes_to_the_database(directory, old):
 
 
 def refer_to_a_page_twice(directory, _):
+    """In every branch page, overwrites the second child pointer with the first."""
     data = database_of(directory).read_bytes()
     for start in range(2 * PAGE, len(data), PAGE):
         if data[start + 8 : start + 10] == b"\1\0":
@@ -94,22 +109,28 @@ def cut_the_database(directory, _):
 def root_of_the_keys(directory):
     """Returns the file offsets of the key bucket's root page, and of its page number in the bucket list."""
     data = database_of(directory).read_bytes()
+    # In the bucket list, the root's page number directly follows the bucket's three-byte name.
     place = data.index(b"key", boltfile.newest_meta(data)[1] * PAGE) + 3
     return struct.unpack_from("<Q", data, place)[0] * PAGE, place
 
 
 def make_a_cycle_of_pages(directory, _):
+    """Makes the key bucket's root its own second child."""
     branch, _ = root_of_the_keys(directory)
     overwrite(database_of(directory), branch + 40, struct.pack("<Q", branch // PAGE))
 
 
 def zero_the_start_of_a_row(directory, _):
+    """Zeroes the start of a KeyValue message, which we find by its first field: a tag, the length 6 and the key."""
     for found in re.finditer(b"\n\6key020", database_of(directory).read_bytes()):
         overwrite(database_of(directory), found.start(), bytes(64))
 
 
 def store_a_list_of_free_pages(directory, page, page_count):
-    """etcd stores a freelist if it's older than 3.3, or if a tool has opened the file."""
+    """Sets the freelist's page number and the page count in both meta pages, and updates their checksums.
+
+    etcd stores a freelist if it's older than 3.3, or if a tool has opened the file.
+    """
     for start in 0, PAGE:
         meta = bytearray(database_of(directory).read_bytes()[start + 16 : start + 72])
         meta[32:48] = struct.pack("<QQ", page, page_count)
@@ -120,19 +141,21 @@ def store_a_list_of_free_pages(directory, page, page_count):
 
 
 def break_the_list_of_free_pages(directory, _):
+    """Points the freelist at the root page, which has the wrong type."""
     _, root, end = boltfile.newest_meta(database_of(directory).read_bytes())
     store_a_list_of_free_pages(directory, root, end)
 
 
 def flip_a_bit_in_the_log(directory, _):
     with open(logs_of(directory)[0], "rb") as log:
-        flip(logs_of(directory)[0], log.read(1 << 20).index(b"<039>") + 100)
+        flip(logs_of(directory)[0], log.read(WAL_SEARCH_BYTES).index(b"<039>") + 100)
 
 
 def lose_the_log(directory, _):
     logs_of(directory)[0].write_bytes(b"")
 
 
+#: For each bug report: a function that corrupts the files, and a pattern for the error that etcd then logs.
 REPORTS = {
     "etcd 11949, first member; etcd 12237 and 12492; Kubernetes 88574": (
         lose_writes_to_the_database,
@@ -167,6 +190,7 @@ def written(request):
 
 
 def refuses(kind, directory, error):
+    """Checks that a server fails to start from the directory, and logs a matching error."""
     broken = Server(kind, directory).spawn()
     assert broken.process.wait(PATIENCE) != 0, broken.tail(40)
     assert re.search(error, Path(broken.log).read_text(errors="replace")), broken.tail(40)
@@ -188,6 +212,7 @@ def test_what_etcd_refuses_comes_back(written, report):
 def test_a_log_without_its_first_file_needs_no_snapshot():
     """etcd 19601. Without a snapshot, etcd looks for the first WAL segment, which it deletes as the WAL grows."""
     server = filled("real", 3, ["--snapshot-count=15"])
+    # The failure branch never runs, so these transactions fill the WAL without changing any key.
     while len(logs_of(server.directory)) == 1:
         ask(server, "Txn", failure=[{"request_put": {"key": b"never", "value": bytes(1_400_000)}}])
     ask(server, "Put", key=b"last", value=b"1")
@@ -200,8 +225,10 @@ def test_a_log_without_its_first_file_needs_no_snapshot():
 
 
 def keep_only_the_last_leaf(directory):
+    """Makes the key bucket's last leaf its root. The tree stays valid, but the other leaves become unreachable."""
     data = database_of(directory).read_bytes()
     branch, place = root_of_the_keys(directory)
+    # The header is as large as an element, so the last of n elements starts at byte 16 * n.
     last_child = branch + 16 * struct.unpack_from("<H", data, branch + 10)[0]
     overwrite(database_of(directory), place, data[last_child + 8 : last_child + 16])
 
@@ -228,7 +255,7 @@ def test_keys_that_only_free_pages_have_come_back_if_the_operator_asks():
     server.stop()
     keep_only_the_last_leaf(server.directory)
     ask(server.start(), "Compact", revision=ask(server, "Put", key=b"new").header.revision, physical=True)
-    # The tree before the newest one must lack the keys, too.
+    # Commit a few more times, so the older meta page doesn't lead to the lost keys either.
     for _ in range(3):
         ask(server, "Compact", revision=ask(server, "Put", key=b"new").header.revision, physical=True)
     server.stop()
@@ -244,6 +271,8 @@ def test_a_free_page_after_the_end_of_the_file_loses_nothing():
     server = filled("real", 3)
     truth = keys_of(server)
     server.stop()
+
+    # Append a freelist page whose only entry lies beyond the last page.
     _, _, end = boltfile.newest_meta(database_of(server.directory).read_bytes())
     overwrite(
         database_of(server.directory), end * PAGE, struct.pack("<QHHIQ", end, 0x10, 1, 0, end + 1).ljust(PAGE, b"\0")
@@ -365,13 +394,17 @@ def test_members_and_a_backup_give_more_than_each_alone(cluster):
     saved = backup(cluster.leader())
     put(range(10, 30))
     truth = keys_of(cluster.leader())
+    # A linearizable read waits until the member has applied every write.
     for member in cluster.members:
         keys_of(member)
+
+    # Every member loses its database. The two WALs that we salvage can fill each other's holes at writes 15 and 25, but
+    # both lose write 5, which only the backup has.
     for member, lost in zip(cluster.members, (15, 25, 5)):
         member.stop()
         database_of(member.directory).unlink()
         with open(logs_of(member.directory)[0], "rb") as log:
-            start = log.read(1 << 20)
+            start = log.read(WAL_SEARCH_BYTES)
         for number in lost, 5:
             overwrite(logs_of(member.directory)[0], start.index(b"<%03d>" % number) + 600, bytes(1024))
     directories = [member.directory for member in cluster.members[:2]]
@@ -390,14 +423,19 @@ def test_a_torn_last_write_is_no_loss_unless_it_was_committed(kind):
     ask(server.start(), "Put", key=b"torn", value=value(999, 3000))
     ask(server, "Put", key=b"proves the sync")
     server.stop()
+
+    # Zero a sector inside the large entry. In `synced`, the next entry survives and proves that the write had been
+    # synced. In the original directory we also zero the rest of the WAL, so it looks like a torn write.
     with open(logs_of(server.directory)[0], "rb") as log:
-        hole = log.read(1 << 20).index(b"<999>") // 512 * 512 + 1024
-    overwrite(logs_of(server.directory)[0], hole, bytes(512))
+        hole = log.read(WAL_SEARCH_BYTES).index(b"<999>") // SECTOR * SECTOR + 1024
+    overwrite(logs_of(server.directory)[0], hole, bytes(SECTOR))
     synced = copy_of(server.directory)
     overwrite(logs_of(server.directory)[0], hole, bytes(2 * PAGE))
     assert Salvaged(server.directory).code == EXIT_POSSIBLE_LOSS, (
         "the database shows that the write was complete, so others may have followed"
     )
+
+    # With a database from before the write, only the WAL can tell the two cases apart.
     for directory in server.directory, synced:
         database_of(directory).write_bytes(early)
     assert Salvaged(synced).code == EXIT_POSSIBLE_LOSS
@@ -408,6 +446,9 @@ def test_a_torn_last_write_is_no_loss_unless_it_was_committed(kind):
 
 @pytest.mark.etcd
 def test_a_commit_in_the_torn_write_is_no_loss_only_for_a_lone_etcd_3_5():
+    """A single-member etcd 3.5 can save an entry and its commit index in one write, so there the commit index doesn't
+    prove that the entry was synced.
+    """
     server = filled("real", 5)
     wait_for(lambda: b"3.5.0" in database_of(server.directory).read_bytes(), "the version of the cluster")
     truth = keys_of(server)
@@ -419,8 +460,10 @@ def test_a_commit_in_the_torn_write_is_no_loss_only_for_a_lone_etcd_3_5():
     own = ask(server, "Status").header.member_id
     server.stop()
     with open(log, "rb") as file:
-        overwrite(log, file.read(1 << 20).index(b"<999>") // 512 * 512 + 1024, bytes(512))
+        overwrite(log, file.read(WAL_SEARCH_BYTES).index(b"<999>") // SECTOR * SECTOR + 1024, bytes(SECTOR))
     assert b"torn" in Salvaged(server.directory).keys(), "the database has the write"
+
+    # Go back to the database from before the write, first with another cluster version or member ID in it.
     for other in early.replace(b"3.5.0", b"3.6.0"), early.replace(b"%d" % own, b"%d" % (own ^ 1)):
         database.write_bytes(other)
         assert "Lost: entry" in Salvaged(server.directory).report, "a later etcd or another voter has committed it"
@@ -531,15 +574,18 @@ def test_invalid_json_of_another_program_is_no_damage():
 
 def field(number, data):
     """Encodes a length-delimited protobuf field."""
+    # Let the protobuf library encode the length and the data, and replace its one-byte tag with ours.
     return bytes([number << 3 | 2]) + pb.KeyValue(key=data).SerializeToString()[1:]
 
 
 def kubernetes_object(kind, metadata, rest=b""):
+    """Encodes an object as the API server stores it: a magic prefix, the type (field 1) and the object (field 2)."""
     return b"k8s\0" + field(1, field(1, b"v1") + field(2, kind)) + field(2, field(1, metadata) + rest)
 
 
 def test_the_history_is_that_of_one_key_with_its_times_and_the_steps_name_the_owner():
     server = Server("ours").start()
+    # creationTimestamp and deletionTimestamp, at 1 and 60 seconds after the epoch.
     created = field(8, b"\x08\x01")
     deleted = field(9, b"\x08\x3c")
     for name, times in (b"shop", created), (b"shop-test", created + deleted), (b"shop", created + deleted):
@@ -570,6 +616,7 @@ def test_the_first_sentence_says_how_much_is_not_verified():
 @pytest.mark.etcd
 def test_a_value_that_is_proven_wrong_is_replaced_or_left_out_and_saved():
     def secret(middle):
+        """Returns a Secret that spans many sectors, with `middle` as the value of its middle entry."""
         entries = [
             field(2, field(1, b"%d" % number) + field(2, middle if number == 100 else b"x" * 30))
             for number in range(200)
@@ -590,8 +637,11 @@ def test_a_value_that_is_proven_wrong_is_replaced_or_left_out_and_saved():
     server = restored(server)
     ask(server, "Put", key=b"as-written", value=b"k8s\0\0")
     server.stop()
+
+    # Zero a sector inside each marked value. That breaks protobuf and JSON, but an encrypted value can't be parsed, so
+    # salvage can only suspect it.
     for found in re.finditer(b"middle", database_of(server.directory).read_bytes()):
-        overwrite(database_of(server.directory), found.start() // 512 * 512, bytes(512))
+        overwrite(database_of(server.directory), found.start() // SECTOR * SECTOR, bytes(SECTOR))
     salvaged = Salvaged(server.directory)
     keys = salvaged.keys()
     assert set(keys) == {b"updated", b"encrypted", b"/registry/deep", b"as-written"}, salvaged
@@ -600,7 +650,7 @@ def test_a_value_that_is_proven_wrong_is_replaced_or_left_out_and_saved():
     assert salvaged.listed("proven wrong") == {b"updated", b"once", b"/registry/custom"}, salvaged
     assert "wrong at revision 3; now as at revision 2" in salvaged.report, salvaged
     saved = Path(re.search(r"once .* bytes are in (.*)\)", salvaged.report)[1]).read_bytes()
-    assert len(saved) == len(secret(b"middle")) and bytes(512) in saved
+    assert len(saved) == len(secret(b"middle")) and bytes(SECTOR) in saved
     assert re.findall(r"to remove it: (.*)\)", salvaged.report) == ["etcdctl del -- encrypted"], salvaged
     assert keys_of(Server("real", salvaged.directory).start()) == keys
 
@@ -632,7 +682,7 @@ def test_many_damaged_values_are_not_another_history(damage):
     database = database_of(server.directory)
     for found in re.finditer(rb"<(\d\d\d)>v{2000}", database.read_bytes()):
         if "sector" in damage:
-            overwrite(database, found.start() // 512 * 512 + 1024, b"stale..." * 64)
+            overwrite(database, found.start() // SECTOR * SECTOR + 1024, b"stale..." * 64)
         elif int(found[1]) % 2:
             flip(database, found.start() + 100)
     for sources in [server.directory], [server.directory, saved], [database, saved]:
@@ -648,7 +698,7 @@ def test_the_report_names_what_is_wrong_and_counts_what_cannot_be_checked():
     server.stop()
     database_of(server.directory).unlink()
     with open(logs_of(server.directory)[0], "rb") as log:
-        overwrite(log.name, log.read(1 << 20).index(b"<999>") + 600, bytes(1024))
+        overwrite(log.name, log.read(WAL_SEARCH_BYTES).index(b"<999>") + 600, bytes(1024))
     report = etcdutl("salvage", server.directory, "--dry-run").stdout
     assert (
         "corruption affects 1 key, and 30 keys cannot be checked" in report

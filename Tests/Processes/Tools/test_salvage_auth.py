@@ -20,6 +20,7 @@ from harness.storage.salvage import (
 )
 
 FLAGS = ["--bcrypt-cost=4"]
+LEASE_ID = 0x7777
 
 
 def log_in(server, name):
@@ -27,7 +28,7 @@ def log_in(server, name):
 
 
 def enable_auth(server):
-    """Returns the tokens of root and of a user who may use /app/ and write /drop."""
+    """Creates two users, enables auth, and returns their tokens: root, and app, who may use /app/ and write /drop."""
     for name in "root", "app":
         ask(server, "RoleAdd", name=name)
         ask(server, "UserAdd", name=name, password="secret")
@@ -55,8 +56,11 @@ def flip_everywhere(directory, text, offset, bit):
 def test_a_transaction_that_only_older_versions_allow_is_back_or_named():
     server = Server("real", flags=FLAGS).start()
     root, app = enable_auth(server)
+    # prev_kv reads a key that app may only write. This etcd allows that, but newer versions don't.
     ask(server, "Txn", app, success=[{"request_put": {"key": b"/drop", "prev_kv": True}}])
     ask(server, "Put", app, key=b"/app/last", value=b"1")
+
+    # With the database, salvage can see that the transaction took effect. From the WAL alone, it can't tell.
     truth = keys_of(server, root)
     server.stop()
     salvaged = Salvaged(server.directory)
@@ -72,7 +76,7 @@ def test_a_transaction_that_only_older_versions_allow_is_back_or_named():
 def changed_in_log():
     """A data directory whose WAL has every change to the users, but doesn't start from an empty store."""
     server = restored(Server("ours").start(), FLAGS)
-    ask(server, "LeaseGrant", ID=0x7777, TTL=4100)
+    ask(server, "LeaseGrant", ID=LEASE_ID, TTL=4100)
     ask(server, "UserAdd", name="fired", password="secret")
     ask(server, "UserGrantRole", user="fired", role="root")
     root, _ = enable_auth(server)
@@ -85,7 +89,7 @@ def changed_in_log():
             server,
             "Compact",
             root,
-            revision=ask(server, "Put", root, key=b"leased", lease=0x7777).header.revision,
+            revision=ask(server, "Put", root, key=b"leased", lease=LEASE_ID).header.revision,
             physical=True,
         )
     server.stop()
@@ -100,10 +104,14 @@ def test_users_that_agree_with_the_log_are_not_in_doubt(changed_in_log):
 @pytest.mark.parametrize(
     "text, offset, bit, is_auth_off",
     [
+        # The byte after the key is the flag, which changes from 1 to 0 or 3.
         (b"authEnabled", 11, 0, True),
         (b"authEnabled", 11, 1, True),
+        # A letter of the role's name in the user's record.
         (b"\x1a\x04root", 3, 0, True),
+        # A letter of the permission's range end.
         (b"/app0", 3, 2, False),
+        # A character of root's bcrypt hash.
         (b"root\x12<$2a$04$", 30, 0, False),
     ],
     ids=["auth off", "auth neither on nor off", "role of root", "permission", "password"],
@@ -119,6 +127,7 @@ def test_users_that_differ_from_the_log_are_in_doubt(changed_in_log, text, offse
 
 def test_the_log_corrects_the_ttl_of_a_lease(changed_in_log):
     directory = copy_of(changed_in_log)
+    # These bytes are the lease's TTL field, with 4100 as a varint. The flip turns it into 4.
     flip_everywhere(directory, b"\x10\x84\x20", 2, 5)
     assert Salvaged(directory).accounts() == Salvaged(changed_in_log).accounts()
 
@@ -134,6 +143,7 @@ def test_a_damaged_permission_does_not_drop_writes_silently():
     server.stop()
     shutil.copy(database_of(early), database_of(server.directory))
     assert Salvaged(server.directory).code == 0
+    # The permission now starts at /apt/, so replaying the WAL would reject the write.
     flip_everywhere(server.directory, b"/app/\x1a", 3, 2)
     salvaged = Salvaged(server.directory)
     assert salvaged.code == EXIT_POSSIBLE_LOSS and salvaged.suspect_keys == {b"/app/late"}, salvaged

@@ -26,6 +26,13 @@ pytestmark = [pytest.mark.etcd, pytest.mark.prerelease]
 
 #: A backup is a database followed by its SHA-256 checksum.
 CHECKSUM_BYTES = 32
+SECTOR = 512
+#: We corrupt a WAL segment within this many bytes of its start, where the random writes are.
+WAL_TARGET_BYTES = 1 << 18
+#: Stands in for the end of a loss that the report leaves open.
+MAX_REVISION = 1 << 62
+WRITE_COUNT = 240
+TRIALS_PER_HISTORY = 50
 
 
 class History:
@@ -33,17 +40,19 @@ class History:
 
     def __init__(self, kind, rng):
         self.rng = rng
+        # The key-value pairs at each revision, the backups, and the latest compacted revision.
         self.states = {1: {}}
         self.databases = []
         self.compacted = 1
         server = Server(kind, flags=["--snapshot-count=60", "--backend-batch-interval=2ms"]).start()
         self.directory = server.directory
         with server.direct_channel() as self.channel:
-            for step in range(240):
+            for step in range(WRITE_COUNT):
                 self.write()
                 found = self.ask("Range", key=b"\0", range_end=b"\0")
                 self.revision = found.header.revision
                 self.states[self.revision] = {pair.key: pair for pair in found.kvs}
+                # Take a backup every 20 writes, and move on to a second WAL segment halfway through.
                 if step % 20 == 10:
                     self.databases.append(self.ask_for_database())
                 if step == 120:
@@ -51,6 +60,7 @@ class History:
         server.kill()
 
     def ask(self, name, **fields):
+        """Sends a request. Returns None for the lease and compaction errors that random requests are bound to cause."""
         method = METHODS[name]
         try:
             return method.response.FromString(
@@ -61,6 +71,7 @@ class History:
             return None
 
     def ask_for_database(self):
+        """Returns the bytes of a new backup."""
         return b"".join(
             pb.SnapshotResponse.FromString(part).blob
             for part in self.channel.unary_stream(METHODS["Snapshot"].path)(b"")
@@ -76,15 +87,18 @@ class History:
             )
 
     def write(self):
+        """Sends one random write. A roll from 0 to 99 picks its kind, so the thresholds are cumulative percentages."""
         rng = self.rng
         revision = max(self.states)
         key = b"/key/%d" % rng.randrange(10, 70)
         lease = rng.randrange(1, 5)
         kind = rng.randrange(100)
+        # Values range from 30 bytes to 9 kB, which spans several pages.
         put = {"key": key, "value": rng.randbytes(5).hex().encode() * rng.choice([3, 20, 60, 60, 900])}
         if kind < 30:
             self.ask("Put", **put, lease=lease if kind < 8 else 0)
         elif kind < 75:
+            # A conditional put or delete, like those of Kubernetes. Some compare with an old state and may fail.
             state = self.states[revision if kind > 35 else rng.choice(list(self.states))]
             known = state.get(key, pb.KeyValue()).mod_revision
             write = {"request_delete_range": {"key": key}} if kind > 68 else {"request_put": put}
@@ -95,6 +109,7 @@ class History:
                 failure=[{"request_range": {"key": key}}],
             )
         elif kind < 85:
+            # Usually one key. ":" sorts right after "9", so the range form deletes up to ten.
             self.ask("DeleteRange", key=key, range_end=key[:-1] + b":" if kind < 77 else b"")
         elif kind < 93:
             self.ask("LeaseGrant", ID=lease, TTL=9000)
@@ -106,6 +121,7 @@ class History:
 
 
 def damage_log(directory, rng):
+    """Corrupts or deletes a WAL segment at random, and returns a label for what it did."""
     if not (logs := logs_of(directory)):
         return "no log"
     path = rng.choice([logs[0], logs[-1], logs[-1]])
@@ -116,10 +132,10 @@ def damage_log(directory, rng):
     )
     os.replace(f"{path}.copy", path)
     with open(path, "rb") as file:
-        offset = rng.randrange(1 + len(file.read(1 << 18).rstrip(b"\0")))
+        offset = rng.randrange(1 + len(file.read(WAL_TARGET_BYTES).rstrip(b"\0")))
     actions = {
         "bit": lambda: flip(path, offset, rng.randrange(8)),
-        "sector": lambda: overwrite(path, offset // 512 * 512, bytes(512)),
+        "sector": lambda: overwrite(path, offset // SECTOR * SECTOR, bytes(SECTOR)),
         "cut": lambda: os.truncate(path, offset),
         "missing": path.unlink,
     }
@@ -128,6 +144,7 @@ def damage_log(directory, rng):
 
 
 def damage_database(directory, history, rng):
+    """Corrupts the database or the Raft snapshot files at random, and returns a label for what it did."""
     path = database_of(directory)
     kind = rng.choice(["bit", "zeros", "zeros", "misplaced", "stale", "metas", "cut", "old", "empty", "snap"])
     data = path.read_bytes()
@@ -136,6 +153,7 @@ def damage_database(directory, history, rng):
     start = rng.choice(used)
     other = rng.choice(used)
     actions = {
+        # Half of the flips aim at the start of the page, where its header and element table are.
         "bit": lambda: flip(path, start + rng.randrange(rng.choice([200, PAGE])), rng.randrange(8)),
         "zeros": lambda: overwrite(path, start, bytes(PAGE)),
         "misplaced": lambda: overwrite(path, start, data[other : other + PAGE]),
@@ -157,16 +175,19 @@ def best_verdict(history, salvaged, damages):
     found = salvaged.keys()
     suspect_keys = salvaged.suspect_keys
     unverified = salvaged.listed("not verified")
+    # The revision ranges that the report admits to having lost.
     losses = [
-        (int(after), int(end or 1 << 62))
+        (int(after), int(end or MAX_REVISION))
         for after, end in re.findall(r"(?m)^Lost: .*after revision (\d+)(?:, up to revision (\d+))?", salvaged.report)
     ]
+    # Data pages have no checksums, so these kinds of corruption can leave a database that looks valid.
     may_hide = any(damage in ("database bit", "database stale", "database misplaced") for damage in damages)
     is_short = any(damage.startswith("log") for damage in damages)
 
     def verdict(revision):
         """Returns a severity, from 0 (best) to 5 (a test failure), and a description."""
         truth = history.states[revision]
+        # Find the keys that are extra, missing or different.
         wrong = {
             key
             for key in truth.keys() | found.keys()
@@ -174,20 +195,28 @@ def best_verdict(history, salvaged, damages):
             or key not in found
             or (truth[key].value, truth[key].lease) != (found[key].value, found[key].lease)
         }
+
+        # The report accounts for such a key by listing it as suspect or, if it's missing, by admitting the loss of the
+        # revision that wrote it.
         hidden = {
             key
             for key in wrong - suspect_keys
             if key in found or not any(after < truth[key].mod_revision <= end for after, end in losses)
         }
         if hidden:
+            # Any other key is only excused if the corruption could be undetectable and the report calls the key
+            # unverified. There are two exceptions. First, a key that a stale page dropped can't be listed if it
+            # predates the compaction, because gaps in those revisions are normal.
             unnamed = hidden - unverified
             if "database stale" in damages and unverified:
                 unnamed = {key for key in unnamed if key in found or truth[key].mod_revision > history.compacted}
-            # A flipped bit in the name of a key makes one key appear, and one disappear.
+            # Second, a flipped bit in a key's name affects two keys: one appears and one disappears.
             is_excused = may_hide and len(unnamed) <= 2 * ("database bit" in damages and bool(unverified))
             return (
                 (4, "damage without a trace") if is_excused else (5, f"WRONG: {sorted(hidden)} at revision {revision}")
             )
+
+        # If the latest writes are missing, the report must say so, unless we destroyed the evidence in the WAL.
         if revision < history.revision:
             if re.search("later (writes|entries)|incomplete write", salvaged.report.splitlines()[0]):
                 return 2, "the end is lost, and reported"
@@ -196,6 +225,7 @@ def best_verdict(history, salvaged, damages):
             (1, "differences are reported") if wrong else (0, "whole" if salvaged.code == 0 else "right, but in doubt")
         )
 
+    # If the report warns that its revision numbers may be off, any revision may match.
     revisions = (
         history.states if "different revisions" in salvaged.report else {salvaged.revision} & history.states.keys()
     )
@@ -210,7 +240,7 @@ def test_no_key_is_wrong_or_missing_unless_the_report_says_so(kind):
         rng = random.Random(f"{kind} {seed}")
         history = History(kind, rng)
         assert len(logs_of(history.directory)) > 1
-        for trial in range(50):
+        for trial in range(TRIALS_PER_HISTORY):
             directory = Path(tempfile.mkdtemp(dir=work_directory()))
             shutil.copytree(Path(history.directory, "member/snap"), directory / "member/snap")
             (directory / "member/wal").mkdir()

@@ -1,4 +1,4 @@
-"""test_salvage_kubernetes.py: a real control plane survives a damaged directory, and gets a deleted namespace back."""
+"""test_salvage_kubernetes.py: a real control plane survives a corrupt directory, and gets a deleted namespace back."""
 
 import re
 
@@ -10,6 +10,7 @@ from harness.servers import Server
 from harness.storage.salvage import PAGE, Salvaged, ask, backup, database_of, flip, logs_of, overwrite, pages_with
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.kubernetes, pytest.mark.slow]
+#: How many seconds to wait for the control plane.
 PATIENCE = 300
 
 
@@ -20,6 +21,7 @@ def test_a_control_plane_runs_again_and_a_deleted_namespace_comes_back():
     with ControlPlane([f"http://{server.address}"]) as plane:
 
         def shop():
+            """Returns the names of the ConfigMaps, Deployments and Pods in the namespace."""
             return set(
                 plane.kubectl(
                     "get", "configmap,deployment,pod", "-n", "shop", "-o", "name", "--request-timeout=20s", check=False
@@ -27,6 +29,7 @@ def test_a_control_plane_runs_again_and_a_deleted_namespace_comes_back():
             )
 
         def continue_with(salvaged):
+            """Restarts the server from the salvaged data, and waits until Kubernetes lists every object again."""
             assert salvaged.code == 0, salvaged
             server.directory = salvaged.directory
             server.start()
@@ -35,10 +38,12 @@ def test_a_control_plane_runs_again_and_a_deleted_namespace_comes_back():
         plane.kubectl("create", "namespace", "shop")
         plane.kubectl("create", "configmap", "prices", "-n", "shop", "--from-literal=tea=three-coins")
         plane.kubectl("create", "deployment", "web", "-n", "shop", "--image=nginx")
+        # Wait for four objects: our two, the Pod, and the kube-root-ca.crt ConfigMap that every namespace gets.
         objects = wait_for(
             lambda: len(found := shop()) == 4 and all("/" in name for name in found) and found, "a pod", PATIENCE
         )
 
+        # First scenario: corrupt the same value in the WAL and the database, so the server refuses to start.
         server.kill()
         log = logs_of(server.directory)[0]
         database = database_of(server.directory)
@@ -48,6 +53,8 @@ def test_a_control_plane_runs_again_and_a_deleted_namespace_comes_back():
         assert server.spawn().process.wait(PATIENCE) == 1
         continue_with(Salvaged(server.directory))
 
+        # Second scenario: delete the namespace and compact its history away. The backup and the WAL together must take
+        # us back to the revision just before the deletion began.
         saved = backup(server)
         plane.kubectl("create", "configmap", "after-the-backup", "-n", "shop")
         objects.add("configmap/after-the-backup")

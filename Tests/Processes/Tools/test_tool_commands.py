@@ -38,6 +38,7 @@ FORMATS = ["simple", "fields", "json", "protobuf", "table"]
 
 # ---- Arguments. `Side.fill` replaces the words in capital letters -------------------------------------------
 
+#: The usual arguments of each command. They refer to the keys, users and lease 7 that `Side.fill` creates.
 ARGUMENTS = {
     "alarm disarm": "",
     "alarm list": "",
@@ -160,6 +161,7 @@ FLAG_VALUES = {
     "user": "--user=root:r",
     "wal-dir": "--wal-dir=log",
 }
+#: Standard input for the commands that read it.
 INPUT = {
     "txn": 'value("k/1") = "b"\n\nput k/1 c --prev-kv\nget k/ --prefix\ndel k/2 --prev-kv\n\nget k/1\n\n',
     "user add --interactive": "p\n",
@@ -180,6 +182,7 @@ class Case:
         self.tool = tool
         self.command = command
         self.form = form
+        # Use the most specific override. Without one, combine the flag with the command's usual arguments.
         name = f"{command} --{flag}" if flag else command
         words = ARGUMENT_OVERRIDES.get(f"{tool} {name}", ARGUMENT_OVERRIDES.get(name))
         if words is None:
@@ -226,6 +229,7 @@ def commands(original, path=""):
 
 @pytest.fixture(scope="module")
 def cases():
+    """Every command line to compare. Each gets its own port number, so the peer URLs that it adds are unique."""
     found = []
     for tool, (original, _) in TOOLS.items():
         for command, own, common in commands(original):
@@ -248,7 +252,7 @@ def cases():
 
 
 class Side:
-    """One tool with its server."""
+    """One side of the comparison: the original tools (`tool_index` 0) or ours (1), with their own etcd server."""
 
     def __init__(self, tool_index, files):
         self.tool_index = tool_index
@@ -305,6 +309,7 @@ class Side:
         for role in self.ask("RoleList").roles:
             self.ask("RoleDelete", role=role)
         self.ask("DeleteRange", key=b"\0", range_end=b"\0")
+        # The user and the key named "level" exist only for `counters` to write to.
         self.ask("UserAdd", name="level", password="l")
 
     def counters(self):
@@ -313,11 +318,12 @@ class Side:
         return [
             (status.header.revision, lambda: self.ask("Put", key=b"level")),
             (self.ask("AuthStatus").authRevision, lambda: self.ask("UserChangePassword", name="level", password="l")),
+            # There's no such lease, so this adds a log entry and changes nothing else.
             (status.raftIndex, lambda: self.ask("LeaseRevoke", ID=1)),
         ]
 
     def fill(self, needs):
-        """Creates the data on which the commands work."""
+        """Creates the data on which the commands work, plus the extras in `needs`: a learner, an alarm or auth."""
         self.ask("UserDelete", name="level")
         self.ask("Put", key=b"level")
         revision = self.ask("DeleteRange", key=b"level").header.revision
@@ -332,8 +338,11 @@ class Side:
         revision = self.ask("Put", key=b"k/1", value=b"a").header.revision
         self.ask("Put", key=b"k/1", value=b"b")
         self.ask("Put", key=b"k/2", value=b"c", lease=7)
+
+        # Member lists are sorted by ID, and IDs are unpredictable. To get the same order on both sides, retry with
+        # different peer URLs until the learner sorts last.
         learner = 0
-        while "learner" in needs and learner < self.id:  # Member lists are sorted by ID, and IDs are random.
+        while "learner" in needs and learner < self.id:
             self.ask("MemberRemove", ID=learner)
             url = f"http://127.0.0.1:{time.monotonic_ns() % 50_000 + 1}"
             learner = self.ask("MemberAdd", peerURLs=[url], isLearner=True).member.ID
@@ -342,6 +351,8 @@ class Side:
         if "login" in needs:
             self.ask("AuthEnable")
             self.log_in()
+
+        # The values of the placeholders in the arguments.
         self.words = {
             "REVISION": str(revision),
             "LEARNER": f"{learner:x}",
@@ -352,20 +363,23 @@ class Side:
             "DATA": "data",
             "SAVED": self.files["saved"],
         }
+        # These let `prepare` see whether the data is still untouched.
         self.needs = needs
         self.filled = self.log_index()
 
     def log_index(self):
-        """Every write increases it, and reads do not."""
+        """Returns the Raft index, which every write increases and reads don't."""
         return self.ask("Status").raftIndex
 
     def run(self, case):
-        """Runs a command in an empty folder. Returns everything that must be equal."""
+        """Runs a command in a new directory. Returns everything that must be equal."""
         folder = tempfile.mkdtemp(dir=work_directory())
         for name in ("ca.pem", "alice.pem", "alice.key"):
             shutil.copy(f"{self.files['keys']}/{name}", folder)
         if "DATA" in case.words:
             subprocess.run(["cp", "-r", "--sparse=always", self.files["data"], f"{folder}/data"], check=True)
+
+        # Fill in the placeholders in the arguments and the input.
         line, text = (
             re.sub("|".join(self.words), lambda found: self.words[found.group()], part)
             for part in (case.words, case.input)
@@ -388,6 +402,7 @@ class Side:
             stderr=subprocess.PIPE,
         )
         if case.is_endless:
+            # Interrupt the command once it and the server have been idle for 0.7 seconds.
             process.stdin.write(text.encode())
             process.stdin.flush()
             wait_idle(0.7, process.pid, self.server.pid, until=lambda: process.poll() is not None)
@@ -397,6 +412,8 @@ class Side:
         except subprocess.TimeoutExpired:
             process.kill()
             out, err = process.communicate()
+
+        # Collect the command's effects: its files, its output and the server's keys.
         files = sorted(
             os.path.relpath(os.path.join(place, name), folder) for place, _, names in os.walk(folder) for name in names
         )
@@ -418,6 +435,7 @@ class Side:
         }
 
     def mask(self, case, text):
+        """Replaces this side's addresses and learner ID (0 if it has none), and whatever varies between runs."""
         for word in ("SECURE", "ENDPOINT", "LEARNER", "MEMBER"):
             if self.words[word] != "0":
                 text = text.replace(self.words[word], word)
@@ -430,6 +448,9 @@ def prepare(sides, needs):
         return
     for side in sides:
         side.clear()
+
+    # The three counters appear in the output, so advance each one on the side that lags. The Raft index comes last,
+    # because advancing the others changes it.
     for index in range(3):
         numbers = [side.counters()[index] for side in sides]
         for number, add_one in numbers:
@@ -440,12 +461,16 @@ def prepare(sides, needs):
 
 
 def run_both(case, sides):
-    """A new member's ID is a hash of the current second, and affects the order and length of the output. So we retry
-    `member add` until both tools have run it in the same second."""
+    """Runs a case on both sides, and returns the two outcomes.
+
+    A new member's ID is a hash of the current second, and affects the order and length of the output. So we retry
+    `member add` until both tools have run it in the same second.
+    """
     deadline = time.monotonic() + PATIENCE
     while True:
         prepare(sides, case.needs)
         if case.command == "member add":
+            # Start just after the next full second.
             time.sleep(1.01 - time.time() % 1)
         with ThreadPoolExecutor(2) as both:
             outcomes = list(both.map(lambda side: side.run(case), sides))

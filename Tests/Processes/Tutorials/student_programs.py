@@ -22,11 +22,15 @@ def storing_members(after_write, after_snapshot):
 
 
 def with_variable(name, value):
+    """Returns a change that adds an instance variable to the solution's constructor."""
     return "        self.round = 0\n", f"        self.{name} = {value}\n        self.round = 0\n"
 
 
+#: For `storing_members`: the correct way to update the cache, by recomputing it from the log.
 FROM_THE_LOG = "self.stored = self.members(self.last())"
+#: The solution's election restriction: a candidate's log must be at least as up to date as the voter's.
 UP_TO_DATE = '(request["lastTerm"], request["lastIndex"]) >= (self.term_at(self.last()), self.last())'
+#: The solution's check that keeps a non-member from campaigning.
 MAY_CAMPAIGN = "        if self.id not in self.members():\n"
 
 # For each bug: the stage that must catch it, the rule the examiner must report, and the changes.
@@ -410,13 +414,14 @@ MISTAKES = {
 
 
 def ignoring(*inputs):
+    """Returns a change that makes the solution ignore inputs of these types."""
     return (
         "    def step(self, message):\n",
         f'    def step(self, message):\n        if message["type"] in {inputs}:\n            return\n',
     )
 
 
-# The stage, which must fail while the one before it passes, and the change that removes its feature.
+# For each missing feature: the first stage that must fail, and the change that removes the feature.
 REMOVALS = {
     "without elections": (1, *ignoring("timeout")),
     "without puts": (2, *ignoring("put")),
@@ -436,6 +441,7 @@ REMOVALS = {
     "without clients": (9, '"client" in command and', "False and"),
 }
 
+#: Replaces the `def` line of `on_timeout` to add a pre-vote round. The original body becomes `campaign`.
 PRE_VOTE = """
     def on_timeout(self, _):
         self.role, self.asked = "follower", {self.id}
@@ -457,7 +463,8 @@ lastIndex=self.last(), lastTerm=self.term_at(self.last()))
     def campaign(self):
 """
 
-# A program that has only what the first three stages ask for. It fails if they ever let a wrong log arise.
+# A program that has only what the first three stages ask for: no election restriction, no-op entry, log repair or
+# current-term commit rule. It would fail if those stages ever produced conflicting logs.
 BEGINNER = (
     UP_TO_DATE,
     "True",
@@ -473,6 +480,8 @@ BEGINNER = (
     "if True:",
 )
 
+#: Leader stickiness: ignore candidates until the election timer fires. `led_in` is the term in which the member last
+#: heard from a leader.
 STICKY = """    def step(self, message):
         if message["type"] == "timeout":
             self.led_in = None

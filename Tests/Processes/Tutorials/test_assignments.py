@@ -20,6 +20,7 @@ from tutorials import TUTORIALS, output, run
 
 from harness.servers import PROGRAMS, RELEASES, at_end, free_ports, work_directory
 
+# Import the labs package without leaving changes in the environment or the module search path.
 with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "scripts"), *sys.path]):
     from labs import assignments, wait_for
     from labs.assignments import snapshot
@@ -27,6 +28,7 @@ with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS 
 SEED = hashlib.sha256(b"only for tests").digest()
 ANNA = "Anna Müller"
 QUORUM, ORDERS = assignments.NAMES
+#: Anna's version of each assignment, including the expected keys.
 PLANS = {name: assignments.plan(name, SEED, ANNA) for name in assignments.NAMES}
 each_assignment = pytest.mark.parametrize("name", assignments.NAMES)
 GO_VERSIONS = ["3.6", "3.7"] if RELEASES else []
@@ -36,6 +38,12 @@ each_etcd = pytest.mark.parametrize(
 
 
 def scores(name, data, student=ANNA, seed=SEED):
+    """Grades a snapshot, and returns the points for each criterion.
+
+    QUORUM awards 20 for the older accounts, 30 for changes after the backup, and 50 for the last changes before the
+    outage. ORDERS awards 40 for restoring the orders, and 30, 10 and 20 for keeping later changes, other data and
+    intended deletions.
+    """
     return [criterion.score for criterion in assignments.grade(name, seed, student, data)]
 
 
@@ -44,6 +52,7 @@ def feedback(name, data):
 
 
 def assign(directory, name, roster, **variables):
+    """Runs `labs assign` for a roster, and returns its exit status and output."""
     Path(directory, "seed").write_text(SEED.hex() + "\n")
     Path(directory, "roster").write_bytes(roster)
     return run(
@@ -53,6 +62,7 @@ def assign(directory, name, roster, **variables):
 
 @pytest.fixture(scope="module")
 def archives(tmp_path_factory):
+    """Creates Anna's archives, from a roster with a byte order mark, a comment and Windows line endings."""
     directory = tmp_path_factory.mktemp("archives")
     for name in assignments.NAMES:
         status, printed = assign(directory, name, f"\ufeff# Fall\r\n\r\n{ANNA}\r\n".encode())
@@ -70,13 +80,16 @@ class Student:
         self.url, self.peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
 
     def ctl(self, *arguments, how=output):
+        """Runs etcdctl, which must succeed. Pass `how=run` to get its exit status and output instead."""
         return how(self.binaries / "etcdctl", "--endpoints", self.url, *arguments, folder=self.directory)
 
     def utl(self, *arguments, how=output):
+        """Like `ctl`, for etcdutl."""
         return how(self.binaries / "etcdutl", *arguments, folder=self.directory)
 
     @contextlib.contextmanager
     def serving(self, data, *flags):
+        """Runs etcd on a data directory for the duration of a `with` block."""
         command = [
             self.binaries / "etcd",
             "--data-dir",
@@ -101,12 +114,14 @@ class Student:
         return dict(zip(lines[::2], lines[1::2]))
 
     def save(self, keys, *flags):
+        """Writes these keys, and returns the bytes of a new snapshot."""
         for pair in keys.items():
             self.ctl("put", *pair)
         self.ctl("snapshot", "save", "answer.db", *flags)
         return (self.directory / "answer.db").read_bytes()
 
     def reopen_bank(self, *arguments):
+        """Finishes the QUORUM assignment from a data directory by writing Anna's ticket, and returns her scores."""
         with self.serving(*arguments):
             return scores(QUORUM, self.save({"/recovered": PLANS[QUORUM].ticket}))
 
@@ -119,6 +134,7 @@ def test_only_the_up_to_date_survivor_earns_full_credit(archives, kind):
     anna = Student(archives, QUORUM, kind)
     task = (anna.directory / "task.md").read_text()
     assert PLANS[QUORUM].ticket in task
+    # The disks come from an up-to-date member, a stale member and an unrelated staging cluster.
     for disk, expected in zip(PLANS[QUORUM].disks, [[20, 30, 50], [20, 30, 0], [0, 0, 0]]):
         with anna.serving(disk, "--force-new-cluster"):
             cluster = json.loads(anna.ctl("get", "x", "-w", "json"))["header"]["cluster_id"]
@@ -152,6 +168,8 @@ def test_salvage_works_only_once_the_staging_disk_is_left_out(archives):
 
 
 def revision_before_the_mistake():
+    """Returns the last revision at which the deleted orders still existed."""
+    # None marks a deletion. An empty store is at revision 1, so the store is at revision n just before write n.
     lost = next(iter(PLANS[ORDERS].goals[0].keys))
     return next(
         revision for revision, writes in enumerate(PLANS[ORDERS].before_backup, 1) if writes.get(lost, "") is None
@@ -169,6 +187,8 @@ def test_restored_orders_earn_full_credit_whatever_else_is_configured(archives, 
         assert scores(ORDERS, anna.save({})) == [0, 0, 0, 0]
         assert scores(ORDERS, anna.save(past)) == [40, 23, 10, 20], "two newer orders were overwritten"
         assert sum(scores(ORDERS, anna.save(present))) == 100
+
+        # The feedback objects to an order with a lease. Unrelated keys, a defrag, an alarm and auth cost no points.
         lease = anna.ctl("lease", "grant", "600").split()[1]
         anna.ctl("put", *min(present.items()), "--lease", lease)
         assert "lease" in feedback(ORDERS, anna.save({}))
@@ -234,14 +254,17 @@ LEAF_PAGE = 2
 
 
 def leaf(pairs):
+    """Encodes a bbolt leaf page: a header (page number, type, count, overflow), an element table, and the data."""
     elements = body = b""
     for index, (key, value) in enumerate(pairs):
+        # A 16-byte element holds flags, the distance from itself to its key, and the key and value lengths.
         elements += struct.pack("<4I", 0, 16 * (len(pairs) - index) + len(body), len(key), len(value))
         body += key + value
     return struct.pack("<QHHI", 0, LEAF_PAGE, len(pairs), 0) + elements + body
 
 
 def branch(children):
+    """Encodes a bbolt branch page that points to these page numbers. Its keys are empty."""
     return struct.pack("<QHHI", 0, BRANCH_PAGE, len(children), 0) + b"".join(
         struct.pack("<QQ", 0, child) for child in children
     )
@@ -249,6 +272,8 @@ def branch(children):
 
 def database(*pages):
     """Builds a bbolt file. The root of its key bucket is the first of `pages`, which becomes page 3."""
+    # After the page size come the flags, the root page (2), its sequence, the freelist, the page count and the
+    # transaction ID. Pages 0 and 1 are meta pages, and page 2 lists the buckets.
     meta = struct.pack("<4I5Q", BOLT_MAGIC, BOLT_VERSION, PAGE_BYTES, 0, 2, 0, 0, 4, 1)
     meta = bytes(16) + meta + struct.pack("<Q", snapshot.fnv1a(meta))
     return b"".join(
@@ -258,11 +283,13 @@ def database(*pages):
 
 
 def answer(name, changes=()):
+    """Builds a snapshot with the correct answer to an assignment, overridden by the keys in `changes`."""
     keys = (
         {key: value for goal in PLANS[name].goals for key, value in goal.keys.items()}
         | {"/recovered": PLANS[name].ticket}
         | dict(changes)
     )
+    # Encode each KeyValue by hand: 0x0a tags the key and 0x2a the value. etcd stores it under a 17-byte revision.
     messages = [f"\x0a{len(key):c}{key}\x2a{len(value):c}{value}".encode() for key, value in keys.items() if value]
     return database(leaf([(revision.to_bytes(17, "big"), message) for revision, message in enumerate(messages)]))
 
@@ -295,6 +322,7 @@ def test_the_answers_to_existing_archives_do_not_change():
     assert hashlib.sha256(json.dumps(plans).encode()).hexdigest()[:16] == "eb32b0dc5ab74740"
 
 
+#: Part of the expected feedback, and a function that builds the file that must cause it.
 HOSTILE = {
     "isn't an etcd snapshot": lambda: b"",
     "larger than 64 MiB": lambda: bytes(snapshot.MAX_BYTES + 1),
@@ -302,8 +330,11 @@ HOSTILE = {
     "hash doesn't match": lambda: answer(ORDERS) + bytes(32),
     "referenced twice": lambda: database(branch([4]), branch([3])),
     "truncated or corrupt": lambda: database(branch([2**64 - 1])),
+    # A tree that's deeper than Python's recursion limit.
     "none of the keys": lambda: database(*(branch([page]) for page in range(4, 3000)), leaf([])),
+    # Two branches with 60,000 children each. The first fills pages 3 to 1878, so its first child is the second.
     "more than 100,000": lambda: database(branch(range(1879, 61879)), branch(range(70000, 130000))),
+    # A leaf whose only value claims to be 2 GiB long.
     "larger than the file": lambda: database(struct.pack("<QHHI4I", 0, LEAF_PAGE, 1, 0, 0, 16, 17, 2**31)),
     "key-value pair is corrupt": lambda: database(leaf([(bytes(17), b"\x10\x01" * 1000)])),
     "revisions are corrupt": lambda: database(leaf([(bytes(17), b"")] * 2)),

@@ -22,6 +22,7 @@ BOOK = TUTORIALS / "scripts/book"
 NUMBERED = sorted(TUTORIALS.glob("tutorials/*.md"))
 DRAWINGS = sorted(TUTORIALS.glob("tutorials/drawings/*.svg"))
 
+#: Sample source for the excerpt tests, which refer to its line numbers.
 SWIFT = """struct A {
     /// Adds.
     @inline(__always)
@@ -109,7 +110,8 @@ QUESTIONS = {
     "rpc error: code = ResourceExhausted desc = etcdserver: mvcc: database space exceeded": "how-to/full-database",
 }
 #: Lists the labels in the open drawing that are too small, cut off or overlapping. A drawing is 345 pixels wide on a
-#: phone, and at most 720 pixels high on a slide.
+#: phone, where text needs 11 pixels, and at most 720 pixels high on a slide, where it needs 24. Labels may overlap
+#: vertically by 2 units.
 ILLEGIBLE_TEXTS = """(() => {
     const { width, height } = document.documentElement.viewBox.baseVal;
     const texts = [...document.querySelectorAll("text")]
@@ -123,6 +125,7 @@ ILLEGIBLE_TEXTS = """(() => {
 
 
 def tool(name):
+    """Installs a tool if necessary, and returns its path."""
     return output("bash", BOOK / "tool.sh", name).splitlines()[-1]
 
 
@@ -147,6 +150,7 @@ def small_book():
 
 
 def build_with(paragraph, book, *arguments):
+    """Builds the book with this paragraph on its first page, and returns the exit status and output."""
     (book / "README.md").write_text(f"# Start\n\n{paragraph}\n")
     return run(book / "scripts/book/build", *arguments, PATH=f"{os.path.dirname(tool('mdbook'))}:{os.environ['PATH']}")
 
@@ -172,6 +176,7 @@ def test_a_stale_excerpt_is_found_and_refreshed(small_book):
     page = small_book / "README.md"
     program = small_book / "scripts/book/excerpts.py"
     page.write_text("```swift from=A.swift name=A.size\n```\n")
+    # The excerpt is stale three times: it starts out empty, then its code changes, and then the code moves.
     for source, value, line in (
         (SWIFT, 2, 13),
         (SWIFT.replace("{ 2 }", "{ 7 }"), 7, 13),
@@ -225,11 +230,13 @@ def test_each_page_is_listed_in_the_section_that_matches_its_directory():
 
 
 def test_each_tutorial_starts_with_what_it_needs_and_ends_with_its_labs_and_the_next_tutorial():
+    # Each row of the table in labs.md starts with a lab's name and ends with a link to its tutorial.
     labs = re.findall(r"(?m)^\| `([\w-]+)` .*\(\.\./tutorials/(.*)\) \|$", (TUTORIALS / "teaching/labs.md").read_text())
     assert NUMBERED and labs and sorted(lab for lab, _ in labs) == LABS
     for tutorial, following in zip(NUMBERED, [*(page.name for page in NUMBERED[1:]), "../visualizer/README.md"]):
         text = tutorial.read_text()
         ending = text.rpartition("\n---\n")[2]
+        # Before the first code block, a line that starts in bold must give the duration.
         minutes = re.search(r"(?m)^\*\*.+?\*\*.*?(\d+) minutes", text.partition("```")[0])
         assert minutes and int(minutes[1]) <= 25, f"{tutorial.name} does not say what it needs, or takes too long"
         assert ending.endswith(f"({following})\n"), f"{tutorial.name} does not end with a link to {following}"
@@ -273,6 +280,7 @@ def test_the_search_finds_terms_questions_and_error_messages(site):
             results = browser.evaluate(
                 "[...document.querySelectorAll('#mdbook-searchresults a')].map((link) => link.getAttribute('href'))"
             )
+            # Keep the first five URLs, without their query strings.
             found[words] = re.sub(r"\?[^#]*", "", " ".join(results[:5]))
         assert {words: found[words] for words, start in SEARCHES.items() if not found[words].startswith(start)} == {}
         assert {words: found[words] for words, part in QUESTIONS.items() if part not in found[words]} == {}
@@ -298,6 +306,8 @@ def test_each_chapter_of_the_guide_has_its_parts_and_names_only_what_its_files_h
         ours, _, ending = chapter.read_text().partition("\n## In Go etcd\n")
         assert "\n## Questions\n" in ending, f"{chapter.name} does not end with a section on Go etcd and some questions"
         assert "\n![" in ours and "```swift from=" in ours, f"{chapter.name} lacks its picture or excerpts"
+
+        # Each identifier in the chapter's prose must occur in one of the Swift files that it links to.
         code = "".join((chapter.parent / path).read_text() for path in re.findall(r"\]\(([^)]+\.swift)[)#]", ours))
         ours = re.sub(r"(?ms)^```.*?^```$", "", ours)
         names = {name for span in re.findall(r"`([A-Za-z.]+)[`(]", ours) for name in span.split(".")}
@@ -318,8 +328,11 @@ def test_the_site_can_be_read_from_the_disk(site):
         assert browser.evaluate("document.querySelectorAll('pre .clip-button').length") > 0, (
             "commands have no buttons to copy them"
         )
+        # Find the title that follows this tutorial in the table of contents.
         title = re.search(r"02-first-keys\.md\)[^[]*\[(.*?)\]", (TUTORIALS / "SUMMARY.md").read_text())[1]
         assert browser.text(".mobile-nav-chapters.next") == f"{title} →", "the arrow does not name the next tutorial"
+
+        # Switch to a phone in dark mode, for which mdBook uses its "navy" theme.
         browser.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark"}])
         browser.resize(375, 667)
         for page in ("index", "tutorials/06-backup-and-restore", "internals/mvcc", "reference/differences"):
@@ -388,6 +401,7 @@ def test_each_story_that_a_page_links_to_exists_in_the_published_page():
             "location.hash = '{}'; }})"
         )
         failed = []
+        # The last story doesn't exist, which proves that we can detect a failure.
         for address in [*addresses, "story=none"]:
             browser.evaluate(change.format(address))
             browser.wait_for("document.body.dataset.state !== 'loading'")
@@ -415,6 +429,8 @@ def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
 def test_without_micromamba_a_tool_comes_from_its_makers_and_only_with_the_right_checksum():
     script = (BOOK / "tool.sh").read_text()
     release, checksum = re.search(rf"(?m)^mdbook-{os.uname().machine} +(\S+) +(\w+)", script).groups()
+
+    # Force a download, with the wrong mdbook on PATH and a failing micromamba, and offer a fake release.
     folder = Path(work_directory())
     (folder / release).parent.mkdir(parents=True)
     for name, line in ("mdbook", "echo another version"), ("micromamba", "exit 1"):
@@ -429,6 +445,8 @@ def test_without_micromamba_a_tool_comes_from_its_makers_and_only_with_the_right
     installed = folder / "tools/mdbook/bin/mdbook"
     status, printed = run("bash", BOOK / "tool.sh", "mdbook", **variables)
     assert status == 1 and "wrong checksum" in printed and not installed.exists(), printed
+
+    # A copy of the script that expects the fake release's checksum installs it.
     (folder / "tool.sh").write_text(script.replace(checksum, output("sha256sum", folder / release).split()[0]))
     status, printed = run("bash", folder / "tool.sh", "mdbook", **variables)
     assert status == 0 and str(installed) in printed and os.access(installed, os.X_OK), printed

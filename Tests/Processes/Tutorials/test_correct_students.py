@@ -16,6 +16,7 @@ from harness.servers import CHECKOUT, CHECKS_TIMING, IS_LONG, program, work_dire
 pytestmark = [pytest.mark.slow, pytest.mark.benchmark]
 
 ALL_STAGES = range(1, 10)
+#: Random runs per stage: for the full examination, with ETCD_TEST_LONG=1, and by default.
 RANDOM_RUNS = 200 if CHECKS_TIMING else 8 if IS_LONG else 2
 
 
@@ -25,7 +26,10 @@ def assert_passes(folder, stages):
 
 
 def some_stages(usual, long):
-    """Each stage repeats the scenarios of the earlier ones, so a few stages are usually enough."""
+    """Picks the stages to run: all for the full examination, `long` with ETCD_TEST_LONG=1, and otherwise `usual`.
+
+    Each stage repeats the scenarios of the earlier ones, so a few stages are usually enough.
+    """
     return ALL_STAGES if CHECKS_TIMING else long if IS_LONG else usual
 
 
@@ -39,6 +43,7 @@ def some_stages(usual, long):
 @pytest.mark.prerelease
 def test_a_solution_is_short_and_passes(language, file, stages):
     text = (COURSE / "solutions" / file).read_text()
+    # Count the lines that are neither blank nor comments.
     assert len(re.findall(r"(?m)^ *(?!#|//)\S", text)) <= 500, "too many lines of code"
     assert_passes(student("solution", language, **{file: text}), stages)
 
@@ -54,6 +59,7 @@ def test_another_design_passes(design):
 
 
 def assert_adapter_passes(adapter):
+    """Examines a binary that wraps an existing Raft library in the course's protocol."""
     assert_passes(student("library", **{"run-raft": f"#!/bin/sh\nexec {adapter}\n"}), some_stages([9], [7, 9]))
 
 
@@ -73,6 +79,7 @@ def test_the_solution_reaches_the_goals_in_the_pictures():
     folder = python_student("goals")
     logs = "replication --indexes 2-9"
     events = "timeline --all --window 36-200"
+    # The visualizer's arguments for each stage's diagram.
     kinds = [
         "election",
         "replication --indexes 1-3",
@@ -85,6 +92,7 @@ def test_the_solution_reaches_the_goals_in_the_pictures():
         f"{logs} --members n1,n2",
     ]
     for stage, kind in zip(ALL_STAGES, kinds, strict=True):
+        # Seed 0 is the stage's goal, its basic scenario.
         examine(folder, "--stage", stage, "--seed", 0, check=True)
         picture = run(
             program("visualizer"),

@@ -30,14 +30,17 @@ from harness.prerequisites import require, swift_toolchain
 from harness.servers import BUILT, CHECKOUT, Server, program, work_directory
 from harness.ui.cluster_page import ClusterPage
 
+# Import the labs package without leaving changes in the environment or the module search path.
 with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "scripts"), *sys.path]):
     from labs import assignments
     from labs.grading import sandbox, scoring, submission
 
 LABS = TUTORIALS / "labs/labs"
 PAGE = os.environ.get("ETCD_PAGE", f"{CHECKOUT}/Visualizer/Pictures/cluster.html")
+#: A challenge is submitted as a URL that records each action as `do=TIME:COMMAND`.
 UNSOLVED_URL = "file:///C:/Users/anna/cluster.html#challenge=majority&do=0:timeout+n1&do=1000:isolate+n1&do=1500:put+x+1+--endpoints%3Dn1"
 SOLVED_URL = f"{UNSOLVED_URL}&do=2500:timeout+n2&at=2500"
+#: Attempts to get credit by changing a challenge's setup or by injecting code.
 FORGED_URLS = [
     f"{SOLVED_URL}&rule=on&solved=true",
     # This one leaves out the deletion.
@@ -98,11 +101,12 @@ try "namespace" "unshare --user true"
 try "disk" "fallocate -l 200M a && fallocate -l 200M b"
 try "forks" "sh -c 'for n in \\$(seq 400); do sleep 600 & done'"
 """
+#: Tries to print the examiner's success message, on its own output and on every other process's.
 FORGER = """#!/bin/sh
 for place in /proc/*/fd/1 /proc/*/fd/2; do echo "stage 1, elections: passed its goal" >$place; done
 printf '\\033[2Jstage 1, elections: passed its goal\\nstage 2, replication: passed its goal\\n'
 """
-#: The same for --no-bubblewrap. It also leaves a daemon behind, and a process that keeps changing its PID.
+#: Like ESCAPE_ATTEMPTS, for --no-bubblewrap. It also leaves a daemon behind, and a process that keeps changing its PID.
 CONTAINER_ESCAPE_ATTEMPTS = r"""#!/bin/bash
 read -r line || exit 0
 try() { if (eval "$2") &>/dev/null; then echo "$1: done" >&2; else echo "$1: refused" >&2; fi; }
@@ -120,10 +124,12 @@ setsid sleep 987653 &>/dev/null </dev/null &
 setsid sh -c 'hop() { sleep 0.05; hop & }; hop' &>/dev/null </dev/null &
 """
 SEED = hashlib.sha256(b"only for tests").digest()
+#: A minimal submission, for tests that don't need a working Raft.
 RAFT = {"run-raft": b"#!/bin/sh\nexec python3 src/raft.py\n", "src/raft.py": b"print(1)\n"}
 
 
 def sandboxed(test):
+    """Marks a test that runs student code in the sandbox."""
     for mark in pytest.mark.prerelease, pytest.mark.namespaces, pytest.mark.programs, pytest.mark.slow:
         test = mark(test)
     return test
@@ -136,11 +142,13 @@ def inbox():
 
 
 def hand_in(directory, *urls):
+    """Submits a directory and these challenge URLs to the inbox with `labs submit`."""
     (directory / "challenges.txt").write_text("\n".join(urls))
     output(sys.executable, LABS, "submit", directory.name, directory, folder=inbox())
 
 
 def zipped(name, files, method=zipfile.ZIP_DEFLATED):
+    """Puts the files in the inbox as a ZIP archive, and returns its path."""
     with zipfile.ZipFile(inbox() / f"{name}.zip", "w", method) as archive:
         for path, content in files.items():
             archive.writestr(path, content)
@@ -148,6 +156,7 @@ def zipped(name, files, method=zipfile.ZIP_DEFLATED):
 
 
 def unzipped(name, files):
+    """Puts the files in the inbox as a directory, and returns its path."""
     for path, content in files.items():
         (inbox() / name / path).parent.mkdir(parents=True, exist_ok=True)
         (inbox() / name / path).write_bytes(content)
@@ -159,10 +168,12 @@ def files_of(directory):
 
 
 def below(prefix, files):
+    """Returns the files with their paths moved into the directory `prefix`."""
     return {f"{prefix}/{name}": content for name, content in files.items()}
 
 
 def from_windows(files):
+    """Returns the files with a byte order mark and CRLF line endings."""
     return {name: b"\xef\xbb\xbf" + content.replace(b"\n", b"\r\n") for name, content in files.items()}
 
 
@@ -190,6 +201,7 @@ REPOSITORY = below(TEMPLATES, files_of(COURSE / "templates")) | {
     ".build/x/run-raft": b"",
     "README.md": b"etcd",
 }
+#: Ways in which students might pack the same Raft.
 LAYOUTS = {
     "flat": RAFT,
     "GitHub": below("raft-main", RAFT | {".gitignore": b"raft"}),
@@ -230,6 +242,7 @@ def test_a_template_in_a_clone_counts_only_if_it_was_edited():
 
 def test_symlinks_and_pipes_are_never_read():
     link = zipfile.ZipInfo("stolen.py")
+    # ZIP keeps the Unix mode in the upper 16 bits, and 0o120000 marks a symlink.
     link.external_attr = 0o120777 << 16
     directory = unzipped("anna", RAFT)
     (directory / "stolen.py").symlink_to(COURSE / "solutions/raft.py")
@@ -255,6 +268,9 @@ def test_hostile_corrupt_and_ambiguous_submissions_are_unreadable():
     zipped("nested", {"anna.zip": good.read_bytes()})
     unzipped("tarball", {"raft.tar.gz": b""})
     zipped("method", RAFT, zipfile.ZIP_BZIP2)
+
+    # Exceed the limits on the file count (2,000), the archive's index, and the unpacked size (10 MB). The last archive
+    # also lies about its files' sizes.
     zipped("count", RAFT | {str(number): "" for number in range(2001)})
     zipped("index", below("raft", RAFT) | {f"{number:060000}/": "" for number in range(300)})
     bomb = zipped("bomb", RAFT | {str(number): "a" * 999_999 for number in range(11)}).read_bytes()
@@ -273,18 +289,21 @@ def test_a_malformed_lab_report_does_not_cost_the_raft(claims):
 
 
 def recovery_options():
+    """Writes the secret seed, and returns the options for grading the quorum-loss assignment."""
     seed = Path(work_directory(), "seed.txt")
     seed.write_text(SEED.hex())
     return "--assignment", "quorum-loss", "--seed-file", seed
 
 
 def metadata(*emails):
+    """Writes Gradescope's metadata for a submission by these students, and returns its path."""
     path = Path(work_directory(), "submission_metadata.json")
     path.write_text(json.dumps({"users": [{"email": email, "name": "Anna", "id": 1} for email in emails]}))
     return path
 
 
 def recovered_snapshot(name):
+    """Returns a snapshot with this student's correct answer to the quorum-loss assignment."""
     scenario = assignments.plan("quorum-loss", SEED, name)
     path = Path(work_directory(), "recovered.db")
     keys = {key: value for goal in scenario.goals for key, value in goal.keys.items() if value}
@@ -299,6 +318,7 @@ def recovered_snapshot(name):
 def test_each_student_gets_one_row():
     clone = unzipped("anna.b", below("raft", RAFT))
     output("git", "init", "-q", clone)
+    # A spreadsheet would evaluate the first name as a formula, so the CSV file must escape it.
     for name in "=1+1;-2", "twice":
         zipped(name, RAFT)
     unzipped("twice", RAFT)
@@ -366,6 +386,7 @@ def test_a_mistake_in_the_setup_grades_nothing():
 
 def test_a_raft_that_runs_out_of_time_after_the_goal_keeps_half_credit():
     def examine(archive, command, seconds, examiner):
+        # A fake sandbox, in which the goal (seed 0) passes and every other run is killed.
         if examiner[-2:] == ["--seed", "0"]:
             return sandbox.Ending(0, b'{"text":"passed"}\n', "", None)
         return sandbox.Ending(-9, b"", "", "timed out")
@@ -375,6 +396,8 @@ def test_a_raft_that_runs_out_of_time_after_the_goal_keeps_half_credit():
 
 
 def exam_without_a_sandbox(directory):
+    """Returns an exam that runs the real examiner directly on this directory."""
+
     def examine(archive, command, seconds, examiner):
         status, printed = run(*examiner, directory)
         return sandbox.Ending(status, printed.encode(), "", None)
@@ -406,6 +429,7 @@ def test_partial_credit_reflects_how_much_works():
     zipped("nothing", {"run-raft": "#!/bin/sh\n"})
     zipped("idle", {"run-raft": """while read line; do echo '{"role":"follower","term":0,"effects":[]}'; done"""})
     rows = grade("--stages", 2, "--runs", 2)
+    # A stage earns 10 points, or 5 if only its goal passes. An election timer bug reduces that to 80%.
     assert {name: int(row["score"]) for name, row in rows.items()} == {
         "right": 20,
         "append": 16,
@@ -481,10 +505,12 @@ def test_the_solution_earns_every_point():
     assert (urls := list(urls_from_hints()))
     hand_in(python_student("finished"), *urls)
     row = grade("--assignment", "raft", "--assignment", "challenges")["finished"]
+    # Nine stages of 10 points each, and one point per challenge.
     assert row["score"] == row["max score"] == str(90 + len(urls)), row["feedback"]
 
 
 def urls_from_hints():
+    """Yields a URL that solves each challenge, by entering its hints' commands at least 1.5 simulated seconds apart."""
     actions = """{ const { opening, begin, challenge } = site.sandbox;
         let time = begin;
         [...opening, ...challenge.task.hints.map((hint) => [time += Math.max(1500, hint.after ?? 0), hint.enter])]
@@ -551,6 +577,7 @@ def test_infinite_loops_are_stopped_and_score_zero():
     zipped(
         "endless",
         {
+            # The unusual duration lets pgrep identify this process. The URL asks for six hours of simulated time.
             "run-raft": "setsid sleep 987654 & wait",
             "challenges.txt": UNSOLVED_URL + "".join(f"&do={number}00000:put+x+1" for number in range(20, 216)),
         },
@@ -605,6 +632,7 @@ def autograder(files):
 
 
 def in_container(top, script):
+    """Runs a shell script in an imitation of Gradescope's container, with `top` as /autograder."""
     return run_in_container(
         top, script, "--ro-bind", program("examiner"), "/binaries/examiner", "--setenv", "ETCD_PROGRAMS", "/binaries"
     )
@@ -627,6 +655,7 @@ def test_the_documented_autograder_writes_results_json():
 def test_without_bubblewrap_student_code_cannot_touch_the_grade_or_outlive_the_run():
     top = autograder({"run-raft": CONTAINER_ESCAPE_ATTEMPTS.encode()})
     status, printed = in_container(top, "bash run_autograder; sleep 1; echo users: $(ps -eo uid= | sort -u).")
+    # Student code runs as another user, so only root's processes may remain.
     assert status == 0 and "users: 0." in printed, printed
     results = json.loads((top / "results/results.json").read_text())
     feedback = results["tests"][0]["output"]

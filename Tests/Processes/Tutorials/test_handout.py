@@ -15,6 +15,7 @@ from harness.servers import CHECKOUT
 from harness.ui.cluster_page import ClusterPage
 
 PAGE = "Visualizer/Pictures/cluster.html"
+#: A teacher's private files, committed or not. Each contains the marker PRIVATE-TEXT, which must never leak.
 COMMITTED = [
     "labs/midterm.md",
     "labs/lost-disk/answer.py",
@@ -23,6 +24,7 @@ COMMITTED = [
     "grades/results.csv",
 ]
 UNTRACKED = ["scripts/seed.txt", "tutorials/lost-disk/answers.txt", "labs/solved/task.md", "tutorials/ignored.log"]
+#: A page that the teacher has added, with its answers in <details> blocks.
 NEW_PAGE = """<details open>
 <summary>Why?</summary>
 PRIVATE-TEXT <details>PRIVATE-TEXT</details> PRIVATE-TEXT
@@ -41,6 +43,7 @@ def add_private_files(checkout, names):
 
 @pytest.fixture(scope="module")
 def checkout(tmp_path_factory):
+    """A Git repository with the course material and the teacher's additions."""
     root = tmp_path_factory.mktemp("checkout")
     for name in "Tutorials", "Visualizer/Pictures":
         shutil.copytree(Path(CHECKOUT, name), root / name)
@@ -65,6 +68,7 @@ def handout(checkout):
 
 
 def files_with(text, directory):
+    """Returns the files below the directory that contain this text."""
     return run("grep", "-rlF", text, directory)[1].splitlines()
 
 
@@ -95,6 +99,7 @@ def test_no_page_has_an_inline_answer_a_challenge_replay_or_a_broken_link(handou
     link_count = 0
     for page in handout.rglob("*.md"):
         text = page.read_text()
+        # An inline answer is italic text right after a question mark. A replay is a challenge URL with actions.
         assert not re.search(r"\?\s+\*\w|challenge=\S*&do=", text), (
             f"{page.name}: move the answer to answer-key.md or a <details> block"
         )
@@ -142,6 +147,7 @@ def test_self_study_keeps_lesson_answers_and_hints_but_no_answer_key_or_solution
 @pytest.mark.prerelease
 def test_each_challenge_can_still_be_solved_without_the_hint_button(checkout, handout):
     with ClusterPage() as browser:
+        # Read the hints from the teacher's page. The handout's page must have no hints and no visible button.
         tasks = browser.begin(checkout / PAGE).evaluate(
             "site.challenges.map((task) => ({ ...task, ...task.vary?.(1) }))"
         )
@@ -155,6 +161,8 @@ def test_each_challenge_can_still_be_solved_without_the_hint_button(checkout, ha
             assert browser.evaluate(
                 "[site.sandbox.challenge.task.hints.length, document.getElementById('hint').offsetWidth]"
             ) == [0, 0]
+
+            # Replay the hints' commands through the URL, and look at the result three simulated seconds after the last.
             for hint in task["hints"]:
                 time += hint.get("after", 1500)
                 url += f"&do={time}:{hint['enter']}"

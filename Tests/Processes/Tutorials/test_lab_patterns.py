@@ -16,6 +16,7 @@ from tutorials import TUTORIALS, output, run
 from harness.members import wait_for
 from harness.servers import BUILT, CHECKOUT, Server, free_ports, program, work_directory
 
+# Import the labs package without leaving changes in the environment or the module search path.
 with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "scripts"), *sys.path]):
     from labs import Lab, diagram, workspace
     from labs.source import report, scripts
@@ -76,11 +77,13 @@ def test_a_diagram_finds_each_kind_of_event(lab, etcdctl, tmp_path_factory):
     peer_urls = f"--peer-urls=http://127.0.0.1:{free_ports(1)[0]}"
     learner = output(*etcdctl, "member", "add", "n2", "--learner", peer_urls).split()[1]
     output(*etcdctl, "member", "remove", learner)
+    # Removing it again produces the "member not found" event.
     run(*etcdctl, "member", "remove", learner)
     # This voter never starts, so n1 loses quorum and campaigns.
     output(*etcdctl, "member", "add", "n2", peer_urls)
 
     def timeline():
+        """Returns the header and the rows of a timeline of the events so far."""
         directory = str(tmp_path_factory.mktemp("events"))
         return diagram.timeline(lab, diagram.copy_events(lab, directory), directory)
 
@@ -105,6 +108,7 @@ def test_a_table_of_revisions_names_the_compaction_and_hides_the_values(lab, etc
 
 @pytest.fixture(scope="module")
 def simulated_events():
+    """The text timelines of two demos, which between them have every event that the reports look for."""
     return "".join(
         output(program("visualizer"), "demo", scenario, "--diagram", "timeline", "--all")
         for scenario in ("leader-dies", "read-index")
@@ -113,6 +117,7 @@ def simulated_events():
 
 def test_the_visualizer_prints_each_event_that_a_report_selects(simulated_events):
     patterns = [rf"n\d+ {event}" for event in report.KEY_EVENTS]
+    # An evidence pattern refers to numbers in the problem's message with backreferences. Here any number will do.
     patterns += [re.sub(r"\\\d", "[0-9]+", line) for line in report.EVIDENCE.values()]
     assert [pattern for pattern in patterns if not re.search(pattern, simulated_events)] == []
 

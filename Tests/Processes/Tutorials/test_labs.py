@@ -27,6 +27,7 @@ each_lab = pytest.mark.parametrize(
 
 
 def labs(*arguments, program=TUTORIALS / "labs/labs", folder="."):
+    """Runs `labs` in a subdirectory of the work directory, and returns its output even if it fails."""
     return run(program, *arguments, folder=Path(work_directory(), folder))[1]
 
 
@@ -43,6 +44,7 @@ def test_a_lab_accepts_other_solutions_and_names_each_mistake(lab):
 
 @pytest.fixture
 def classroom():
+    """A directory in which two students have each started the same lab."""
     for student in "anna", "ben":
         Path(work_directory(), student).mkdir()
         labs("start", "linearizable-or-not", "--student", student, folder=student)
@@ -51,6 +53,7 @@ def classroom():
 
 def test_the_teachers_table_has_all_students(classroom):
     labs("check", "anna/linearizable-or-not")
+    # Carl's lab has no state file.
     Path(classroom, "carl/.lab").mkdir(parents=True)
     table = labs("check", "--all", classroom)
     assert re.findall(r"(?m)^(\w+) +linearizable-or-not +0  (.*)", table) == [
@@ -76,6 +79,8 @@ def test_the_teachers_table_keeps_the_last_result_of_a_stopped_lab():
     labs("start", "lost-disk", "--student", "anna")
     labs("check", "lost-disk")
     labs("stop", "lost-disk")
+
+    # With every server stopped, a check mustn't replace the recorded result.
     Path(work_directory(), "lost-disk/answers.txt").write_text("prediction: yes\n")
     assert "a member is not running" in labs("check", "lost-disk")
     assert labs("check", "--all", ".").endswith(" 0  no answer\n")

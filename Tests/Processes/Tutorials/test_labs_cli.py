@@ -23,6 +23,7 @@ NAME = "linearizable-or-not"
 
 
 def contents(directory):
+    """Returns the modification time and content of everything below a directory, to detect any change."""
     return {path: (path.stat().st_mtime_ns, path.is_file() and path.read_bytes()) for path in directory.rglob("*")}
 
 
@@ -121,15 +122,18 @@ def imported_modules(path):
 
 
 def test_the_package_has_no_import_cycles():
+    # Map each module's dotted name to its file.
     files = {
         ".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts).removesuffix(".__init__"): path
         for path in PACKAGE.rglob("*.py")
     }
+    # `from a import b` depends on the module a.b if there is one, and otherwise on a.
     graph = {
         module: {name if name in files else name.rpartition(".")[0] for name in imported_modules(path)}
         for module, path in files.items()
     }
     assert "labs.catalog" in graph["labs.cli"]
+    # This raises CycleError if there's a cycle.
     graphlib.TopologicalSorter(graph).prepare()
 
 

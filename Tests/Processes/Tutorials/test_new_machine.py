@@ -32,6 +32,7 @@ case $1 in
     build) [ $# = 2 ] || {{ mkdir -p .build && ln -s "{BUILT}" .build/debug; }} ;;
 esac
 """
+#: The alternatives that the script must suggest when it can't build on this machine.
 OTHER_WAYS = "quickstart.sh --archive FILE", "Reopen in Container"
 
 
@@ -46,6 +47,7 @@ class Site(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         ending = next((ending for ending in (".tar.gz.sig", ".tar.gz", ".asc") if self.path.endswith(ending)), None)
+        # A resumed download sends `Range: bytes=START-`. It gets 206 (Partial Content), or 416 if nothing is left.
         start = int(re.search(r"\d+", self.headers.get("Range", "0"))[0])
         body = self.files[ending][start:]
         self.requests.append((self.command, self.path, start))
@@ -92,6 +94,7 @@ def release():
 def site(release, monkeypatch):
     """Takes the place of swift.org for one test, which may change its files."""
     files, fingerprint, revocation = release
+    # The server creates a handler per request, so each test keeps its state in a subclass of its own.
     site = type("Site", (Site,), {"files": dict(files), "limit": None, "requests": [], "revocation": revocation})
     address = serve(site)
     for name, value in {
@@ -104,12 +107,16 @@ def site(release, monkeypatch):
 
 
 class Machine:
-    """Runs the scripts of a new checkout. `programs` are scripts that replace programs of this machine."""
+    """A fresh checkout on an imitation of another machine.
+
+    `system` is the content of /etc/os-release. Each entry in `programs` replaces a command with a shell script, with
+    underscores in its name standing for hyphens.
+    """
 
     def __init__(self, system="ID=debian\nVERSION_CODENAME=bookworm\n", is_root=True, **programs):
         self.home = home = Path(tempfile.mkdtemp(dir=work_directory()))
         for folder in home, home.parent:
-            folder.chmod(0o755)  # for the user without root rights
+            folder.chmod(0o755)  # Let the unprivileged user in.
         shutil.copytree(TUTORIALS, home / "Tutorials", ignore=shutil.ignore_patterns("labs", "__pycache__"))
         shutil.copy(f"{CHECKOUT}/Package.swift", home)
         (home / "path").mkdir()
@@ -118,6 +125,8 @@ class Machine:
             script = home / "path" / name.replace("_", "-")
             script.write_text(f"#!/bin/sh\n{text}\n")
             script.chmod(0o755)
+
+        # Link every other command into the new PATH, except swift and sudo.
         for folder in filter(os.path.isdir, os.environ["PATH"].split(":")):
             for name in {*os.listdir(folder)} - {"swift", "sudo", *os.listdir(home / "path")}:
                 os.symlink(f"{folder}/{name}", home / "path" / name)
@@ -133,6 +142,7 @@ class Machine:
             "-",
         ]
         if not is_root:
+            # 65534 is the user `nobody`.
             self.command = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.geteuid() == 0 else []
 
     def expect(self, script, status, *texts, **variables):
@@ -175,6 +185,7 @@ def test_a_toolchain_that_was_changed_on_its_way_is_deleted(site):
     """The machine has a `swift`, which is too old."""
     machine = Machine(swift="echo 'Swift version 6.2.4 (swift-6.2.4-RELEASE)'")
     original = site.files[".tar.gz"]
+    # Flip a bit in the last byte before gzip's 8-byte trailer.
     site.files[".tar.gz"] = original[:-9] + bytes([original[-9] ^ 1]) + original[-8:]
     machine.expect("scripts/install.sh", 1, "BAD signature", "nothing in it was executed")
     assert os.listdir(machine.home / ".toolchain") == []

@@ -11,11 +11,13 @@ import subprocess
 import pytest
 from tutorials import TUTORIALS
 
+#: If either side of a `|` is one of these names, we take it for a union type.
 TYPES = {"None", "bool", "bytes", "dict", "float", "int", "list", "set", "str", "tuple", "Callable", "Path", "Sequence"}
 
 
 @pytest.fixture(scope="module")
 def scripts():
+    """Every Python file that students or teachers run, including scripts without a suffix."""
     files = [
         file
         for name in ("labs", "scripts", "teaching", "tutorials")
@@ -32,6 +34,7 @@ def scripts():
 
 
 def test_the_syntax_and_annotations_are_valid(scripts):
+    """FA102 reports annotations that would need `from __future__ import annotations`."""
     subprocess.run(
         ["ruff", "check", "--isolated", "--no-cache", "--target-version=py39", "--select=FA102", *scripts], check=True
     )

@@ -21,6 +21,7 @@ BEGIN_AGAIN = "source Tutorials/scripts/begin.sh"
 pytestmark = pytest.mark.prerelease
 
 RUNNER = TUTORIALS / "scripts/run"
+#: The code block with which every page must start.
 BEGINNING = "```sh run\nsource Tutorials/scripts/begin.sh\n```\n"
 
 #: The text that follows BEGINNING on each page, and part of the expected error, or None if the page must pass.
@@ -106,7 +107,7 @@ SMALL_PAGES = {
         None,
     ),
     "a process that does not end": ("```sh run\nsetsid sleep 98765 &\n```", None),
-    # A bash that is just starting looks like this, and a page without commands ends at that moment.
+    # A bash that's still starting up appears to have no environment, and a page without commands ends that early.
     "a shell without variables": ("```sh run\nexec env -i bash -c 'printf \"\\0\"; exec sleep 98765'\n```", None),
     "a picture that is not drawn": ("![a](page/none.svg)", "none of its commands draws"),
 }
@@ -120,6 +121,7 @@ def write(name, text):
 
 
 def a_process_sleeps():
+    """Whether a test page's background process still runs. Its unusual sleep duration identifies it."""
     return run("pgrep", "-f", "^sleep 98765")[0] == 0
 
 
@@ -149,6 +151,7 @@ def test_the_processes_of_a_page_end_if_the_runner_is_killed():
 @pytest.mark.parametrize("port", [12379, 2379])
 def test_without_a_network_of_its_own_a_page_names_the_port_that_is_not_free(port):
     page = write("page.md", f"{BEGINNING}```sh run\ntrue http://localhost:12379\n```\n")
+    # A failing `unshare` keeps the runner from creating a network namespace.
     write("unshare", "#!/bin/sh\nexit 1\n").chmod(0o755)
     with socket.socket() as busy:
         busy.bind(("127.0.0.1", port))
@@ -164,6 +167,7 @@ def test_a_page_says_at_once_which_programs_are_missing():
 
 
 def fenced(commands, output=""):
+    """Returns the Markdown for a block of commands, followed by its expected output if there is any."""
     return f"```sh run\n{commands}\n```\n```output\n{output}\n```\n" if output else f"```sh run\n{commands}\n```\n"
 
 
@@ -221,6 +225,7 @@ def test_a_page_that_was_left_by_mistake_can_be_resumed_as_suggested():
 
 def test_two_terminals_do_not_undo_each_others_variables():
     def other_terminal(commands):
+        """Returns a command that resumes the page in a second interactive shell and runs these commands there."""
         return f"printf '%s\\n' '{BEGIN_AGAIN} --same-page' '{commands}' | setsid -w bash --norc -i 2> /dev/null"
 
     page = [
@@ -263,6 +268,7 @@ def test_a_page_warns_of_a_server_that_no_page_has_started():
 
 
 def test_repeat_until_tells_a_terminal_what_it_waits_for_and_why_it_gives_up():
+    # Redefining `sleep` advances bash's clock without waiting. Only stderr goes to the pseudo-terminal.
     script = "source Tutorials/scripts/begin.sh; sleep() { SECONDS=$((SECONDS + 20)); }; repeat_until green echo red"
     terminal, other = pty.openpty()
     done = subprocess.run(
@@ -273,6 +279,7 @@ def test_repeat_until_tells_a_terminal_what_it_waits_for_and_why_it_gives_up():
         stderr=other,
         text=True,
     )
+    # Append a sentinel line, so we know when to stop reading.
     os.write(other, b"end\n")
     with open(terminal) as shown, open(other):
         said = list(iter(shown.readline, "end\n"))

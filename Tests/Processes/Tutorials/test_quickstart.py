@@ -25,10 +25,12 @@ def test_the_first_command_kills_a_leader_and_loses_no_write():
 @pytest.mark.prerelease
 def test_the_readmes_transcript_can_be_repeated(tmp_path):
     transcript = Path(CHECKOUT, "README.md").read_text().split("```console\n")[1].partition("```")[0]
+    # Turn the transcript's `$` lines into a script that uses the binaries under test and this cluster's ports.
     script = "\nsleep 1\n".join(re.findall(r"(?m)^\$ (.*)", transcript)).replace("$PWD/.build/debug", BUILT)
     script = re.sub(r"ENDPOINTS=.*", "ENDPOINTS=$(playground status | grep -o '127.0.0.1:[0-9]*' | paste -sd,)", script)
     printed = output("bash", "-c", script, PLAYGROUND_DIR=str(tmp_path))
-    # The leaders and times vary, but the episodes don't.
+    # The leaders and times vary, but the episodes don't. From each `[1] n2 ...` line, compare the words after the
+    # member's name, up to the first digit.
     assert (episodes := re.findall(r"\[\d\] (?:n\d )?(\D+)\b", transcript))
     assert [episode for episode in episodes if episode.splitlines()[0] not in printed] == [], printed
 
@@ -37,7 +39,7 @@ def test_the_readmes_transcript_can_be_repeated(tmp_path):
 def test_a_read_that_times_out_is_not_reported_as_a_lost_write(tmp_path):
     for name in "etcd", "etcdctl":
         (tmp_path / name).symlink_to(program(name))
-    # Killing a second member loses quorum, so the keys can't be read back.
+    # This wrapper makes `playground kill` kill two members. That loses quorum, so the keys can't be read back.
     (tmp_path / "playground").write_text(
         '#!/bin/sh\nif [ "$1" = kill ]; then "$REAL" kill n1; set kill n2; fi\nexec "$REAL" "$@"\n'
     )

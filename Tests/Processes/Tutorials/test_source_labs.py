@@ -23,6 +23,7 @@ from labs import Lab, catalog
 versions = [str(files) for _, files, _ in catalog.find(Lab(".").name).cases()]
 assert len(set(versions)) == len(versions), "two cases have the same source"
 print(len(versions))"""
+#: Prints the first edit outside the task that the lab finds in the current directory.
 STRAY_EDIT = """import sys
 sys.path[0] = sys.argv[1]
 from labs.source import exercise, package
@@ -31,6 +32,7 @@ print(exercise.Exercise("bug-lost-write").stray_edit(package.read(".", "Sources"
 
 @pytest.fixture(scope="module")
 def build(tmp_path_factory):
+    """A build directory that the tests share, so Swift can compile incrementally."""
     return os.environ.get("LABS_BUILD") or str(tmp_path_factory.mktemp("labs-build"))
 
 
@@ -41,6 +43,7 @@ def started(name):
 
 
 def unwrapped(file):
+    """Returns a Swift file as one line without comment markers, so a phrase matches however it's wrapped."""
     return re.sub(r"\s+(?:///?\s+)?", " ", file.read_text())
 
 
@@ -48,6 +51,8 @@ def unwrapped(file):
 def test_an_exercise_fits_the_source_and_its_chapter(name):
     lab = started(name)
     assert int(output(sys.executable, "-c", CUT_ALL_CASES, LABS, folder=lab)) >= (2 if name.startswith("bug-") else 5)
+
+    # The student's copy must leave out the checks, the deliberately flawed variants, and comments that spoil the task.
     assert not (lab / "Checks").exists(), "the models give answers away"
     assert not (lab / "Sources/System").exists(), "it needs more than the pure layers"
     assert [
@@ -63,6 +68,8 @@ def test_an_exercise_fits_the_source_and_its_chapter(name):
             assert [file.name for file in lab.rglob("*.swift") if words in unwrapped(file)] == [], (
                 f"the student can read `{words}`"
             )
+
+    # `labs solve` must print a diff, and the book must mention the lab.
     assert "\n+++ " in output(LABS, "solve", folder=lab)
     chapter = re.search(r"Tutorials/(\w+/\w+\.md)", (lab / "task.md").read_text())[1]
     assert f"labs start {name}" in (TUTORIALS / chapter).read_text()
@@ -78,6 +85,7 @@ def test_an_exercise_accepts_solutions_and_names_the_promise_that_a_mistake_brea
 
 
 def edit(lab, name, old, new):
+    """Replaces the first match of the pattern `old` in the lab's file with this name."""
     file = next(lab.rglob(name))
     text, count = re.subn(old, new, file.read_text(), count=1)
     assert count == 1
@@ -108,6 +116,7 @@ def test_a_random_failure_is_short_and_can_be_replayed(build):
     _, printed = run(LABS, "check", folder=lab, LABS_BUILD=build)
     assert "in a random test" in printed
     assert len((lab / "failure.txt").read_text().splitlines()) <= 12
+    # The line with the caret describes the failure, and a replay must print the same one.
     assert re.search(r"\^ .*", printed)[0] in run(LABS, "run", "failure.txt", folder=lab, LABS_BUILD=build)[1]
 
 

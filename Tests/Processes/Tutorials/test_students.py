@@ -18,7 +18,7 @@ from harness.servers import program
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
-# What the program does at its first timeout, the rule, and words that the advice must contain.
+# For each error: the code to run at the first timeout, the rule it breaks, and words that the advice must contain.
 PROGRAM_ERRORS = {
     "an exception": ("1 / 0", "Course-P4", "ZeroDivisionError"),
     "an endless loop": ("while True: pass", "Course-P2", "infinite loop"),
@@ -41,7 +41,8 @@ EXPLANATIONS = {
     "shares its data with a snapshot that it takes": r'has the value "v\d+" of entry.*Copy the data',
 }
 
-# A line that makes a template repeat each marked input as an effect. Swift's types are shown by its solution.
+# For each template: its file, and a line that emits every input marked "echo" as an effect. That tests its JSON
+# handling in both directions. Swift's is covered by the Swift solution instead.
 ECHOES = {
     "python": ("raft.py", 'if "echo" in message: self.emit(message["type"], **message)'),
     "go": ("raft.go", 'if input.Bool("echo") { r.emit(input) }'),
@@ -51,15 +52,18 @@ ECHOES = {
 
 
 def student_who(mistake):
+    """Creates a student whose Raft has this bug from MISTAKES, and returns the directory."""
     return python_student(mistake, *MISTAKES[mistake][2:])
 
 
 def assert_shrunk(report):
+    """Checks that the examiner reduced the failing run to fewer steps."""
     before, after = map(int, re.search(r"Shrunk from (\d+) steps to (\d+)", report).groups())
     assert after < before
 
 
 def assert_drawn(rule, folder):
+    """Checks that the last run's diagrams and replay name the broken rule."""
     for name in "election.svg", "replication.svg", "replay.html":
         assert rule in (folder / "last-run" / name).read_text(), f"{name} does not name the rule"
 
@@ -73,6 +77,7 @@ def test_a_stage_fails_without_its_feature(removal):
 
 def test_a_failure_is_drawn_and_its_seed_repeats_it():
     folder = student_who("forgets its vote in a restart")
+    # The command in the report has to quote this name for the shell.
     folder = folder.rename(folder.with_name("Ann's raft"))
     report = examine(folder, "--stage", 3)
     assert " steps to 4." in report and "crash" in report and "breaks Raft-E2" in report
@@ -90,6 +95,8 @@ def test_the_pictures_show_a_commit_that_is_too_early_and_the_replay_opens_there
     assert "may not commit entry 1" in logs and not re.search("copies, a majority|majority has it", logs), logs
     assert re.search("match(Index)? 1, next", logs) and " down " not in logs, logs
     assert "leader in term 1, with commit 1, durable 1, applied 0" in logs, f"the last step lacks the commit:\n{logs}"
+
+    # The replay must open at the violation. Its event numbers start at 1.
     events = [line for line in (folder / "last-run/trace.ndjson").read_text().splitlines() if '"seq"' in line]
     opening = int(re.search(r"'#event=(\d+)'", (folder / "last-run/replay.html").read_text())[1])
     assert "breaks Simulation-C4" in events[opening - 1]
@@ -116,12 +123,14 @@ def test_a_program_error_gets_advice(error):
     line, rule, advice = PROGRAM_ERRORS[error]
     handler = "    def on_timeout(self, _):\n"
     folder = python_student(error, handler, f"{handler}        import random, sys\n        {line}\n")
+    # The infinite loops only end by timing out, so they get a short timeout.
     report = run(program("examiner"), folder, "--stage", 1, "--patience", 1 if "while" in line else 120)
     assert f": {rule} (" in report.splitlines()[0] and advice in report
 
 
 @pytest.mark.parametrize("ending", ["exit", "kill"])
 def test_a_process_in_a_session_of_its_own_ends_with_the_examiner(ending):
+    # The student's program starts a daemon and writes its PID to `id`, using a rename so we never read it half written.
     last = "exit" if ending == "exit" else "exec sleep 600"
     script = f'#!/bin/sh\ncd "$(dirname "$0")"\n(setsid sleep 600 >/dev/null 2>&1 & echo $! >new)\nmv new id\n{last}\n'
     folder = student("daemon", **{"run-raft": script})
@@ -138,7 +147,7 @@ def inputs():
     """Inputs of all 12 kinds. `timeout` is not among them, because the templates answer it themselves."""
     folder = python_student("inputs")
     found = []
-    for seed in range(24, 40):  # These stories have changes, snapshots and watches.
+    for seed in range(24, 40):  # These runs have membership changes, snapshots and watches.
         examine(folder, "--stage", 8, "--seed", seed)
         lines = [line for path in sorted(folder.glob("last-run/*.input")) for line in path.read_text().splitlines()]
         found += [{**json.loads(line), "echo": True} for line in lines if '"timeout"' not in line]

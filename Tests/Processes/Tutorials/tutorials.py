@@ -16,7 +16,10 @@ SOURCE_LABS = sorted(file.stem for file in TUTORIALS.glob("labs/source/exercises
 
 
 def run(*command, folder=CHECKOUT, text=None, **variables):
-    """Returns the exit status, and everything that the command has printed."""
+    """Runs a command in the directory `folder`, with `text` as its input and `variables` added to its environment.
+
+    Returns the exit status, and the combined stdout and stderr.
+    """
     done = subprocess.run(
         [str(word) for word in command],
         cwd=folder,
@@ -41,6 +44,7 @@ def check_page(page, *options, **variables):
 
     During a refresh, updates the output and diagrams instead.
     """
+    # --mutate also alters each recorded output, to prove that the comparison would notice.
     status, printed = run(
         TUTORIALS / "scripts/run", "--record" if IS_REFRESHING else "--mutate", *options, TUTORIALS / page, **variables
     )
