@@ -141,17 +141,17 @@ def test_a_file_that_has_lost_its_buckets_is_not_restored_as_an_empty_cluster():
     metas = [struct.unpack_from("<IIIIQQQQQ", pages, start + PAGE_HEADER_BYTES) for start in (0, PAGE)]
     root = max(metas, key=lambda meta: meta[8])[4]
 
-    def has_keys(page):
+    def is_leaf_of_keys(page):
         """Whether this is a single-page leaf with several keys. An element with flags would be a bucket."""
         _, flags, count, overflow = struct.unpack_from("<QHHI", pages, page * PAGE)
-        kinds = (
-            struct.unpack_from("<I", pages, page * PAGE + PAGE_HEADER_BYTES + ELEMENT_BYTES * place)[0]
-            for place in range(count)
+        element_flags = (
+            struct.unpack_from("<I", pages, page * PAGE + PAGE_HEADER_BYTES + ELEMENT_BYTES * index)[0]
+            for index in range(count)
         )
-        return flags == LEAF_PAGE_FLAG and overflow == 0 and count > 3 and not any(kinds)
+        return flags == LEAF_PAGE_FLAG and overflow == 0 and count > 3 and not any(element_flags)
 
     # Copy such a leaf over the root, except for the first 8 bytes, which hold the page's own number.
-    source = next(page for page in range(2, len(pages) // PAGE) if page != root and has_keys(page))
+    source = next(page for page in range(2, len(pages) // PAGE) if page != root and is_leaf_of_keys(page))
     pages[root * PAGE + 8 : (root + 1) * PAGE] = pages[source * PAGE + 8 : (source + 1) * PAGE]
     path.write_bytes(pages)
 
@@ -184,9 +184,9 @@ def test_a_restore_that_is_killed_at_any_rename_leaves_no_log_without_a_database
     """A server would start from such a WAL as an empty cluster."""
     # strace kills the restore at its first rename, then at its second, and so on until a restore completes.
     for number in range(1, 10):
-        place = folder()
-        data = f"{place}/data"
-        log = f"{place}/disk/wal"
+        parent = folder()
+        data = f"{parent}/data"
+        wal_dir = f"{parent}/disk/wal"
         code, _, errors = run(
             "strace",
             "-f",
@@ -199,14 +199,16 @@ def test_a_restore_that_is_killed_at_any_rename_leaves_no_log_without_a_database
             "--data-dir",
             data,
             "--wal-dir",
-            log,
+            wal_dir,
         )
-        assert os.path.exists(f"{data}/member/snap/db") or not os.path.exists(log), f"after a crash at rename {number}"
+        assert os.path.exists(f"{data}/member/snap/db") or not os.path.exists(wal_dir), (
+            f"after a crash at rename {number}"
+        )
         if code == 0:
             break
     assert code == 0 and number >= 4, errors[-500:]
-    assert os.listdir(data) == ["member"] and os.listdir(f"{place}/disk") == ["wal"]
-    server = Server("ours", data, [f"--wal-dir={log}"]).start()
+    assert os.listdir(data) == ["member"] and os.listdir(f"{parent}/disk") == ["wal"]
+    server = Server("ours", data, [f"--wal-dir={wal_dir}"]).start()
     # The backup's history writes 25 keys and deletes 3 of them.
     assert ask(server, "Range", key=b"key", range_end=b"kez", count_only=True).count == 22
 
@@ -214,8 +216,8 @@ def test_a_restore_that_is_killed_at_any_rename_leaves_no_log_without_a_database
 @each_tool
 def test_a_restored_member_does_not_start_without_its_database(backup, tool):
     """The restored keys aren't in the WAL, so the database can't be rebuilt from it."""
-    log = f"{folder()}/disk/wal"
-    server = Server("ours", restore(tool, backup.path, "--wal-dir", log), [f"--wal-dir={log}"])
+    wal_dir = f"{folder()}/disk/wal"
+    server = Server("ours", restore(tool, backup.path, "--wal-dir", wal_dir), [f"--wal-dir={wal_dir}"])
     check_start(server, backup.state)
     shutil.rmtree(server.directory)
     assert "its database is missing" in refusal(server)
@@ -223,14 +225,14 @@ def test_a_restored_member_does_not_start_without_its_database(backup, tool):
 
 @each_tool
 def test_a_member_does_not_apply_its_old_log_to_a_restored_database(backup, tool):
-    place = folder()
-    data = f"{place}/data"
-    log = f"{place}/log"
-    server = Server("ours", data, [f"--wal-dir={log}"]).start()
+    parent = folder()
+    data = f"{parent}/data"
+    wal_dir = f"{parent}/log"
+    server = Server("ours", data, [f"--wal-dir={wal_dir}"]).start()
     server.stop()
     shutil.rmtree(data)
     must(tool, "snapshot", "restore", backup.path, "--data-dir", data)
     assert "it would undo the restore" in refusal(server)
-    shutil.rmtree(log)
-    shutil.copytree(f"{data}/member/wal", log)
+    shutil.rmtree(wal_dir)
+    shutil.copytree(f"{data}/member/wal", wal_dir)
     check_start(server, backup.state)

@@ -66,7 +66,7 @@ class OurShell(Shell):
         assert status in (result.status, None) and re.search(pattern, result.output, re.DOTALL), f"{command}\n{result}"
 
 
-def with_tls(keys, *flags):
+def shell_with_tls_server(keys, *flags):
     """A shell for a new server, which also listens at $SECURE. The certificates are in its directory."""
     server = Server("ours")
     secure = f"https://127.0.0.1:{free_ports(1)[0]}"
@@ -92,7 +92,7 @@ def keys():
 @pytest.fixture
 def shell(keys):
     """A shell for a server that has the key `a`."""
-    shell = with_tls(keys)
+    shell = shell_with_tls_server(keys)
     shell.prints("etcdctl put a 1", "OK")
     return shell
 
@@ -350,7 +350,7 @@ def test_tls_works_and_its_errors_name_the_flag_to_change(shell):
 
 
 def test_a_client_whose_certificate_is_rejected_learns_why(keys):
-    shell = with_tls(keys, f"--trusted-ca-file={keys}/ca.pem", "--client-cert-auth")
+    shell = shell_with_tls_server(keys, f"--trusted-ca-file={keys}/ca.pem", "--client-cert-auth")
     shell.prints(
         "openssl x509 -req -in server.csr -CA ca.pem -CAkey ca.key -out purpose.pem "
         "-extfile <(echo extendedKeyUsage=serverAuth)",
@@ -508,7 +508,7 @@ def test_missing_doubled_and_misspelt_words_are_rejected_and_change_nothing(shel
     shell.prints("etcdctl put color red && etcdctl user add root:a", "created")
 
     # Record the cluster's state with the original etcdctl.
-    views = [
+    queries = [
         "endpoint hashkv",
         "member list",
         "user list",
@@ -516,8 +516,8 @@ def test_missing_doubled_and_misspelt_words_are_rejected_and_change_nothing(shel
         "lease list",
         "get '' --prefix -w json --limit 1",
     ]
-    state = " && ".join(f"{ETCDCTL} --command-timeout=60s --dial-timeout=60s {view}" for view in views)
-    before = shell.run(state)
+    print_state = " && ".join(f"{ETCDCTL} --command-timeout=60s --dial-timeout=60s {query}" for query in queries)
+    before = shell.run(print_state)
 
     # Break each command's example: omit the arguments, add an unknown flag, misspell the command, and repeat the
     # arguments.
@@ -533,26 +533,26 @@ def test_missing_doubled_and_misspelt_words_are_rejected_and_change_nothing(shel
             lines.append(f"etcdctl {command} {words} {words}")
         accepted += [line for line in lines if shell.run(line).status == 0]
     assert not accepted
-    assert before.status == 0 and shell.run(state) == before
+    assert before.status == 0 and shell.run(print_state) == before
 
 
 def test_each_command_and_flag_of_the_help_has_a_test():
     # Rejoin wrapped string literals, because a flag only counts if it's on the same line as its command.
-    tests = "".join(
+    test_lines = "".join(
         re.sub(r'"\n +"', "", Path(CHECKOUT, "Tests/Processes", name).read_text()) for name in TESTS
     ).splitlines()
     shell = OurShell()
     untested = []
-    listed = re.search(r"COMMANDS:\n(.*?)\n\n", shell.run("etcdctl --help").output, re.DOTALL)[1]
-    commands = re.findall(r"^    (\S+(?: \S+)?)  ", listed, re.MULTILINE)
+    command_list = re.search(r"COMMANDS:\n(.*?)\n\n", shell.run("etcdctl --help").output, re.DOTALL)[1]
+    commands = re.findall(r"^    (\S+(?: \S+)?)  ", command_list, re.MULTILINE)
     flag_count = 0
     for command in commands:
-        lines = [line for line in tests if all(word in line for word in command.split())]
+        lines = [line for line in test_lines if all(word in line for word in command.split())]
         if not lines:
             untested.append(command)
-        own = shell.run(f"etcdctl {command} --help").output.partition("GLOBAL OPTIONS")[0]
+        command_help = shell.run(f"etcdctl {command} --help").output.partition("GLOBAL OPTIONS")[0]
         # Each option is listed as `-x, --name` or just `--name`.
-        flags = re.findall(r"^    (?:-(\w), |    )--([a-z-]+)", own, re.MULTILINE)
+        flags = re.findall(r"^    (?:-(\w), |    )--([a-z-]+)", command_help, re.MULTILINE)
         flag_count += len(flags)
         for short, flag in flags:
             if not any(f"--{flag}" in line or short and f" -{short}" in line for line in lines):

@@ -41,14 +41,14 @@ class Side:
 def compare(lines, part, *sides):
     """Runs one part of the script on both sides in lockstep, and fails with every line whose results differ."""
     lines = [line for line in lines if line.part == part]
-    wrong = []
+    mismatches = []
     assert lines
-    with ThreadPoolExecutor(2) as both:
+    with ThreadPoolExecutor(2) as pool:
         for line in lines:
-            first, second = both.map(lambda side: side.run(line.text), sides)
+            first, second = pool.map(lambda side: side.run(line.text), sides)
             if first != second:
-                wrong.append((line, f"   {sides[0].name}:\n{first}   {sides[1].name}:\n{second}"))
-    fail_if_any(wrong)
+                mismatches.append((line, f"   {sides[0].name}:\n{first}   {sides[1].name}:\n{second}"))
+    fail_if_any(mismatches)
 
 
 @pytest.mark.parametrize(

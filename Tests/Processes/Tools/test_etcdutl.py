@@ -44,18 +44,18 @@ def contents(directory):
 
 def test_recover_prints_the_command_with_which_the_last_member_continues():
     cluster = Cluster(["ours"] * 2, STEADY).start()
-    last = cluster.add("ours")
+    survivor = cluster.add("ours")
     for number in range(20):
         cluster.ask("Put", pb.PutRequest(key=b"key%d" % number))
-    ask(last, "Range", key=b"key")  # This waits until the member has applied all writes.
-    state = state_of(last)
+    ask(survivor, "Range", key=b"key")  # This waits until the member has applied all writes.
+    state = state_of(survivor)
 
     # With one member down, the cluster refuses to grow, and the error says what to do instead.
     cluster.members[0].stop()
     cluster.leader()
     code, _, errors = run(
         program("etcdctl"),
-        f"--endpoints={last.address}",
+        f"--endpoints={survivor.address}",
         "member",
         "add",
         "m4",
@@ -75,39 +75,39 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
         assert f"A majority has every acknowledged write. {advice}" in text
 
     # Given only one, it prints the commands that rebuild the cluster from that member.
-    text = must("ours", "recover", last.directory + "/")
-    assert f"--backup-dir {last.directory}.backup\n" in text
+    text = must("ours", "recover", survivor.directory + "/")
+    assert f"--backup-dir {survivor.directory}.backup\n" in text
     for member in cluster.members:
-        assert (f"--name {member.name} " if member is last else f"etcdctl member add {member.name} ") in text
+        assert (f"--name {member.name} " if member is survivor else f"etcdctl member add {member.name} ") in text
     check_start(PrintedCommandServer(text), state)
 
 
 def test_recover_and_backup_ask_for_a_log_that_is_in_another_directory():
-    place = folder()
-    data = f"{place}/data"
-    log = f"{place}/log"
-    server = Server("ours", data, [f"--wal-dir={log}"]).start()
+    root = folder()
+    data = f"{root}/data"
+    wal = f"{root}/log"
+    server = Server("ours", data, [f"--wal-dir={wal}"]).start()
     ask(server, "Put", key=b"color", value=b"blue")
     state = state_of(server)
     server.stop()
-    backup = ["backup", "--data-dir", data, "--backup-dir", f"{place}/copy", "--backup-wal-dir", f"{place}/copied-log"]
+    backup = ["backup", "--data-dir", data, "--backup-dir", f"{root}/copy", "--backup-wal-dir", f"{root}/copied-log"]
     for command in (["recover", data], backup):
         code, _, errors = run("ours", *command)
         assert code == 1 and "there is no WAL in" in errors and "--wal-dir" in errors, command
-        must("ours", *command, "--wal-dir", log)
-    check_start(Server("ours", f"{place}/copy", [f"--wal-dir={place}/copied-log", "--force-new-cluster"]), state)
+        must("ours", *command, "--wal-dir", wal)
+    check_start(Server("ours", f"{root}/copy", [f"--wal-dir={root}/copied-log", "--force-new-cluster"]), state)
 
 
 def test_wrong_arguments_damaged_files_and_a_full_disk_change_nothing():
     file = saved("ours").path
-    place = os.path.dirname(file)
-    data = f"{place}/data"
-    new = f"{place}/new"
+    parent = os.path.dirname(file)
+    data = f"{parent}/data"
+    new = f"{parent}/new"
     must("ours", "snapshot", "restore", file, "--data-dir", data)
-    whole = Path(file).read_bytes()
-    damaged = {"changed": whole[:9000] + b"?" + whole[9001:], "cut": whole[:20000], "empty": b"", "text": b"hello\n"}
-    for name, content in damaged.items():
-        Path(place, name).write_bytes(content)
+    intact = Path(file).read_bytes()
+    corrupt = {"changed": intact[:9000] + b"?" + intact[9001:], "cut": intact[:20000], "empty": b"", "text": b"hello\n"}
+    for name, content in corrupt.items():
+        Path(parent, name).write_bytes(content)
 
     commands = [
         ["snapshot", "restore", file, "--data-dir", new],
@@ -120,8 +120,8 @@ def test_wrong_arguments_damaged_files_and_a_full_disk_change_nothing():
     lines += [command + [extra] for command in commands for extra in (file, "--froce")]
     lines += [[word + "x" if word.startswith("--") else word for word in command] for command in commands]
     # Then add unreadable backups, a target that already exists, and invalid combinations of flags.
-    lines.append(["snapshot", "status", f"{place}/changed"])
-    lines += [["snapshot", "restore", f"{place}/{name}", "--data-dir", new] for name in (*damaged, "missing")]
+    lines.append(["snapshot", "status", f"{parent}/changed"])
+    lines += [["snapshot", "restore", f"{parent}/{name}", "--data-dir", new] for name in (*corrupt, "missing")]
     lines += [
         ["snapshot", "restore", file, "--data-dir", *words]
         for words in (
@@ -135,15 +135,15 @@ def test_wrong_arguments_damaged_files_and_a_full_disk_change_nothing():
         )
     ]
 
-    before = contents(place)
+    before = contents(parent)
     for line in lines:
         assert run("ours", *line)[0] != 0, line
-        assert contents(place) == before, line
+        assert contents(parent) == before, line
 
     # A file size limit imitates a full disk. With SIGXFSZ ignored, the write fails instead of killing the tool.
     with_full_disk = 'trap \'\' XFSZ; ulimit -f 8; exec "$0" backup --data-dir "$1" --backup-dir "$2"'
     assert run("sh", "-c", with_full_disk, TOOLS["ours"], data, new)[0] == 1
-    assert contents(place) == before
+    assert contents(parent) == before
 
 
 @pytest.mark.etcd_tools
@@ -187,9 +187,9 @@ def set_version(directory, before, after):
         if path.suffix == ".snap":
             # A snapshot file is a protobuf message: tag, CRC, tag, length, payload. Each tag is one byte, and the CRC
             # covers only the payload.
-            _, place = decoder._DecodeVarint(data, 1)
-            _, start = decoder._DecodeVarint(data, place + 1)
-            data = data[:1] + encoder._VarintBytes(crc32c(data[start:])) + data[place:]
+            _, crc_end = decoder._DecodeVarint(data, 1)
+            _, payload_start = decoder._DecodeVarint(data, crc_end + 1)
+            data = data[:1] + encoder._VarintBytes(crc32c(data[payload_start:])) + data[crc_end:]
         path.write_bytes(data)
 
 
@@ -267,6 +267,6 @@ def test_defrag_leaves_no_trace_of_a_compacted_value_and_changes_nothing_else(is
     assert database.read_bytes().count(b"hunter2") == 0
     server.stop()
     for kind in ("ours", "real"):
-        again = Server(kind, server.directory).start()
-        assert state_of(again) == state
-        again.stop()
+        restarted = Server(kind, server.directory).start()
+        assert state_of(restarted) == state
+        restarted.stop()

@@ -113,17 +113,17 @@ def awkward_objects():
         "metadata": {"name": "awkward"},
         "spec": {"texts": texts, "keys": keys, "numbers": NUMBERS},
     }
-    settings = {
+    config_map = {
         "apiVersion": "v1",
         "kind": "ConfigMap",
         "metadata": {"name": "awkward"},
         "data": {f"text{number}": text for number, text in enumerate(texts[::5])},
     }
     small = widget | {"metadata": {"name": "small"}, "spec": {"size": 3}}
-    return json.dumps({"apiVersion": "v1", "kind": "List", "items": [widget, small, settings]}, ensure_ascii=False)
+    return json.dumps({"apiVersion": "v1", "kind": "List", "items": [widget, small, config_map]}, ensure_ascii=False)
 
 
-def write_keys(name, secret):
+def write_encryption_config(name, secret):
     """Writes an encryption configuration and returns the flag that selects it. Encryption works the same for every
     kind, so we leave Secrets unencrypted to compare them with kubectl's output."""
 
@@ -144,11 +144,11 @@ def write_keys(name, secret):
     return f"--encryption-provider-config={path}"
 
 
-def tool(name, *arguments, fails=False):
+def run_tool(name, *arguments, fails=False):
     """Runs one of our tools and returns its stdout. With `fails`, expects a failure and returns stderr."""
-    done = subprocess.run([servers.program(name), *arguments], capture_output=True, timeout=300)
-    assert (done.returncode != 0) == fails, f"{name} {' '.join(arguments)}: {done.returncode} {done.stderr}"
-    return (done.stderr if fails else done.stdout).decode()
+    result = subprocess.run([servers.program(name), *arguments], capture_output=True, timeout=300)
+    assert (result.returncode != 0) == fails, f"{name} {' '.join(arguments)}: {result.returncode} {result.stderr}"
+    return (result.stderr if fails else result.stdout).decode()
 
 
 @pytest.fixture(scope="module")
@@ -159,7 +159,7 @@ def store():
 @pytest.fixture(scope="module")
 def plane(store):
     """An API server with all objects. Without compactions, their history stays complete however slow the machine is."""
-    flags = ["--only-api-server", "--etcd-compaction-interval=0", write_keys("keys.json", SECRET)]
+    flags = ["--only-api-server", "--etcd-compaction-interval=0", write_encryption_config("keys.json", SECRET)]
     with ControlPlane([f"http://{store.address}"], flags) as plane:
         plane.kubectl("create", "-f", str(OBJECTS))
         plane.kubectl("wait", "--for=condition=Established", "--timeout=200s", "crd", "--all")
@@ -175,7 +175,7 @@ def plane(store):
 @pytest.fixture
 def etcdctl(store, plane):
     return functools.partial(
-        tool, "etcdctl", f"--endpoints={store.address}", "--command-timeout=200s", "--dial-timeout=200s"
+        run_tool, "etcdctl", f"--endpoints={store.address}", "--command-timeout=200s", "--dial-timeout=200s"
     )
 
 
@@ -264,11 +264,11 @@ def test_deleted_and_encrypted_objects_return_from_a_snapshot(plane, etcdctl):
 
     def contents():
         """Returns each object's payload without IP addresses and UIDs, which change when it's recreated."""
-        found = json.loads(plane.kubectl("get", *keys, "-o", "json"))["items"]
-        assigned = r'"(10\.\d+\.\d+\.\d+|[0-9a-f-]{36})"'
+        objects = json.loads(plane.kubectl("get", *keys, "-o", "json"))["items"]
+        ip_or_uid = r'"(10\.\d+\.\d+\.\d+|[0-9a-f-]{36})"'
         return [
-            re.sub(assigned, "", json.dumps([item.get(part) for part in ("spec", "data", "template")]))
-            for item in found
+            re.sub(ip_or_uid, "", json.dumps([item.get(part) for part in ("spec", "data", "template")]))
+            for item in objects
         ]
 
     before = contents()
@@ -276,12 +276,12 @@ def test_deleted_and_encrypted_objects_return_from_a_snapshot(plane, etcdctl):
     snapshot = os.path.join(servers.work_directory(), "backup.db")
     etcdctl("snapshot", "save", snapshot)
 
-    def saved(key, *flags, fails=False):
+    def manifest_of(key, *flags, fails=False):
         """Extracts an object's manifest from the snapshot."""
-        return tool("etcdutl", "snapshot", "object", snapshot, f"/registry/{key}", *flags, fails=fails)
+        return run_tool("etcdutl", "snapshot", "object", snapshot, f"/registry/{key}", *flags, fails=fails)
 
     # The snapshot still has the deleted objects in its history. Applying their manifests must bring them back.
-    manifests = "---\n".join(saved(key, write_keys("right.json", SECRET)) for key in keys.values())
+    manifests = "---\n".join(manifest_of(key, write_encryption_config("right.json", SECRET)) for key in keys.values())
     assert not re.search(r"^(status|  (uid|resourceVersion|ownerReferences|deletionTimestamp)):", manifests, re.M), (
         manifests
     )
@@ -291,16 +291,16 @@ def test_deleted_and_encrypted_objects_return_from_a_snapshot(plane, etcdctl):
 
     # An encrypted object needs the right key.
     for key in (keys["podtemplate/cbc"], keys["limitrange/gcm"]):
-        assert "Add --encryption-provider-config" in saved(key, fails=True), "no advice without keys"
-        assert "does not decrypt" in saved(key, write_keys("wrong.json", b"w" * 32), fails=True), (
+        assert "Add --encryption-provider-config" in manifest_of(key, fails=True), "no advice without keys"
+        assert "does not decrypt" in manifest_of(key, write_encryption_config("wrong.json", b"w" * 32), fails=True), (
             "a wrong key is not named"
         )
 
     # --rev selects an older version.
     created = re.match(r"revision (\d+)", etcdctl("history", "/registry/deployments/default/web"))[1]
-    assert "\n  replicas: 3\n" in saved(keys["deployment/web"], f"--rev={created}"), (
+    assert "\n  replicas: 3\n" in manifest_of(keys["deployment/web"], f"--rev={created}"), (
         "--rev does not select the first version"
     )
-    assert "has no value" in saved(keys["deployment/web"], f"--rev={int(created) - 1}", fails=True), (
+    assert "has no value" in manifest_of(keys["deployment/web"], f"--rev={int(created) - 1}", fails=True), (
         "found before its creation"
     )

@@ -43,7 +43,7 @@ def message(*fields):
     )
 
 
-def stored(version, kind, *fields):
+def protobuf_object(version, kind, *fields):
     """Encodes an object as the API server stores it: a magic prefix, the type (field 1) and the object (field 2)."""
     return b"k8s\0" + message((1, message((1, version), (2, kind))), (2, message(*fields)))
 
@@ -54,7 +54,7 @@ def pod(name, *spec):
     container = message((1, name), (2, b"nginx"), (8, message((1, message((1, b"cpu"), (2, message((1, b"1"))))))))
     # Fields 1, 8 and 11 are the name, the creation timestamp and a label.
     metadata = message((1, name), (8, message((1, 1_800_000_000))), (11, message((1, name), (2, name))))
-    return stored(b"v1", b"Pod", (1, metadata), (2, message((2, container), *spec)))
+    return protobuf_object(b"v1", b"Pod", (1, metadata), (2, message((2, container), *spec)))
 
 
 class Store:
@@ -79,9 +79,9 @@ class Store:
 
     def shown(self, *arguments, status=0):
         """Returns a command's output, after checking that it has no control characters."""
-        done = subprocess.run(self.command(*arguments), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300)
-        assert done.returncode == status, f"{arguments}: {done.stdout[-300:]}"
-        return check_printable(done.stdout.decode(), arguments)
+        result = subprocess.run(self.command(*arguments), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300)
+        assert result.returncode == status, f"{arguments}: {result.stdout[-300:]}"
+        return check_printable(result.stdout.decode(), arguments)
 
     def bounded(self, *arguments):
         """Returns a command's output. Memory and CPU limits catch work that's quadratic in a value's size."""
@@ -113,14 +113,15 @@ def store(server):
 
 def check_printable(text, arguments):
     """Returns the text, after checking that it has no control characters other than newlines."""
-    found = re.search("[\0-\t\x0b-\x1f\x7f-\x9f]", text)
-    assert not found, f"{arguments} writes a control character"
+    control_character = re.search("[\0-\t\x0b-\x1f\x7f-\x9f]", text)
+    assert not control_character, f"{arguments} writes a control character"
     return text
 
 
 def test_unknown_kinds_and_fields_are_shown_by_number_and_left_out_of_manifests(store):
     store.put(
-        b"/new/kind", stored(b"future/v9", b"Rocket", (1, message((1, b"one"))), (2, message((1, 3), (2, b"moon"))))
+        b"/new/kind",
+        protobuf_object(b"future/v9", b"Rocket", (1, message((1, b"one"))), (2, message((1, 3), (2, b"moon")))),
     )
     store.put(b"/new/field", pod(b"web", (999, b"new")))
     text = store.shown("etcdctl", "get", "/new/kind", "-w", "yaml")
@@ -141,21 +142,24 @@ def test_unknown_kinds_and_fields_are_shown_by_number_and_left_out_of_manifests(
 def test_damaged_values_are_shown_as_bytes(store):
     rng = random.Random(57)
     # Try every truncation of a Pod, deeply nested protobuf and JSON, and random one-byte changes.
-    whole = pod(b"web")
-    nested = b""
+    intact = pod(b"web")
+    deep_message = b""
     for _ in range(2000):
-        nested = message((2, nested))
-    values = [whole[:length] for length in range(len(whole))] + [stored(b"v1", b"Deep", (2, nested)), b'{"a":' * 5000]
+        deep_message = message((2, deep_message))
+    values = [intact[:length] for length in range(len(intact))] + [
+        protobuf_object(b"v1", b"Deep", (2, deep_message)),
+        b'{"a":' * 5000,
+    ]
     for _ in range(300):
-        place = rng.randrange(len(whole))
-        values.append(whole[:place] + bytes([rng.randrange(256)]) + whole[place + 1 :])
+        offset = rng.randrange(len(intact))
+        values.append(intact[:offset] + bytes([rng.randrange(256)]) + intact[offset + 1 :])
     for value in values:
         store.put(b"/damaged", value)
     count = len(re.findall(r"^revision ", store.shown("etcdctl", "history", "/damaged"), re.M))
     assert count == len(values), f"history shows {count} of {len(values)} versions"
 
     # A truncated Pod, and one with 300,000 empty containers, fall back to raw bytes.
-    for value in (whole[:-1], stored(b"v1", b"Pod", (2, b"\x12\0" * 300_000))):
+    for value in (intact[:-1], protobuf_object(b"v1", b"Pod", (2, b"\x12\0" * 300_000))):
         store.put(b"/large", value)
         assert store.shown("etcdctl", "get", "/large", "-w", "yaml").startswith("bytes: k8s\\x00"), (
             "it is not shown as bytes"
@@ -212,7 +216,7 @@ def test_every_command_that_formats_a_value_escapes_control_bytes(store):
             text = check_printable(top.stdout.read().decode(), "top")
 
 
-def custom(kind="Thing", version="a/v1", metadata=(), **fields):
+def custom_resource(kind="Thing", version="a/v1", metadata=(), **fields):
     """Encodes a custom resource, which the API server stores as JSON."""
     return json.dumps(
         {"apiVersion": version, "kind": kind, "metadata": {"name": "a", **dict(metadata)}, **fields},
@@ -228,52 +232,52 @@ def nested(value, depth, name="a"):
 
 def definition(versions, **spec):
     """Encodes a v1beta1 CustomResourceDefinition with this many versions, which all share the fields in `spec`."""
-    return custom(
+    return custom_resource(
         "CustomResourceDefinition", "apiextensions.k8s.io/v1beta1", spec={"versions": [{}] * versions, **spec}
     )
 
 
-def slice_with(attribute, fields):
+def resource_slice(attribute, fields):
     """Encodes a ResourceSlice with one device, whose named attribute has these protobuf fields."""
     device = message((1, b"gpu"), (2, message((1, attribute), (2, message(*fields)))))
-    return stored(b"resource.k8s.io/v1", b"ResourceSlice", (1, message((1, b"a"))), (2, message((6, device))))
+    return protobuf_object(b"resource.k8s.io/v1", b"ResourceSlice", (1, message((1, b"a"))), (2, message((6, device))))
 
 
-def managed(selectors, count=1):
+def managed_fields(selectors, count=1):
     """Returns metadata in which `count` field managers each own the selected parts of the spec."""
     return {"managedFields": [{"manager": "m", "fieldsV1": {"f:spec": selectors}}] * count}
 
 
 #: Each function builds a hostile value. We call it with "x" and "y" to get two versions.
 SHAPES = {
-    "unknown fields below a long name": lambda v: slice_with(
+    "unknown fields below a long name": lambda v: resource_slice(
         v.encode() * 250_000, [(number, 1) for number in range(100, 30_000)]
     ),
     "copies of a schema": lambda v: definition(2000, validation=nested([v] * 1500, 100)),
     "versions and fields": lambda v: definition(30_000, **{f"{v}{number}": 0 for number in range(30_000)}),
     "many lines": lambda v: "".join(f"{v}{number}\n" for number in range(100_000)).encode(),
     "many more lines": lambda v: b"a\nb" if v == "x" else b"c\n" * 100_000,
-    "a deep list": lambda v: custom(spec=nested([v] * 200_000, 120)),
-    "a deep text": lambda v: custom(spec=nested(f"{v} " * 200_000, 120)),
-    "changes below a long path": lambda v: custom(spec=nested([v] * 60_000, 4, "\x7f" * 300)),
-    "a long number among keys": lambda v: custom(
+    "a deep list": lambda v: custom_resource(spec=nested([v] * 200_000, 120)),
+    "a deep text": lambda v: custom_resource(spec=nested(f"{v} " * 200_000, 120)),
+    "changes below a long path": lambda v: custom_resource(spec=nested([v] * 60_000, 4, "\x7f" * 300)),
+    "a long number among keys": lambda v: custom_resource(
         spec={"9" * 300_000: v, **{f"{number}": 0 for number in range(20_000)}}
     ),
-    "long names": lambda v: custom(
+    "long names": lambda v: custom_resource(
         v * 100_000, metadata={"name": "n, " * 30_000, "managedFields": [{"manager": "m" * 100_000, "fieldsV1": {}}]}
     ),
-    "combining marks": lambda v: custom(spec={(marks := "\u0301\u0323" * 100_000) + v: marks}),
+    "combining marks": lambda v: custom_resource(spec={(marks := "\u0301\u0323" * 100_000) + v: marks}),
     "combining marks as text": lambda v: (v + "\u0301\u0323" * 200_000).encode(),
     "combining marks in protobuf": lambda v: pod(("\u0301\u0323" * 80_000 + v).encode()),
-    "finalizers": lambda v: custom(metadata={"finalizers": [f"{number}" for number in range(60_000)]}, spec=v),
-    "conditions": lambda v: custom(
+    "finalizers": lambda v: custom_resource(metadata={"finalizers": [f"{number}" for number in range(60_000)]}, spec=v),
+    "conditions": lambda v: custom_resource(
         status={"a": v, "conditions": [{"type": f"{number}", "status": ""} for number in range(20_000)]}
     ),
-    "selectors": lambda v: custom(
-        metadata=managed({f"v:{number}": {} for number in range(30_000)}), spec=[v] + list(range(30_000))
+    "selectors": lambda v: custom_resource(
+        metadata=managed_fields({f"v:{number}": {} for number in range(30_000)}), spec=[v] + list(range(30_000))
     ),
-    "managers": lambda v: custom(
-        metadata=managed({"f:z": {}}, 5000), spec={**{f"{number}": 0 for number in range(30_000)}, "y": v}
+    "managers": lambda v: custom_resource(
+        metadata=managed_fields({"f:z": {}}, 5000), spec={**{f"{number}": 0 for number in range(30_000)}, "y": v}
     ),
 }
 
@@ -316,7 +320,7 @@ def test_a_long_text_has_a_short_difference(store):
 
 
 def test_long_keys_of_combining_marks_need_little_time_and_memory(store):
-    store.put(b"/registry/things/default/a", custom())  # The visualizer refuses a snapshot without objects.
+    store.put(b"/registry/things/default/a", custom_resource())  # The visualizer refuses a snapshot without objects.
     empty = store.save("few.db")
     for ending in b"a", b"b":
         store.put(b"/registry/marks/" + "\u0301\u0323".encode() * 200_000 + ending, b"")

@@ -63,9 +63,9 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
     terminal.expect("scales Deployment web from 1 to 20")
 
     # Lose quorum. A read with resourceVersion=0 comes from the API server's cache, so only that still works.
-    cached = "get", "--raw", "/api/v1/namespaces/default?resourceVersion=0"
+    cached_read = "get", "--raw", "/api/v1/namespaces/default?resourceVersion=0"
     cli.run("kill follower")
-    assert "Active" in kubectl(*cached), "the cache should answer without a majority"
+    assert "Active" in kubectl(*cached_read), "the cache should answer without a majority"
     for command in ["get", "pods"], ["create", "namespace", "late"]:
         printed = kubectl(*command, "--request-timeout=1s", check=False)
         assert "web-" not in printed and "created" not in printed, (
@@ -83,8 +83,8 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
     check_statefulset(kubectl)
     terminal.type("exit\r")
     wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the prompt")
-    left = subprocess.run(["pgrep", "-af", cli.directory], capture_output=True, text=True).stdout
-    assert cli.is_clean() and not left, f"the prompt has left something behind: {left}"
+    leftovers = subprocess.run(["pgrep", "-af", cli.directory], capture_output=True, text=True).stdout
+    assert cli.is_clean() and not leftovers, f"the prompt has left something behind: {leftovers}"
 
 
 # ---- Containers
@@ -96,20 +96,20 @@ class Container:
     def __init__(self, host, hosts, ports, command, variables, volume):
         self.address = f"127.0.0.{2 + hosts.index(host)}"
         self.ports = ports
-        folder = tempfile.mkdtemp(prefix="volume-", dir=work_directory())
+        volume_directory = tempfile.mkdtemp(prefix="volume-", dir=work_directory())
 
         def translated(text):
             """Replaces the pod's host names, volume path and ports with their local stand-ins."""
             for number, name in enumerate(hosts):
                 text = text.replace(f"//{name}:", f"//127.0.0.{2 + number}:")
-            text = text.replace("0.0.0.0", self.address).replace(volume, folder)
+            text = text.replace("0.0.0.0", self.address).replace(volume, volume_directory)
             return re.sub(r":(2379|2380)\b", lambda match: f":{ports[int(match[1])]}", text)
 
         self.command = [translated(word) for word in command]
         self.variables = {"PATH": f"{BUILT}:{os.environ['PATH']}"} | {
             name: translated(value) for name, value in variables.items()
         }
-        self.log = Path(folder + ".log")
+        self.log = Path(volume_directory + ".log")
         self.start()
 
     def start(self):
@@ -143,7 +143,7 @@ class Container:
             return False
 
 
-def survive_restarts(containers, is_healthy):
+def assert_survives_restarts(containers, is_healthy):
     """Restarts the members one at a time and then all at once, and checks that no write is lost."""
     for number, container in enumerate(containers):
         wait_for(lambda: container.run("etcdctl", "put", f"key{number}", "value"), "a write")
@@ -189,7 +189,7 @@ def check_statefulset(kubectl):
         command = [re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], word) for word in container["command"]]
         containers.append(Container(host, hosts, ports, command, variables, container["volumeMounts"][0]["mountPath"]))
     probes = [container[probe]["httpGet"]["path"] for probe in ("readinessProbe", "livenessProbe")]
-    survive_restarts(containers, lambda member: all(map(member.responds, probes)))
+    assert_survives_restarts(containers, lambda member: all(map(member.responds, probes)))
 
 
 # ---- The download
@@ -219,7 +219,7 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
     cli = PlaygroundCLI("download")
     tools = Path(tempfile.mkdtemp(dir=work_directory()))
     # Hide any installed Kubernetes binaries, so the playground has to download them.
-    path = [folder for folder in os.environ["PATH"].split(":") if not os.path.exists(f"{folder}/kube-scheduler")]
+    path = [entry for entry in os.environ["PATH"].split(":") if not os.path.exists(f"{entry}/kube-scheduler")]
     cli.environment |= {
         "ETCD_TOOLS": str(tools),
         "ETCD_KUBERNETES_DOWNLOADS": f"http://127.0.0.1:{site.server_port}",

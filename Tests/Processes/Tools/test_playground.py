@@ -34,7 +34,7 @@ def seconds(text):
     return float(number) / {"s": 1, "ms": 1e3, "µs": 1e6}[unit]
 
 
-def leader(cli, line):
+def leader_port(cli, line):
     """Waits for exactly one leader, and returns its client port. The last two digits are the member's number.
 
     `line` is the output of `playground start`, which has the connection flags for etcdctl.
@@ -62,11 +62,11 @@ def test_each_command_has_help_and_the_tutorials_examples_work(cli):
 
 @pytest.mark.debug_build
 def test_a_cluster_in_the_background_survives_kills_and_restarts(cli):
-    line = cli.run("start --tag class")
+    banner = cli.run("start --tag class")
     assert len(cli.processes()) == 3, "`start` should leave three processes"
     assert cli.run("put color light blue").endswith("OK\n"), "`put` should print what etcdctl prints"
-    assert cli.etcdctl(line, "get color") == "color\nlight blue\n", "etcdctl should read what `put` has written"
-    printed = re.search(r"(.* --endpoints=.*)", line).group(1)
+    assert cli.etcdctl(banner, "get color") == "color\nlight blue\n", "etcdctl should read what `put` has written"
+    printed = re.search(r"(.* --endpoints=.*)", banner).group(1)
     output = subprocess.run(
         ["/bin/bash", "-c", printed],
         env={**cli.environment, "PATH": "/none"},
@@ -77,15 +77,15 @@ def test_a_cluster_in_the_background_survives_kills_and_restarts(cli):
     assert output == "color\nlight blue\n", (
         f"the printed command should work without our programs in the PATH: {printed}"
     )
-    cli.etcdctl(line, "put shape round")
+    cli.etcdctl(banner, "put shape round")
     assert "shape\nround\n" in cli.run("get sh*"), "`get` should read what etcdctl has written"
 
-    before = leader(cli, line)
+    old_leader_port = leader_port(cli, banner)
     processes = cli.processes()
     cli.run("kill leader")
     assert len(cli.processes()) == 2, "`kill` should end one process"
     assert "stopped" in cli.run("status"), "`status` should show the killed member"
-    assert leader(cli, line) != before, "another member should lead after the crash"
+    assert leader_port(cli, banner) != old_leader_port, "another member should lead after the crash"
     cli.run("start")
     assert len(set(cli.processes()) & set(processes)) == 2, "`start` should start only the missing member"
     processes = cli.processes()
@@ -99,47 +99,48 @@ def test_a_cluster_in_the_background_survives_kills_and_restarts(cli):
     for command in ("status", "draw replication"):
         assert max(map(len, cli.run(command).splitlines())) <= 80, f"`{command}` should fit into 80 columns"
 
-    target = next(node for node in (1, 2, 3) if leader(cli, line) % 100 != node)
+    target = next(node for node in (1, 2, 3) if leader_port(cli, banner) % 100 != node)
     cli.run(f"transfer n{target}")
-    assert leader(cli, line) % 100 == target, "`transfer` should change the leader"
-    old = cli.processes("n1")
+    assert leader_port(cli, banner) % 100 == target, "`transfer` should change the leader"
+    old_processes = cli.processes("n1")
     cli.run("restart n1")
-    assert cli.processes("n1") and cli.processes("n1") != old, "`restart` should start a new process"
+    assert cli.processes("n1") and cli.processes("n1") != old_processes, "`restart` should start a new process"
     cli.run("stop n2")
     assert not cli.processes("n2"), "`stop` should end the member"
     assert "no member `n9`" in cli.run("stop n9", status=1), "an unknown member"
 
     cli.run("stop")
     assert not cli.processes(), "`stop` should end all members"
-    assert cli.run("start").count(f":{before}") > 0, "the ports should stay the same"
-    assert "light blue" in cli.etcdctl(line, "get color"), "the data should stay"
+    assert cli.run("start").count(f":{old_leader_port}") > 0, "the ports should stay the same"
+    assert "light blue" in cli.etcdctl(banner, "get color"), "the data should stay"
     cli.run("clean --tag class")
     assert cli.is_clean(), "`clean` should remove everything"
 
 
 def test_members_are_added_removed_and_started_by_hand(cli):
-    line = cli.run("start --tag group --members 1")
+    banner = cli.run("start --tag group --members 1")
     cli.run("data kubernetes")
-    assert "/registry/pods/default/web" in cli.etcdctl(line, "get --prefix /registry/pods --keys-only"), (
+    assert "/registry/pods/default/web" in cli.etcdctl(banner, "get --prefix /registry/pods --keys-only"), (
         "`data kubernetes`"
     )
     cli.run("data config")
     assert "postgres" in cli.run("get /config/shop/*"), "`data config`"
     cli.run("add")
-    members = json.loads(cli.etcdctl(line, "member list -w json"))["members"]
+    members = json.loads(cli.etcdctl(banner, "member list -w json"))["members"]
     voters = sorted(member["name"] for member in members if not member.get("isLearner"))
     assert voters == ["n1", "n2"], f"`add` should add a voter, and there are {members}"
     cli.run("remove n2")
-    assert len(json.loads(cli.etcdctl(line, "member list -w json"))["members"]) == 1, "`remove` should remove it"
+    assert len(json.loads(cli.etcdctl(banner, "member list -w json"))["members"]) == 1, "`remove` should remove it"
     assert not cli.processes("n2"), "a removed member should end"
     assert "ready to serve" in cli.run("logs n1"), "`logs` should show the log"
     command = cli.run("commands")
     cli.run("stop")
     # Start the member by hand, as `commands` explains.
-    lines = command[command.index("/") :].replace("\\\n", " ")
-    process = cli.spawn(lines.split(), stderr=subprocess.DEVNULL)
+    command_line = command[command.index("/") :].replace("\\\n", " ")
+    process = cli.spawn(command_line.split(), stderr=subprocess.DEVNULL)
     wait_for(
-        lambda: "web" in cli.etcdctl(line, "get /registry/configmaps/default/web"), "a member that was started by hand"
+        lambda: "web" in cli.etcdctl(banner, "get /registry/configmaps/default/web"),
+        "a member that was started by hand",
     )
     assert "leader" in cli.run("status"), "`status` should see a member that was started by hand"
     assert cli.processes() == [process.pid], "there should be one process"
@@ -168,13 +169,15 @@ def test_etcdctl_and_etcdutl_get_the_addresses_and_directories_of_the_members(cl
 
 
 def test_etcdctl_notices_each_fault_and_heal_ends_it(cli):
-    line = cli.run("start --tag broken --tls")
+    banner = cli.run("start --tag broken --tls")
     for command in ["isolate leader", "pause leader", "hang-disk leader"]:
-        before = leader(cli, line)
+        faulty_port = leader_port(cli, banner)
         cli.run(command)
         # Remove the faulty leader from --endpoints.
         others = re.sub(
-            r"(?<==)\S+", lambda urls: ",".join(url for url in urls.group().split(",") if str(before) not in url), line
+            r"(?<==)\S+",
+            lambda urls: ",".join(url for url in urls.group().split(",") if str(faulty_port) not in url),
+            banner,
         )
         # A leader only notices a hung disk after a write, and keeps committing for another second. A put at the end of
         # that second could fail.
@@ -191,13 +194,13 @@ def test_etcdctl_notices_each_fault_and_heal_ends_it(cli):
             )
         cli.run("heal")
         wait_for(
-            lambda: cli.etcdctl(line, "endpoint status", seconds=5).count("true, false") == 1,
+            lambda: cli.etcdctl(banner, "endpoint status", seconds=5).count("true, false") == 1,
             f"one leader after `{command}`",
         )
 
     # A cut link shows up in `status` until it's healed.
-    follower = next(node for node in (1, 2, 3) if leader(cli, line) % 100 != node)
-    cli.run(f"cut n{leader(cli, line) % 100} n{follower}")
+    follower = next(node for node in (1, 2, 3) if leader_port(cli, banner) % 100 != node)
+    cli.run(f"cut n{leader_port(cli, banner) % 100} n{follower}")
     assert "are lost" in cli.run("status"), "`status` should list the faults"
     cli.run("heal")
     assert "are lost" not in cli.run("status"), "`heal` should end them"
@@ -206,7 +209,7 @@ def test_etcdctl_notices_each_fault_and_heal_ends_it(cli):
     for member in (1, 2, 3):
         cli.run(f"slow-disk n{member} 300")
     begin = time.monotonic()
-    assert "OK" in cli.etcdctl(line, "put a c"), "a put with slow disks"
+    assert "OK" in cli.etcdctl(banner, "put a c"), "a put with slow disks"
     assert time.monotonic() - begin > 0.3, "a put should take as long as the sync of a majority"
     cli.run("clean")
 
@@ -214,7 +217,7 @@ def test_etcdctl_notices_each_fault_and_heal_ends_it(cli):
 def test_an_idle_cluster_takes_little_space(cli):
     """--wal-file-bytes keeps the WAL small, and --trace-thin-idle shrinks old traces."""
     port = re.search(r"127.0.0.1:(\d+)", cli.run("start --tag small"))[1]
-    paths = [os.path.join(folder, name) for folder, _, names in os.walk(cli.directory) for name in names]
+    paths = [os.path.join(parent, name) for parent, _, names in os.walk(cli.directory) for name in names]
     # Count allocated space, which `st_blocks` gives in units of 512 bytes.
     size = sum(os.stat(path).st_blocks * 512 for path in paths if not path.endswith(".ndjson"))
     assert size < 10e6, f"without traces, the cluster takes {size} bytes"
@@ -222,16 +225,16 @@ def test_an_idle_cluster_takes_little_space(cli):
     # Waiting for ten minutes of heartbeats would take too long. Status requests also count as routine events.
     connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=PATIENCE)
 
-    def fill():
+    def grow_trace():
         """Sends a batch of requests, and returns the fourth trace file in a list once it exists."""
         for _ in range(500):
             connection.request("POST", "/v3/maintenance/status", "{}")
             connection.getresponse().read()
         return glob.glob(f"{cli.directory}/small/trace/*-000001-000004.ndjson")
 
-    newest = wait_for(fill, "four files of a trace", 3 * PATIENCE)[0]
-    first = os.path.getsize(newest.replace("-000004.ndjson", "-000001.ndjson"))
-    assert first < 1e6, f"the first file of 2 MB should be thin, but has {first} bytes"
+    newest = wait_for(grow_trace, "four files of a trace", 3 * PATIENCE)[0]
+    first_size = os.path.getsize(newest.replace("-000004.ndjson", "-000001.ndjson"))
+    assert first_size < 1e6, f"the first file of 2 MB should be thin, but has {first_size} bytes"
     assert "put color blue" in cli.run("draw write color --details"), "the write should still be drawn"
     cli.run("clean")
 
@@ -246,15 +249,15 @@ def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(cli
     assert "acknowledged writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
 
     # The outage that the clients measured must match the one in the diagram to within 50 ms.
-    pause = seconds(re.search(r"without an acknowledged write was (.*)\.\n", output).group(1))
-    picture = output[output.index("> draw election") : output.index("> draw write")]
-    drawn = time_of(picture, "an entry of its own term") - time_of(picture, "crashed")
-    assert abs(pause - drawn) < 0.05 or not CHECKS_TIMING, (
-        f"clients could not write for {pause} s, and the picture says {drawn} s"
+    outage = seconds(re.search(r"without an acknowledged write was (.*)\.\n", output).group(1))
+    diagram = output[output.index("> draw election") : output.index("> draw write")]
+    drawn_outage = time_of(diagram, "an entry of its own term") - time_of(diagram, "crashed")
+    assert abs(outage - drawn_outage) < 0.05 or not CHECKS_TIMING, (
+        f"clients could not write for {outage} s, and the picture says {drawn_outage} s"
     )
     # A split vote, or an earlier election, changes the numbers of the terms.
     for text in ["LEADER, term", "The leader", "elected", "crash", "Votes for", "RequestVote"]:
-        assert text in picture, f"the picture of the election should contain `{text}`:\n{picture}"
+        assert text in diagram, f"the picture of the election should contain `{text}`:\n{diagram}"
     with open(cli.directory + ".svg", encoding="utf-8") as file:
         assert "crash" in file.read(), "the SVG picture should show the crash"
     assert cli.is_clean(), "the data should be removed at the end"
@@ -265,9 +268,9 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(c
     load = cli.spawn([PLAYGROUND, "load", "--tag", "loaded"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
     cli.run("put color blue")
     time.sleep(2)
-    picture = cli.run("draw write color --details")
-    assert "put color blue" in picture and "Copies on disk" not in picture, (
-        f"a majority should have committed the write:\n{picture}"
+    diagram = cli.run("draw write color --details")
+    assert "put color blue" in diagram and "Copies on disk" not in diagram, (
+        f"a majority should have committed the write:\n{diagram}"
     )
     assert cli.run("draw write").startswith("`put color blue` succeeded"), (
         "the writes of the load should be passed over"
@@ -276,8 +279,8 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(c
     assert "color" in keys and not re.search(r"load/\d", keys), f"the keys of the load should be left out:\n{keys}"
 
     # Isolate the leader until it has been replaced and has fallen behind. After `heal`, its log must be repaired.
-    old = re.match(r"\w+", cli.run("isolate leader"))[0]
-    election = rf"partitioned {old} \(the leader\).*Votes for (?!{old}).*: a majority\."
+    old_leader = re.match(r"\w+", cli.run("isolate leader"))[0]
+    election = rf"partitioned {old_leader} \(the leader\).*Votes for (?!{old_leader}).*: a majority\."
     wait_for(lambda: re.search(election, " ".join(cli.run("draw election --details").split())), "another leader")
     time.sleep(2)
     cli.run("heal")
@@ -313,9 +316,9 @@ def test_slow_motion_makes_an_election_long_enough_to_watch(cli):
 
 
 def test_a_port_that_another_program_uses_is_named(cli):
-    line = cli.run("start --tag busy --members 1")
+    banner = cli.run("start --tag busy --members 1")
     cli.run("stop")
-    port = int(re.search(r"127.0.0.1:(\d+)", line).group(1))
+    port = int(re.search(r"127.0.0.1:(\d+)", banner).group(1))
     with socket.create_server(("127.0.0.1", port)):
         assert f"another process is using port {port}" in cli.run("start --tag busy", status=1), (
             "the message should name the port"

@@ -523,7 +523,7 @@ def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(slow_motion, b
     while slow_motion.trace_bytes() < size + 400_000:
         slow_motion.run(f"get synced --endpoints={leader}")
     slow_motion.run(f"kill {follower}")
-    browser.expect(role(follower), "down")
+    browser.expect(role_label(follower), "down")
     browser.wait_for("document.getAnimations().length === 0")
     browser.keep_screenshot(f"gap-{pattern}")
 
@@ -537,7 +537,7 @@ def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(slow_motion, b
     assert sum(int(label) if label.startswith("+") else 1 for label in labels) == last_synced - first + 1, labels
 
 
-def role(name):
+def role_label(name):
     """Returns the CSS selector for the label that shows a member's role."""
     return f'.member[data-name="{name}"] .part'
 
@@ -548,16 +548,16 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
 
     # On a busy machine the leader can change at any time, so we repeat the write until one leader has seen it through.
     for attempt in range(10):
-        old = live.roles()[0]
-        if live.attempt(f"put before {attempt} --endpoints={old}")[0] == 200 and live.roles()[0] == old:
+        old_leader = live.roles()[0]
+        if live.attempt(f"put before {attempt} --endpoints={old_leader}")[0] == 200 and live.roles()[0] == old_leader:
             break
-    browser.use_menu(old, "kill")
-    browser.expect(role(old), "down")
-    assert not live.cli.processes(old) and len(live.cli.processes()) == 2
+    browser.use_menu(old_leader, "kill")
+    browser.expect(role_label(old_leader), "down")
+    assert not live.cli.processes(old_leader) and len(live.cli.processes()) == 2
     wait_for(
         lambda: (
-            (new := browser.text(".member.is-leader .called"))
-            and re.search(rf"{new} [a-z ]*term \d", browser.text("#told"))
+            (new_leader := browser.text(".member.is-leader .called"))
+            and re.search(rf"{new_leader} [a-z ]*term \d", browser.text("#told"))
         ),
         "a caption that names the new leader",
     )
@@ -572,7 +572,7 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
         lambda: browser.click(episode) or browser.text("#open-diagram") == f"Diagram {number}",
         "the episode to be selected",
     )
-    browser.expect(role(old), "leader")
+    browser.expect(role_label(old_leader), "leader")
     assert browser.text("#now") == "Go live"
     browser.keep_screenshot("rewound")
 
@@ -592,15 +592,15 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     browser.click("#details")
     browser.wait_for(f"""[...document.querySelector('#replay[open] iframe')\
 ?.contentDocument.querySelectorAll('.head') ?? []]
-        .some((head) => head.textContent.startsWith('{old}leader'))""")
+        .some((head) => head.textContent.startsWith('{old_leader}leader'))""")
     browser.click("#replay button")
 
     # Return to the present and restart the killed member.
     browser.click("#now")
-    browser.expect(role(old), "down")
+    browser.expect(role_label(old_leader), "down")
     assert browser.text("#now") != "Go live"
-    browser.use_menu(old, "start")
-    browser.expect(role(old), "follower|leader")
+    browser.use_menu(old_leader, "start")
+    browser.expect(role_label(old_leader), "follower|leader")
 
 
 @pytest.mark.browser
@@ -704,9 +704,9 @@ def test_the_page_is_steady_under_load_and_still_shows_a_write(slow_motion, brow
     latency = time.monotonic() - start
     browser.keep_screenshot("load")
     assert "a=0" in browser.text(".pairs"), "the load's keys crowded out an earlier one"
-    response = len(slow_motion.request("/data?token=TOKEN")[1])
-    print(f"the write appeared after {latency:.2f} s, and a poll returns {response} bytes")
-    assert response < 500_000 and (latency < 2 or not CHECKS_TIMING)
+    response_size = len(slow_motion.request("/data?token=TOKEN")[1])
+    print(f"the write appeared after {latency:.2f} s, and a poll returns {response_size} bytes")
+    assert response_size < 500_000 and (latency < 2 or not CHECKS_TIMING)
 
 
 @pytest.mark.browser

@@ -73,7 +73,7 @@ def test_a_wiped_member_is_replaced_step_by_step(cli):
 
     cli.run("start --tag wiped")
     cli.run("put color blue")
-    old = member_id()
+    old_id = member_id()
     cli.run("wipe n3")
     assert not cli.processes("n3") and not os.path.exists(f"{cli.directory}/wiped/n3/data")
     # The leader rejects membership changes until it has been connected to its peers for five seconds.
@@ -81,7 +81,7 @@ def test_a_wiped_member_is_replaced_step_by_step(cli):
     wait_for(lambda: "added to" in cli.run("member add n3", status=None), "the addition")
     cli.run("start n3")
     assert cli.run("get color --endpoints=n3").endswith("color\nblue\n")
-    assert member_id() != old
+    assert member_id() != old_id
 
 
 @pytest.mark.prerelease
@@ -212,22 +212,22 @@ TYPED = [
 @pytest.mark.prerelease
 @pytest.mark.slow
 def test_each_command_works_at_the_prompt(cli):
-    listed = {line.split()[0] for line in cli.run("help").split("\n\n")[-1].splitlines() if line.startswith("  ")}
+    listed = {banner.split()[0] for banner in cli.run("help").split("\n\n")[-1].splitlines() if banner.startswith("  ")}
     assert listed, "found no commands in the help"
     assert listed - {"exit"} <= {command.split()[0] for command, _ in TYPED}, (
         f"TYPED lacks some of the commands {sorted(listed)}"
     )
     terminal = Terminal(cli)
     wait_for(lambda: terminal.read() or "get color" in terminal.output, "the command for etcdctl")
-    line = terminal.output
+    banner = terminal.output
     terminal.expect("playground> ")
     for command, text in TYPED:
         terminal.type(command + "\r")
         terminal.expect(command)
         terminal.expect(text)
-    wait_for(lambda: "n2" not in cli.etcdctl(line, "member list"), "the removal of n2, according to etcdctl")
-    assert "n4" in cli.etcdctl(line, "member list"), "etcdctl should list the added member"
-    assert cli.etcdctl(line, "get color") == "color\nblue\n", "etcdctl should read what was typed"
+    wait_for(lambda: "n2" not in cli.etcdctl(banner, "member list"), "the removal of n2, according to etcdctl")
+    assert "n4" in cli.etcdctl(banner, "member list"), "etcdctl should list the added member"
+    assert cli.etcdctl(banner, "get color") == "color\nblue\n", "etcdctl should read what was typed"
     terminal.type("exit\r")
     assert terminal.wait() == 0 and cli.is_clean(), "`exit` should end the prompt and remove the data"
 
@@ -305,15 +305,15 @@ def test_without_a_majority_a_command_waits_and_says_why(cli):
 @pytest.mark.slow
 def test_a_killed_prompt_ends_its_own_members_and_no_others(cli):
     cli.run("start --tag stays --members 1")
-    for number in (signal.SIGKILL, signal.SIGTERM, signal.SIGHUP):
+    for signal_number in (signal.SIGKILL, signal.SIGTERM, signal.SIGHUP):
         terminal = Terminal(cli)
         terminal.expect("playground> ")
         assert len(cli.processes()) == 4, "four members should run"
-        terminal.process.send_signal(number)
-        wait_for(lambda: len(cli.processes()) == 1, f"the end of its members after signal {number}")
+        terminal.process.send_signal(signal_number)
+        wait_for(lambda: len(cli.processes()) == 1, f"the end of its members after signal {signal_number}")
         terminal.wait()
-    left = [name for name in os.listdir(cli.directory) if not name.startswith(".")]
-    assert left == ["stays"], f"the data of the killed one should be removed, and there is {left}"
+    remaining = [name for name in os.listdir(cli.directory) if not name.startswith(".")]
+    assert remaining == ["stays"], f"the data of the killed one should be removed, and there is {remaining}"
     attached = cli.run("--tag stays", script="put a b\n")
     assert "still running" in attached and len(cli.processes()) == 1, (
         "a prompt should not end a cluster that it has found running"

@@ -53,7 +53,7 @@ def filled(kind, count=40, flags=()):
     return server
 
 
-def runs_with(salvaged, truth, kind="ours"):
+def assert_recovered(salvaged, truth, kind="ours"):
     """Checks that the salvage lost nothing, and that a server started from it has the keys in `truth`."""
     assert salvaged.code == 0, salvaged
     server = Server(kind, salvaged.directory).start()
@@ -102,7 +102,7 @@ def zero_the_database(directory, _):
     overwrite(database_of(directory), 0, bytes(database_of(directory).stat().st_size))
 
 
-def cut_the_database(directory, _):
+def truncate_the_database(directory, _):
     os.truncate(database_of(directory), 4 * PAGE)
 
 
@@ -110,8 +110,8 @@ def root_of_the_keys(directory):
     """Returns the file offsets of the key bucket's root page, and of its page number in the bucket list."""
     data = database_of(directory).read_bytes()
     # In the bucket list, the root's page number directly follows the bucket's three-byte name.
-    place = data.index(b"key", boltfile.newest_meta(data)[1] * PAGE) + 3
-    return struct.unpack_from("<Q", data, place)[0] * PAGE, place
+    pointer_offset = data.index(b"key", boltfile.newest_meta(data)[1] * PAGE) + 3
+    return struct.unpack_from("<Q", data, pointer_offset)[0] * PAGE, pointer_offset
 
 
 def make_a_cycle_of_pages(directory, _):
@@ -122,11 +122,11 @@ def make_a_cycle_of_pages(directory, _):
 
 def zero_the_start_of_a_row(directory, _):
     """Zeroes the start of a KeyValue message, which we find by its first field: a tag, the length 6 and the key."""
-    for found in re.finditer(b"\n\6key020", database_of(directory).read_bytes()):
-        overwrite(database_of(directory), found.start(), bytes(64))
+    for match in re.finditer(b"\n\6key020", database_of(directory).read_bytes()):
+        overwrite(database_of(directory), match.start(), bytes(64))
 
 
-def store_a_list_of_free_pages(directory, page, page_count):
+def set_freelist(directory, page, page_count):
     """Sets the freelist's page number and the page count in both meta pages, and updates their checksums.
 
     etcd stores a freelist if it's older than 3.3, or if a tool has opened the file.
@@ -140,10 +140,10 @@ def store_a_list_of_free_pages(directory, page, page_count):
         overwrite(database_of(directory), start + 16, bytes(meta) + struct.pack("<Q", checksum))
 
 
-def break_the_list_of_free_pages(directory, _):
+def corrupt_the_freelist(directory, _):
     """Points the freelist at the root page, which has the wrong type."""
     _, root, end = boltfile.newest_meta(database_of(directory).read_bytes())
-    store_a_list_of_free_pages(directory, root, end)
+    set_freelist(directory, root, end)
 
 
 def flip_a_bit_in_the_log(directory, _):
@@ -170,10 +170,10 @@ REPORTS = {
     "etcd 11220": (flip_a_bit_in_the_log, "crc mismatch"),
     "etcd 15834": (zero_both_meta_pages, "invalid database"),
     "etcd 9214": (zero_the_database, "invalid database"),
-    "etcd 13406": (cut_the_database, "SIGBUS"),
+    "etcd 13406": (truncate_the_database, "SIGBUS"),
     "bbolt 701": (make_a_cycle_of_pages, "multiple references"),
     "etcd 13067": (zero_the_start_of_a_row, "KeyValue: illegal tag 0|invalid wire-format data"),
-    "the list of free pages": (break_the_list_of_free_pages, "invalid freelist page"),
+    "the list of free pages": (corrupt_the_freelist, "invalid freelist page"),
 }
 
 
@@ -189,7 +189,7 @@ def written(request):
     return request.param, server.directory, truth, old
 
 
-def refuses(kind, directory, error):
+def assert_refuses_to_start(kind, directory, error):
     """Checks that a server fails to start from the directory, and logs a matching error."""
     broken = Server(kind, directory).spawn()
     assert broken.process.wait(PATIENCE) != 0, broken.tail(40)
@@ -200,12 +200,12 @@ def refuses(kind, directory, error):
 @pytest.mark.etcd
 @pytest.mark.prerelease
 def test_what_etcd_refuses_comes_back(written, report):
-    kind, directory, truth, old = written
-    damage, error = REPORTS[report]
+    kind, directory, truth, old_database = written
+    corrupt, error = REPORTS[report]
     directory = copy_of(directory)
-    damage(directory, old)
-    refuses(kind, directory, error)
-    runs_with(Salvaged(directory), truth, kind)
+    corrupt(directory, old_database)
+    assert_refuses_to_start(kind, directory, error)
+    assert_recovered(Salvaged(directory), truth, kind)
 
 
 @pytest.mark.etcd
@@ -220,17 +220,19 @@ def test_a_log_without_its_first_file_needs_no_snapshot():
     server.stop()
     for path in logs_of(server.directory)[0], *Path(server.directory).glob("member/snap/*.snap"):
         path.unlink()
-    refuses("real", server.directory, "(?s)Recovering WAL from scratch.*failed to open WAL.*wal: file not found")
-    runs_with(Salvaged(server.directory), truth, "real")
+    assert_refuses_to_start(
+        "real", server.directory, "(?s)Recovering WAL from scratch.*failed to open WAL.*wal: file not found"
+    )
+    assert_recovered(Salvaged(server.directory), truth, "real")
 
 
 def keep_only_the_last_leaf(directory):
     """Makes the key bucket's last leaf its root. The tree stays valid, but the other leaves become unreachable."""
     data = database_of(directory).read_bytes()
-    branch, place = root_of_the_keys(directory)
+    branch, pointer_offset = root_of_the_keys(directory)
     # The header is as large as an element, so the last of n elements starts at byte 16 * n.
     last_child = branch + 16 * struct.unpack_from("<H", data, branch + 10)[0]
-    overwrite(database_of(directory), place, data[last_child + 8 : last_child + 16])
+    overwrite(database_of(directory), pointer_offset, data[last_child + 8 : last_child + 16])
 
 
 @pytest.mark.etcd
@@ -241,10 +243,10 @@ def test_a_whole_log_has_the_keys_without_which_etcd_has_run(written):
     keep_only_the_last_leaf(directory)
     server = Server(kind, directory).start()
     ask(server, "Put", key=b"new", value=b"1")
-    left = keys_of(server)
+    reachable = keys_of(server)
     server.stop()
-    assert len(left) < len(truth) / 2
-    runs_with(Salvaged(directory), truth | left, kind)
+    assert len(reachable) < len(truth) / 2
+    assert_recovered(Salvaged(directory), truth | reachable, kind)
 
 
 @pytest.mark.etcd
@@ -277,9 +279,9 @@ def test_a_free_page_after_the_end_of_the_file_loses_nothing():
     overwrite(
         database_of(server.directory), end * PAGE, struct.pack("<QHHIQ", end, 0x10, 1, 0, end + 1).ljust(PAGE, b"\0")
     )
-    store_a_list_of_free_pages(server.directory, end, end + 1)
-    refuses("real", server.directory, "above high water mark")
-    runs_with(Salvaged(server.directory), truth, "real")
+    set_freelist(server.directory, end, end + 1)
+    assert_refuses_to_start("real", server.directory, "above high water mark")
+    assert_recovered(Salvaged(server.directory), truth, "real")
 
 
 # ---- What is recovered, and what the report says
@@ -301,7 +303,7 @@ def test_a_refused_start_and_db_check_lead_to_a_salvage():
     assert dry.report.startswith("Everything up to revision 41 is back") and not Path(dry.directory).exists(), dry
     salvaged = Salvaged(server.directory)
     assert "leave no trace" in salvaged.report and "static pod" in salvaged.report, salvaged
-    runs_with(salvaged, truth)
+    assert_recovered(salvaged, truth)
 
 
 @pytest.mark.etcd
@@ -334,7 +336,7 @@ def test_a_zeroed_page_inside_a_large_value_is_corrected_or_named(place):
     salvaged = Salvaged(server.directory, saved)
     if place == "in the log":
         assert salvaged.listed("corrected") == {b"large"}, salvaged
-        runs_with(salvaged, truth)
+        assert_recovered(salvaged, truth)
     else:
         assert salvaged.code == EXIT_POSSIBLE_LOSS and salvaged.suspect_keys == {b"large"}, salvaged
 
@@ -404,9 +406,9 @@ def test_members_and_a_backup_give_more_than_each_alone(cluster):
         member.stop()
         database_of(member.directory).unlink()
         with open(logs_of(member.directory)[0], "rb") as log:
-            start = log.read(WAL_SEARCH_BYTES)
+            wal_bytes = log.read(WAL_SEARCH_BYTES)
         for number in lost, 5:
-            overwrite(logs_of(member.directory)[0], start.index(b"<%03d>" % number) + 600, bytes(1024))
+            overwrite(logs_of(member.directory)[0], wal_bytes.index(b"<%03d>" % number) + 600, bytes(1024))
     directories = [member.directory for member in cluster.members[:2]]
     alone = Salvaged(*directories)
     assert alone.code == EXIT_POSSIBLE_LOSS and alone.listed("lost a change") == {b"key005"}, alone
@@ -457,15 +459,15 @@ def test_a_commit_in_the_torn_write_is_no_loss_only_for_a_lone_etcd_3_5():
     [log] = logs_of(server.directory)
     early = database.read_bytes()
     ask(server.start(), "Put", key=b"torn", value=value(999, 3000))
-    own = ask(server, "Status").header.member_id
+    member_id = ask(server, "Status").header.member_id
     server.stop()
     with open(log, "rb") as file:
         overwrite(log, file.read(WAL_SEARCH_BYTES).index(b"<999>") // SECTOR * SECTOR + 1024, bytes(SECTOR))
     assert b"torn" in Salvaged(server.directory).keys(), "the database has the write"
 
     # Go back to the database from before the write, first with another cluster version or member ID in it.
-    for other in early.replace(b"3.5.0", b"3.6.0"), early.replace(b"%d" % own, b"%d" % (own ^ 1)):
-        database.write_bytes(other)
+    for altered in early.replace(b"3.5.0", b"3.6.0"), early.replace(b"%d" % member_id, b"%d" % (member_id ^ 1)):
+        database.write_bytes(altered)
         assert "Lost: entry" in Salvaged(server.directory).report, "a later etcd or another voter has committed it"
     database.write_bytes(early)
     salvaged = Salvaged(server.directory)
@@ -513,18 +515,18 @@ def test_it_writes_nothing_into_a_source(tmp_path):
         ("wal", "link/log"),
         ("wal", "log"),
     ]:
-        done = etcdutl("salvage", source, f"--data-dir={tmp_path}/new", f"--{flag}-dir={tmp_path}/{path}")
-        assert done.returncode == 1 and re.search("inside the source|in the way", done.stderr), done
+        result = etcdutl("salvage", source, f"--data-dir={tmp_path}/new", f"--{flag}-dir={tmp_path}/{path}")
+        assert result.returncode == 1 and re.search("inside the source|in the way", result.stderr), result
         assert sorted(tmp_path.rglob("*")) == before
     # A new directory next to a source file is fine, and so is a backup that ends in .snap like a Raft snapshot.
-    done = etcdutl("salvage", saved, f"--data-dir={tmp_path}/new")
-    assert done.returncode == 0 and "revision 4 is back: 3 keys" in done.stdout, done
+    result = etcdutl("salvage", saved, f"--data-dir={tmp_path}/new")
+    assert result.returncode == 0 and "revision 4 is back: 3 keys" in result.stdout, result
 
 
 def test_it_warns_about_a_running_server():
     server = filled("ours", 3)
-    done = etcdutl("salvage", server.directory, "--dry-run")
-    assert "a running server is using" in done.stderr and "revision 4 is back" in done.stdout.lower(), done
+    result = etcdutl("salvage", server.directory, "--dry-run")
+    assert "a running server is using" in result.stderr and "revision 4 is back" in result.stdout.lower(), result
 
 
 def test_the_result_is_a_new_cluster_and_the_steps_add_the_other_members():
@@ -533,7 +535,7 @@ def test_the_result_is_a_new_cluster_and_the_steps_add_the_other_members():
     first = cluster.members[0]
     cluster.add("ours")
     second = cluster.members[1]
-    old = cluster.ask("Put", pb.PutRequest(key=b"a")).header.cluster_id
+    old_cluster_id = cluster.ask("Put", pb.PutRequest(key=b"a")).header.cluster_id
     keys_of(first)
     saved = backup(first)
     second.kill()
@@ -543,7 +545,7 @@ def test_the_result_is_a_new_cluster_and_the_steps_add_the_other_members():
     own = [f"--name={first.name}", f"--initial-cluster={first.name}={first.peer_url}"]
     assert etcdutl("snapshot", "restore", saved, "--data-dir=back.etcd", "--until-revision=2", *own).returncode == 0
     for directory in salvaged.directory, str(Path(work_directory(), "back.etcd")):
-        assert ask(Server("ours", directory).start(), "Range", key=b"a").header.cluster_id != old
+        assert ask(Server("ours", directory).start(), "Range", key=b"a").header.cluster_id != old_cluster_id
     assert re.findall("member add (.*)", salvaged.report) == [f"{second.name} --peer-urls={second.peer_url}"], salvaged
     assert "has used this token" in Salvaged(source, flags=["--initial-cluster-token=etcd-cluster"]).errors
     assert (
@@ -640,8 +642,8 @@ def test_a_value_that_is_proven_wrong_is_replaced_or_left_out_and_saved():
 
     # Zero a sector inside each marked value. That breaks protobuf and JSON, but an encrypted value can't be parsed, so
     # salvage can only suspect it.
-    for found in re.finditer(b"middle", database_of(server.directory).read_bytes()):
-        overwrite(database_of(server.directory), found.start() // SECTOR * SECTOR, bytes(SECTOR))
+    for match in re.finditer(b"middle", database_of(server.directory).read_bytes()):
+        overwrite(database_of(server.directory), match.start() // SECTOR * SECTOR, bytes(SECTOR))
     salvaged = Salvaged(server.directory)
     keys = salvaged.keys()
     assert set(keys) == {b"updated", b"encrypted", b"/registry/deep", b"as-written"}, salvaged
@@ -680,11 +682,11 @@ def test_many_damaged_values_are_not_another_history(damage):
     saved = backup(server)
     server.stop()
     database = database_of(server.directory)
-    for found in re.finditer(rb"<(\d\d\d)>v{2000}", database.read_bytes()):
+    for match in re.finditer(rb"<(\d\d\d)>v{2000}", database.read_bytes()):
         if "sector" in damage:
-            overwrite(database, found.start() // SECTOR * SECTOR + 1024, b"stale..." * 64)
-        elif int(found[1]) % 2:
-            flip(database, found.start() + 100)
+            overwrite(database, match.start() // SECTOR * SECTOR + 1024, b"stale..." * 64)
+        elif int(match[1]) % 2:
+            flip(database, match.start() + 100)
     for sources in [server.directory], [server.directory, saved], [database, saved]:
         salvaged = Salvaged(*sources)
         assert salvaged.code != 1 and salvaged.keys() == truth and len(salvaged.listed("corrected")) >= 12, salvaged
@@ -734,15 +736,15 @@ def test_a_snapshot_goes_back_to_a_revision_in_its_history():
     ask(server, "RoleAdd", name="later")
     ask(server, "Compact", revision=5, physical=True)
     saved = backup(server)
-    for wanted, advice in (4, "The earliest possible one is 5."), (99, f"The last one before it is {revision + 2}."):
-        done = etcdutl("snapshot", "restore", saved, "--data-dir=past.etcd", f"--until-revision={wanted}")
-        assert done.returncode == 1 and advice in done.stderr, done
-    done = etcdutl("snapshot", "restore", saved, "--data-dir=past.etcd", f"--until-revision={revision}")
+    for target, advice in (4, "The earliest possible one is 5."), (99, f"The last one before it is {revision + 2}."):
+        result = etcdutl("snapshot", "restore", saved, "--data-dir=past.etcd", f"--until-revision={target}")
+        assert result.returncode == 1 and advice in result.stderr, result
+    result = etcdutl("snapshot", "restore", saved, "--data-dir=past.etcd", f"--until-revision={revision}")
     assert (
-        done.returncode == 0
-        and "granted again:\n    leased" in done.stderr
-        and "come from the newest source" in done.stderr
-    ), done
+        result.returncode == 0
+        and "granted again:\n    leased" in result.stderr
+        and "come from the newest source" in result.stderr
+    ), result
     past = Server("real", str(Path(work_directory(), "past.etcd"))).start()
     assert keys_of(past) == truth and list(ask(past, "RoleList").roles) == ["later"]
     assert list(ask(past, "LeaseTimeToLive", ID=7, keys=True).keys) == [b"leased"]
@@ -764,4 +766,4 @@ def test_a_backup_and_the_log_reach_a_revision_that_is_compacted():
     assert "The earliest possible one is" in Salvaged(server.directory, flags=flags).errors
     history = Salvaged(server.directory, saved, flags=["--history", "after"]).report
     assert history == f"{revision}  put  after\n{revision + 1}  delete  after\n"
-    runs_with(Salvaged(server.directory, saved, flags=flags), truth)
+    assert_recovered(Salvaged(server.directory, saved, flags=flags), truth)

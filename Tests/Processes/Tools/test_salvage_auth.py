@@ -46,10 +46,10 @@ def enable_auth(server):
 
 def flip_everywhere(directory, text, offset, bit):
     """Flips a bit in every copy of `text`, including those on free pages, from which salvage could recover it."""
-    places = [found.start() for found in re.finditer(re.escape(text), database_of(directory).read_bytes())]
-    assert places, text
-    for place in places:
-        flip(database_of(directory), place + offset, bit)
+    starts = [match.start() for match in re.finditer(re.escape(text), database_of(directory).read_bytes())]
+    assert starts, text
+    for start in starts:
+        flip(database_of(directory), start + offset, bit)
 
 
 @pytest.mark.etcd
@@ -61,10 +61,10 @@ def test_a_transaction_that_only_older_versions_allow_is_back_or_named():
     ask(server, "Put", app, key=b"/app/last", value=b"1")
 
     # With the database, salvage can see that the transaction took effect. From the WAL alone, it can't tell.
-    truth = keys_of(server, root)
+    expected = keys_of(server, root)
     server.stop()
     salvaged = Salvaged(server.directory)
-    assert salvaged.code == 0 and salvaged.keys() == truth, salvaged
+    assert salvaged.code == 0 and salvaged.keys() == expected, salvaged
     database_of(server.directory).unlink()
     salvaged = Salvaged(server.directory)
     assert (

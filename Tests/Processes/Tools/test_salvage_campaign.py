@@ -49,9 +49,9 @@ class History:
         with server.direct_channel() as self.channel:
             for step in range(WRITE_COUNT):
                 self.write()
-                found = self.ask("Range", key=b"\0", range_end=b"\0")
-                self.revision = found.header.revision
-                self.states[self.revision] = {pair.key: pair for pair in found.kvs}
+                response = self.ask("Range", key=b"\0", range_end=b"\0")
+                self.revision = response.header.revision
+                self.states[self.revision] = {pair.key: pair for pair in response.kvs}
                 # Take a backup every 20 writes, and move on to a second WAL segment halfway through.
                 if step % 20 == 10:
                     self.databases.append(self.ask_for_database())
@@ -92,35 +92,35 @@ class History:
         revision = max(self.states)
         key = b"/key/%d" % rng.randrange(10, 70)
         lease = rng.randrange(1, 5)
-        kind = rng.randrange(100)
+        roll = rng.randrange(100)
         # Values range from 30 bytes to 9 kB, which spans several pages.
         put = {"key": key, "value": rng.randbytes(5).hex().encode() * rng.choice([3, 20, 60, 60, 900])}
-        if kind < 30:
-            self.ask("Put", **put, lease=lease if kind < 8 else 0)
-        elif kind < 75:
+        if roll < 30:
+            self.ask("Put", **put, lease=lease if roll < 8 else 0)
+        elif roll < 75:
             # A conditional put or delete, like those of Kubernetes. Some compare with an old state and may fail.
-            state = self.states[revision if kind > 35 else rng.choice(list(self.states))]
-            known = state.get(key, pb.KeyValue()).mod_revision
-            write = {"request_delete_range": {"key": key}} if kind > 68 else {"request_put": put}
+            state = self.states[revision if roll > 35 else rng.choice(list(self.states))]
+            mod_revision = state.get(key, pb.KeyValue()).mod_revision
+            write = {"request_delete_range": {"key": key}} if roll > 68 else {"request_put": put}
             self.ask(
                 "Txn",
-                compare=[{"key": key, "target": "MOD", "mod_revision": known}],
+                compare=[{"key": key, "target": "MOD", "mod_revision": mod_revision}],
                 success=[write],
                 failure=[{"request_range": {"key": key}}],
             )
-        elif kind < 85:
+        elif roll < 85:
             # Usually one key. ":" sorts right after "9", so the range form deletes up to ten.
-            self.ask("DeleteRange", key=key, range_end=key[:-1] + b":" if kind < 77 else b"")
-        elif kind < 93:
+            self.ask("DeleteRange", key=key, range_end=key[:-1] + b":" if roll < 77 else b"")
+        elif roll < 93:
             self.ask("LeaseGrant", ID=lease, TTL=9000)
-        elif kind < 97:
+        elif roll < 97:
             self.ask("LeaseRevoke", ID=lease)
         else:
             self.compacted = max(self.compacted, revision - rng.randrange(30))
             self.ask("Compact", revision=self.compacted, physical=True)
 
 
-def damage_log(directory, rng):
+def corrupt_wal(directory, rng):
     """Corrupts or deletes a WAL segment at random, and returns a label for what it did."""
     if not (logs := logs_of(directory)):
         return "no log"
@@ -143,24 +143,24 @@ def damage_log(directory, rng):
     return f"log {kind}"
 
 
-def damage_database(directory, history, rng):
+def corrupt_database(directory, history, rng):
     """Corrupts the database or the Raft snapshot files at random, and returns a label for what it did."""
     path = database_of(directory)
     kind = rng.choice(["bit", "zeros", "zeros", "misplaced", "stale", "metas", "cut", "old", "empty", "snap"])
     data = path.read_bytes()
-    old = rng.choice(history.databases)[:-CHECKSUM_BYTES]
-    used = [start for start in range(0, len(data), PAGE) if data[start : start + PAGE].strip(b"\0")] or [0]
-    start = rng.choice(used)
-    other = rng.choice(used)
+    old_database = rng.choice(history.databases)[:-CHECKSUM_BYTES]
+    used_pages = [start for start in range(0, len(data), PAGE) if data[start : start + PAGE].strip(b"\0")] or [0]
+    start = rng.choice(used_pages)
+    other = rng.choice(used_pages)
     actions = {
         # Half of the flips aim at the start of the page, where its header and element table are.
         "bit": lambda: flip(path, start + rng.randrange(rng.choice([200, PAGE])), rng.randrange(8)),
         "zeros": lambda: overwrite(path, start, bytes(PAGE)),
         "misplaced": lambda: overwrite(path, start, data[other : other + PAGE]),
-        "stale": lambda: overwrite(path, start, old[start : start + PAGE]),
+        "stale": lambda: overwrite(path, start, old_database[start : start + PAGE]),
         "metas": lambda: overwrite(path, 0, bytes(2 * PAGE)),
         "cut": lambda: os.truncate(path, start),
-        "old": lambda: path.write_bytes(old),
+        "old": lambda: path.write_bytes(old_database),
         "empty": lambda: path.write_bytes(b""),
         "snap": lambda: [file.write_bytes(b"") for file in path.parent.glob("*.snap")],
     }
@@ -172,7 +172,7 @@ def best_verdict(history, salvaged, damages):
     """Compares the salvaged keys with each revision that the report allows, and returns the best verdict."""
     if salvaged.code == 1:
         return "nothing left" if "contain no WAL entries" in salvaged.errors else "WRONG: refused"
-    found = salvaged.keys()
+    recovered = salvaged.keys()
     suspect_keys = salvaged.suspect_keys
     unverified = salvaged.listed("not verified")
     # The revision ranges that the report admits to having lost.
@@ -181,46 +181,50 @@ def best_verdict(history, salvaged, damages):
         for after, end in re.findall(r"(?m)^Lost: .*after revision (\d+)(?:, up to revision (\d+))?", salvaged.report)
     ]
     # Data pages have no checksums, so these kinds of corruption can leave a database that looks valid.
-    may_hide = any(damage in ("database bit", "database stale", "database misplaced") for damage in damages)
-    is_short = any(damage.startswith("log") for damage in damages)
+    may_be_undetectable = any(label in ("database bit", "database stale", "database misplaced") for label in damages)
+    is_wal_corrupt = any(label.startswith("log") for label in damages)
 
     def verdict(revision):
         """Returns a severity, from 0 (best) to 5 (a test failure), and a description."""
-        truth = history.states[revision]
+        expected = history.states[revision]
         # Find the keys that are extra, missing or different.
         wrong = {
             key
-            for key in truth.keys() | found.keys()
-            if key not in truth
-            or key not in found
-            or (truth[key].value, truth[key].lease) != (found[key].value, found[key].lease)
+            for key in expected.keys() | recovered.keys()
+            if key not in expected
+            or key not in recovered
+            or (expected[key].value, expected[key].lease) != (recovered[key].value, recovered[key].lease)
         }
 
         # The report accounts for such a key by listing it as suspect or, if it's missing, by admitting the loss of the
         # revision that wrote it.
-        hidden = {
+        unreported = {
             key
             for key in wrong - suspect_keys
-            if key in found or not any(after < truth[key].mod_revision <= end for after, end in losses)
+            if key in recovered or not any(after < expected[key].mod_revision <= end for after, end in losses)
         }
-        if hidden:
+        if unreported:
             # Any other key is only excused if the corruption could be undetectable and the report calls the key
             # unverified. There are two exceptions. First, a key that a stale page dropped can't be listed if it
             # predates the compaction, because gaps in those revisions are normal.
-            unnamed = hidden - unverified
+            unlisted = unreported - unverified
             if "database stale" in damages and unverified:
-                unnamed = {key for key in unnamed if key in found or truth[key].mod_revision > history.compacted}
+                unlisted = {
+                    key for key in unlisted if key in recovered or expected[key].mod_revision > history.compacted
+                }
             # Second, a flipped bit in a key's name affects two keys: one appears and one disappears.
-            is_excused = may_hide and len(unnamed) <= 2 * ("database bit" in damages and bool(unverified))
+            is_excused = may_be_undetectable and len(unlisted) <= 2 * ("database bit" in damages and bool(unverified))
             return (
-                (4, "damage without a trace") if is_excused else (5, f"WRONG: {sorted(hidden)} at revision {revision}")
+                (4, "damage without a trace")
+                if is_excused
+                else (5, f"WRONG: {sorted(unreported)} at revision {revision}")
             )
 
         # If the latest writes are missing, the report must say so, unless we destroyed the evidence in the WAL.
         if revision < history.revision:
             if re.search("later (writes|entries)|incomplete write", salvaged.report.splitlines()[0]):
                 return 2, "the end is lost, and reported"
-            return (3, "the end is lost without a trace") if is_short else (5, "WRONG: the end is missing")
+            return (3, "the end is lost without a trace") if is_wal_corrupt else (5, "WRONG: the end is missing")
         return (
             (1, "differences are reported") if wrong else (0, "whole" if salvaged.code == 0 else "right, but in doubt")
         )
@@ -234,9 +238,9 @@ def best_verdict(history, salvaged, damages):
 
 @pytest.mark.parametrize("kind", WRITERS)
 def test_no_key_is_wrong_or_missing_unless_the_report_says_so(kind):
-    count, first = wanted_seeds(4, 4)
+    seed_count, first_seed = wanted_seeds(4, 4)
     verdicts = collections.Counter()
-    for seed in range(first, first + count):
+    for seed in range(first_seed, first_seed + seed_count):
         rng = random.Random(f"{kind} {seed}")
         history = History(kind, rng)
         assert len(logs_of(history.directory)) > 1
@@ -247,8 +251,8 @@ def test_no_key_is_wrong_or_missing_unless_the_report_says_so(kind):
             # A cluster that has run for a while has deleted its oldest WAL segment.
             for log in logs_of(history.directory)[rng.randrange(2) :]:
                 (directory / "member/wal" / log.name).symlink_to(log)
-            damages = [
-                damage_log(directory, rng) if rng.random() < 0.4 else damage_database(directory, history, rng)
+            corruptions = [
+                corrupt_wal(directory, rng) if rng.random() < 0.4 else corrupt_database(directory, history, rng)
                 for _ in range(rng.randint(1, 3))
             ]
             sources = [directory]
@@ -256,8 +260,8 @@ def test_no_key_is_wrong_or_missing_unless_the_report_says_so(kind):
                 sources.append(directory / "backup")
                 sources[1].write_bytes(rng.choice(history.databases))
             salvaged = Salvaged(*sources)
-            verdict = best_verdict(history, salvaged, damages)
-            assert "WRONG" not in verdict, f"seed {seed}, trial {trial}, {damages}: {verdict}\n{salvaged}"
+            verdict = best_verdict(history, salvaged, corruptions)
+            assert "WRONG" not in verdict, f"seed {seed}, trial {trial}, {corruptions}: {verdict}\n{salvaged}"
             verdicts[verdict] += 1
             for path in directory, Path(salvaged.directory).parent:
                 shutil.rmtree(path)

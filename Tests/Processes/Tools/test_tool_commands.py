@@ -205,8 +205,8 @@ class Case:
 
 def section(title, pattern, text):
     """Returns the pattern's matches in the help section with this title."""
-    found = re.search(rf"^(?:{title}):\n(.*?)(?:\n\n|\Z)", text, re.MULTILINE | re.DOTALL)
-    return re.findall(rf"^\s+{pattern}", found.group(1), re.MULTILINE) if found else []
+    match = re.search(rf"^(?:{title}):\n(.*?)(?:\n\n|\Z)", text, re.MULTILINE | re.DOTALL)
+    return re.findall(rf"^\s+{pattern}", match.group(1), re.MULTILINE) if match else []
 
 
 def commands(original, path=""):
@@ -215,37 +215,37 @@ def commands(original, path=""):
     text = subprocess.run(
         [original, *path.split(), "--help"], capture_output=True, text=True, env=clean_environment()
     ).stdout
-    names = section("COMMANDS|Available Commands", r"([a-z-]+(?: [a-z-]+)?)(?:\t|  )", text)
-    for name in names:
+    subcommands = section("COMMANDS|Available Commands", r"([a-z-]+(?: [a-z-]+)?)(?:\t|  )", text)
+    for name in subcommands:
         if name.split()[0] not in ("help", "completion"):
             yield from commands(original, f"{path} {name}".strip())
-    if not names:
-        own, common = (
+    if not subcommands:
+        own_flags, global_flags = (
             sorted(set(section(title, r"(?:-\w, )?--([a-z0-9-]+)", text)) - {"help", "write-out"})
             for title in ("OPTIONS|Flags", "GLOBAL OPTIONS|Global Flags")
         )
-        yield path, own, common
+        yield path, own_flags, global_flags
 
 
 @pytest.fixture(scope="module")
 def cases():
     """Every command line to compare. Each gets its own port number, so the peer URLs that it adds are unique."""
-    found = []
+    all_cases = []
     for tool, (original, _) in TOOLS.items():
-        for command, own, common in commands(original):
-            for flag in ["", *own, *(common if IS_LONG else [])]:
-                for form in FORMATS if IS_LONG else [FORMATS[len(found) % len(FORMATS)]]:
-                    found.append(
+        for command, own_flags, global_flags in commands(original):
+            for flag in ["", *own_flags, *(global_flags if IS_LONG else [])]:
+                for form in FORMATS if IS_LONG else [FORMATS[len(all_cases) % len(FORMATS)]]:
+                    all_cases.append(
                         Case(
                             tool,
                             command,
                             flag,
                             form,
-                            port=10_000 + len(found),
-                            has_long_timeouts=tool == "etcdctl" and flag not in common,
+                            port=10_000 + len(all_cases),
+                            has_long_timeouts=tool == "etcdctl" and flag not in global_flags,
                         )
                     )
-    return found
+    return all_cases
 
 
 # ---- Running them ---------------------------------------------------------------------------------------------
@@ -373,14 +373,14 @@ class Side:
 
     def run(self, case):
         """Runs a command in a new directory. Returns everything that must be equal."""
-        folder = tempfile.mkdtemp(dir=work_directory())
+        directory = tempfile.mkdtemp(dir=work_directory())
         for name in ("ca.pem", "alice.pem", "alice.key"):
-            shutil.copy(f"{self.files['keys']}/{name}", folder)
+            shutil.copy(f"{self.files['keys']}/{name}", directory)
         if "DATA" in case.words:
-            subprocess.run(["cp", "-r", "--sparse=always", self.files["data"], f"{folder}/data"], check=True)
+            subprocess.run(["cp", "-r", "--sparse=always", self.files["data"], f"{directory}/data"], check=True)
 
         # Fill in the placeholders in the arguments and the input.
-        line, text = (
+        line, stdin_text = (
             re.sub("|".join(self.words), lambda found: self.words[found.group()], part)
             for part in (case.words, case.input)
         )
@@ -395,7 +395,7 @@ class Side:
         ]
         process = subprocess.Popen(
             words,
-            cwd=folder,
+            cwd=directory,
             env=clean_environment(),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -403,21 +403,23 @@ class Side:
         )
         if case.is_endless:
             # Interrupt the command once it and the server have been idle for 0.7 seconds.
-            process.stdin.write(text.encode())
+            process.stdin.write(stdin_text.encode())
             process.stdin.flush()
             wait_idle(0.7, process.pid, self.server.pid, until=lambda: process.poll() is not None)
             process.send_signal(signal.SIGINT)
         try:
-            out, err = process.communicate(None if case.is_endless else text.encode(), timeout=100)
+            out, err = process.communicate(None if case.is_endless else stdin_text.encode(), timeout=100)
         except subprocess.TimeoutExpired:
             process.kill()
             out, err = process.communicate()
 
         # Collect the command's effects: its files, its output and the server's keys.
         files = sorted(
-            os.path.relpath(os.path.join(place, name), folder) for place, _, names in os.walk(folder) for name in names
+            os.path.relpath(os.path.join(parent, name), directory)
+            for parent, _, names in os.walk(directory)
+            for name in names
         )
-        shutil.rmtree(folder)
+        shutil.rmtree(directory)
         out, err = (self.mask(case, part.decode("latin-1")) for part in (out, err))
         if case.command.startswith("auth"):
             self.log_in()
@@ -472,8 +474,8 @@ def run_both(case, sides):
         if case.command == "member add":
             # Start just after the next full second.
             time.sleep(1.01 - time.time() % 1)
-        with ThreadPoolExecutor(2) as both:
-            outcomes = list(both.map(lambda side: side.run(case), sides))
+        with ThreadPoolExecutor(2) as pool:
+            outcomes = list(pool.map(lambda side: side.run(case), sides))
         if case.command != "member add" or time.monotonic() > deadline:
             return outcomes
         first, second = ([member.ID for member in side.ask("MemberList").members] for side in sides)
@@ -500,15 +502,15 @@ def test_the_table_has_exactly_the_commands_of_the_original_tools(cases):
 
 @pytest.mark.parametrize("command", ARGUMENTS, ids=lambda command: command.replace(" ", "_"))
 def test_a_command_has_the_same_effect_and_output_as_the_original(cases, sides, command):
-    wrong = []
+    mismatches = []
     for case in (case for case in cases if case.command == command):
         original, ours = run_both(case, sides)
         if not differences.is_deliberate(
             str(case), ours["output"] + ours["error"], worked=original["exit status"] == 0
         ):
-            wrong += [
+            mismatches += [
                 f"{case}: {part}\n   original {original[part]!r:.600}\n   ours     {ours[part]!r:.600}"
                 for part in original
                 if original[part] != ours[part]
             ]
-    assert not wrong, "\n".join(wrong)
+    assert not mismatches, "\n".join(mismatches)

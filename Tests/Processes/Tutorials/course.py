@@ -15,11 +15,11 @@ COURSE = tutorials.TUTORIALS / "teaching/build-your-own"
 
 def student(name, language="python", **files):
     """Copies a template, writes `files` into the copy, and returns its directory."""
-    folder = Path(work_directory(), name.replace(" ", "-"))
-    shutil.copytree(COURSE / "templates" / language.title(), folder)
+    directory = Path(work_directory(), name.replace(" ", "-"))
+    shutil.copytree(COURSE / "templates" / language.title(), directory)
     for file, text in files.items():
-        (folder / file).write_text(text)
-    return folder
+        (directory / file).write_text(text)
+    return directory
 
 
 def python_student(name, *changes):
@@ -38,12 +38,12 @@ def run(*command, text=None, check=False):
 
     Go gets the same flags as in the other tests, so it can reuse the standard library in their build cache.
     """
-    go = f"{RELEASE}/usr/lib/go-1.24"
+    go_root = f"{RELEASE}/usr/lib/go-1.24"
     status, printed = tutorials.run(
         *command,
         text=text,
-        PATH=f"{go}/bin:/usr/bin:{os.environ['PATH']}",
-        GOROOT=go,
+        PATH=f"{go_root}/bin:/usr/bin:{os.environ['PATH']}",
+        GOROOT=go_root,
         GOCACHE=f"{RELEASE}/go-cache",
         CGO_ENABLED="0",
         **FAST_COMPILE_ENV,

@@ -119,14 +119,16 @@ def split_at_body(text, name):
 def mutants_of(body):
     """Yields a (description, mutated body) pair for each way to apply one mutation at one position."""
     for pattern, replacements in MUTATIONS.items():
-        for found in re.finditer(pattern, body, re.M):
+        for match in re.finditer(pattern, body, re.M):
             # Skip replacements that would change nothing.
-            for new in sorted({found.expand(replacement) for replacement in replacements} - {found[0]}):
-                before = body[: found.start()]
-                after = body[found.end() :]
+            for new in sorted({match.expand(replacement) for replacement in replacements} - {match[0]}):
+                before = body[: match.start()]
+                after = body[match.end() :]
                 # Describe the mutant by its line, with the change marked as `[old -> new]`.
-                line = before.rpartition("\n")[2] + f"[{found[0].strip()} -> {new.strip()}]" + after.partition("\n")[0]
-                yield line.strip(), before + new + after
+                description = (
+                    before.rpartition("\n")[2] + f"[{match[0].strip()} -> {new.strip()}]" + after.partition("\n")[0]
+                )
+                yield description.strip(), before + new + after
 
 
 def functions_of(lab, files, numbers):
@@ -140,7 +142,7 @@ def functions_of(lab, files, numbers):
         yield Function(lab, path, name, {next(numbers): mutant for body in bodies for mutant in mutants_of(body)})
 
 
-def planted(files, functions):
+def with_mutants(files, functions):
     """Returns a copy of a package's files in which each function contains all its mutants, followed by its own body."""
     files = dict(files)
     for function in (function for function in functions if function.path in files):
@@ -148,19 +150,19 @@ def planted(files, functions):
 
         # Each mutant goes in a `guard` that runs it and returns if its number is selected. `#sourceLocation` makes the
         # compiler report errors under that number, which tells `main` which mutants to drop.
-        copies = "".join(
+        branches = "".join(
             f'\n#sourceLocation(file: "mutant{number}", line: 1)\n'
             f"guard plantedMistake != {number} else {{\n{mutant}\n{'return' * is_void} }}"
             for number, (_, mutant) in function.mutants.items()
         )
-        files[function.path] = f"{before}{copies}\n#sourceLocation()\n{body}\n    {after}".encode()
+        files[function.path] = f"{before}{branches}\n#sourceLocation()\n{body}\n    {after}".encode()
 
         # The first three path components are the module's directory: Sources/LAYER/MODULE.
         files["/".join(function.path.split("/")[:3]) + "/PlantedMistake.swift"] = SWITCH.encode()
     return files
 
 
-def report(name, binary, functions):
+def check_mutants(name, binary, functions):
     """Runs a lab's checks on each of its mutants, and prints a count per verdict followed by the survivors."""
     lab = exercise.Exercise(name)
 
@@ -211,16 +213,18 @@ def main():
     for lab, files in packages.items():
         while True:
             try:
-                with package.built(planted(files, functions), "checks", CHECKOUT / ".build/mutated-labs") as binary:
-                    report(lab, binary, functions)
+                with package.built(
+                    with_mutants(files, functions), "checks", CHECKOUT / ".build/mutated-labs"
+                ) as binary:
+                    check_mutants(lab, binary, functions)
                 break
             except package.BuildError as error:
-                rejected = set(map(int, re.findall(r"mutant(\d+):\d+:\d+: error", error.output)))
-                if not rejected:
+                uncompilable = set(map(int, re.findall(r"mutant(\d+):\d+:\d+: error", error.output)))
+                if not uncompilable:
                     sys.exit(error.output)
                 for function in functions:
                     function.mutants = {
-                        number: mutant for number, mutant in function.mutants.items() if number not in rejected
+                        number: mutant for number, mutant in function.mutants.items() if number not in uncompilable
                     }
 
 

@@ -282,7 +282,7 @@ def database(*pages):
     )
 
 
-def answer(name, changes=()):
+def answer_snapshot(name, changes=()):
     """Builds a snapshot with the correct answer to an assignment, overridden by the keys in `changes`."""
     keys = (
         {key: value for goal in PLANS[name].goals for key, value in goal.keys.items()}
@@ -296,8 +296,8 @@ def answer(name, changes=()):
 
 @each_assignment
 def test_an_answer_counts_for_one_student_and_one_seed(name):
-    assert sum(scores(name, answer(name), " anna mu\u0308ller")) == 100
-    assert not any(scores(name, answer(name), "ben") + scores(name, answer(name), seed=SEED[::-1]))
+    assert sum(scores(name, answer_snapshot(name), " anna mu\u0308ller")) == 100
+    assert not any(scores(name, answer_snapshot(name), "ben") + scores(name, answer_snapshot(name), seed=SEED[::-1]))
 
 
 @each_assignment
@@ -305,14 +305,14 @@ def test_any_wrong_key_costs_points_and_the_feedback_does_not_name_it(name):
     keys = {key: value for goal in PLANS[name].goals for key, value in goal.keys.items()}
     keys[PLANS[name].prefix + "invented"] = None
     for key, value in keys.items():
-        data = answer(name, {key: "bogus"})
+        data = answer_snapshot(name, {key: "bogus"})
         assert 70 < sum(scores(name, data)) < 100
         assert not any(secret in feedback(name, data) for secret in [*key.split("/")[2:], value or "bogus"])
 
 
 @pytest.mark.parametrize("suffix, total", [("\n", 100), ("\nx", 0), (" ", 0)])
 def test_the_newline_from_piping_get_into_put_is_forgiven_and_pointed_out(suffix, total):
-    data = answer(ORDERS, {key: value + suffix for key, value in PLANS[ORDERS].goals[0].keys.items()})
+    data = answer_snapshot(ORDERS, {key: value + suffix for key, value in PLANS[ORDERS].goals[0].keys.items()})
     assert sum(scores(ORDERS, data)) == total
     assert ("newline" in feedback(ORDERS, data)) == (total == 100)
 
@@ -326,8 +326,8 @@ def test_the_answers_to_existing_archives_do_not_change():
 HOSTILE = {
     "isn't an etcd snapshot": lambda: b"",
     "larger than 64 MiB": lambda: bytes(snapshot.MAX_BYTES + 1),
-    "truncated": lambda: answer(ORDERS)[:-1],
-    "hash doesn't match": lambda: answer(ORDERS) + bytes(32),
+    "truncated": lambda: answer_snapshot(ORDERS)[:-1],
+    "hash doesn't match": lambda: answer_snapshot(ORDERS) + bytes(32),
     "referenced twice": lambda: database(branch([4]), branch([3])),
     "truncated or corrupt": lambda: database(branch([2**64 - 1])),
     # A tree that's deeper than Python's recursion limit.
@@ -349,7 +349,7 @@ def test_a_hostile_file_gets_zero_and_a_reason(reason):
 
 def test_random_corruption_never_crashes_the_reader():
     generator = random.Random(1)
-    original = answer(QUORUM)
+    original = answer_snapshot(QUORUM)
     for _ in range(2000):
         data = bytearray(original)
         for _ in range(4):

@@ -124,7 +124,7 @@ ILLEGIBLE_TEXTS = """(() => {
 })()"""
 
 
-def tool(name):
+def tool_path(name):
     """Installs a tool if necessary, and returns its path."""
     return output("bash", BOOK / "tool.sh", name).splitlines()[-1]
 
@@ -132,9 +132,9 @@ def tool(name):
 @pytest.fixture(scope="module")
 def site():
     """Builds the site, which fails if any link is broken."""
-    folder = Path(work_directory(), "any/long/path")
-    output(BOOK / "build", folder)
-    return folder
+    directory = Path(work_directory(), "any/long/path")
+    output(BOOK / "build", directory)
+    return directory
 
 
 @pytest.fixture
@@ -152,7 +152,9 @@ def small_book():
 def build_with(paragraph, book, *arguments):
     """Builds the book with this paragraph on its first page, and returns the exit status and output."""
     (book / "README.md").write_text(f"# Start\n\n{paragraph}\n")
-    return run(book / "scripts/book/build", *arguments, PATH=f"{os.path.dirname(tool('mdbook'))}:{os.environ['PATH']}")
+    return run(
+        book / "scripts/book/build", *arguments, PATH=f"{os.path.dirname(tool_path('mdbook'))}:{os.environ['PATH']}"
+    )
 
 
 def visit(browser, address):
@@ -269,21 +271,23 @@ def test_the_search_finds_terms_questions_and_error_messages(site):
         visit(browser, f"file://{site}/index.html")
         browser.click("#mdbook-search-toggle")
         browser.wait_for("document.activeElement.id === 'mdbook-searchbar' && !document.querySelector('.searching')")
-        found = {}
-        for words in SEARCHES | QUESTIONS:
+        top_urls = {}
+        for query in SEARCHES | QUESTIONS:
             browser.evaluate("document.activeElement.select()")
-            browser.type(words)
+            browser.type(query)
             browser.press("End")
             browser.wait_for(
-                f"document.querySelector('#mdbook-searchresults-header').textContent.includes({json.dumps(repr(words))})"
+                f"document.querySelector('#mdbook-searchresults-header').textContent.includes({json.dumps(repr(query))})"
             )
             results = browser.evaluate(
                 "[...document.querySelectorAll('#mdbook-searchresults a')].map((link) => link.getAttribute('href'))"
             )
             # Keep the first five URLs, without their query strings.
-            found[words] = re.sub(r"\?[^#]*", "", " ".join(results[:5]))
-        assert {words: found[words] for words, start in SEARCHES.items() if not found[words].startswith(start)} == {}
-        assert {words: found[words] for words, part in QUESTIONS.items() if part not in found[words]} == {}
+            top_urls[query] = re.sub(r"\?[^#]*", "", " ".join(results[:5]))
+        assert {
+            query: top_urls[query] for query, start in SEARCHES.items() if not top_urls[query].startswith(start)
+        } == {}
+        assert {query: top_urls[query] for query, part in QUESTIONS.items() if part not in top_urls[query]} == {}
         broken_terms = browser.evaluate(
             "search.terms.filter(([, address]) => !search.doc_urls.some((section) => section.startsWith(address)))"
         )
@@ -303,14 +307,14 @@ def test_the_links_in_the_readme_lead_to_files_and_headings(site):
 def test_each_chapter_of_the_guide_has_its_parts_and_names_only_what_its_files_have():
     assert (chapters := [page for page in sorted(TUTORIALS.glob("internals/*.md")) if page.name != "README.md"])
     for chapter in chapters:
-        ours, _, ending = chapter.read_text().partition("\n## In Go etcd\n")
+        body, _, ending = chapter.read_text().partition("\n## In Go etcd\n")
         assert "\n## Questions\n" in ending, f"{chapter.name} does not end with a section on Go etcd and some questions"
-        assert "\n![" in ours and "```swift from=" in ours, f"{chapter.name} lacks its picture or excerpts"
+        assert "\n![" in body and "```swift from=" in body, f"{chapter.name} lacks its picture or excerpts"
 
         # Each identifier in the chapter's prose must occur in one of the Swift files that it links to.
-        code = "".join((chapter.parent / path).read_text() for path in re.findall(r"\]\(([^)]+\.swift)[)#]", ours))
-        ours = re.sub(r"(?ms)^```.*?^```$", "", ours)
-        names = {name for span in re.findall(r"`([A-Za-z.]+)[`(]", ours) for name in span.split(".")}
+        code = "".join((chapter.parent / path).read_text() for path in re.findall(r"\]\(([^)]+\.swift)[)#]", body))
+        body = re.sub(r"(?ms)^```.*?^```$", "", body)
+        names = {name for span in re.findall(r"`([A-Za-z.]+)[`(]", body) for name in span.split(".")}
         assert names, f"found no identifiers in {chapter.name}"
         assert not (stale := names - {*re.findall(r"\w+", code)}), (
             f"{chapter.name} names {stale}, which its files do not have"
@@ -414,7 +418,7 @@ def test_each_story_that_a_page_links_to_exists_in_the_published_page():
 def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
     files = sorted(Path(CHECKOUT, ".github/workflows").glob("*.yml"))
     assert files
-    output(tool("actionlint"), "-shellcheck=", "-pyflakes=", *files)
+    output(tool_path("actionlint"), "-shellcheck=", "-pyflakes=", *files)
     tested = (
         r"bash (\.ci/run|Tests/run\.sh|Tutorials/scripts/install\.sh|Tutorials/project/release\.sh)"
         r"|python3 Tutorials/(scripts/book/build|reference/package/document)"
@@ -431,22 +435,22 @@ def test_without_micromamba_a_tool_comes_from_its_makers_and_only_with_the_right
     release, checksum = re.search(rf"(?m)^mdbook-{os.uname().machine} +(\S+) +(\w+)", script).groups()
 
     # Force a download, with the wrong mdbook on PATH and a failing micromamba, and offer a fake release.
-    folder = Path(work_directory())
-    (folder / release).parent.mkdir(parents=True)
+    directory = Path(work_directory())
+    (directory / release).parent.mkdir(parents=True)
     for name, line in ("mdbook", "echo another version"), ("micromamba", "exit 1"):
-        (folder / name).write_text(f"#!/bin/sh\n{line}\n")
-        (folder / name).chmod(0o755)
-    output("tar", "-czf", folder / release, "-C", folder, "mdbook")
+        (directory / name).write_text(f"#!/bin/sh\n{line}\n")
+        (directory / name).chmod(0o755)
+    output("tar", "-czf", directory / release, "-C", directory, "mdbook")
     variables = {
-        "PATH": f"{folder}:{os.environ['PATH']}",
-        "ETCD_TOOLS": f"{folder}/tools",
-        "ETCD_TOOL_DOWNLOADS": f"file://{folder}",
+        "PATH": f"{directory}:{os.environ['PATH']}",
+        "ETCD_TOOLS": f"{directory}/tools",
+        "ETCD_TOOL_DOWNLOADS": f"file://{directory}",
     }
-    installed = folder / "tools/mdbook/bin/mdbook"
+    installed = directory / "tools/mdbook/bin/mdbook"
     status, printed = run("bash", BOOK / "tool.sh", "mdbook", **variables)
     assert status == 1 and "wrong checksum" in printed and not installed.exists(), printed
 
     # A copy of the script that expects the fake release's checksum installs it.
-    (folder / "tool.sh").write_text(script.replace(checksum, output("sha256sum", folder / release).split()[0]))
-    status, printed = run("bash", folder / "tool.sh", "mdbook", **variables)
+    (directory / "tool.sh").write_text(script.replace(checksum, output("sha256sum", directory / release).split()[0]))
+    status, printed = run("bash", directory / "tool.sh", "mdbook", **variables)
     assert status == 0 and str(installed) in printed and os.access(installed, os.X_OK), printed

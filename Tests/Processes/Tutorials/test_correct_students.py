@@ -76,11 +76,11 @@ def test_the_raft_of_this_server_passes():
 
 @pytest.mark.generated
 def test_the_solution_reaches_the_goals_in_the_pictures():
-    folder = python_student("goals")
+    directory = python_student("goals")
     logs = "replication --indexes 2-9"
     events = "timeline --all --window 36-200"
     # The visualizer's arguments for each stage's diagram.
-    kinds = [
+    diagram_commands = [
         "election",
         "replication --indexes 1-3",
         "election",
@@ -91,20 +91,20 @@ def test_the_solution_reaches_the_goals_in_the_pictures():
         f"{events} --members n1,n2",
         f"{logs} --members n1,n2",
     ]
-    for stage, kind in zip(ALL_STAGES, kinds, strict=True):
+    for stage, command in zip(ALL_STAGES, diagram_commands, strict=True):
         # Seed 0 is the stage's goal, its basic scenario.
-        examine(folder, "--stage", stage, "--seed", 0, check=True)
-        picture = run(
+        examine(directory, "--stage", stage, "--seed", 0, check=True)
+        diagram = run(
             program("visualizer"),
-            *kind.split(),
+            *command.split(),
             "--details",
             "--from",
-            folder / "last-run/trace.ndjson",
+            directory / "last-run/trace.ndjson",
             "--format",
             "svg",
             "--title",
             f"The goal of stage {stage}",
             check=True,
         )
-        assert "no majority" not in picture, f"the picture of stage {stage} doubts a correct election"
-        check_generated(COURSE / f"pictures/{stage}.svg", picture)
+        assert "no majority" not in diagram, f"the picture of stage {stage} doubts a correct election"
+        check_generated(COURSE / f"pictures/{stage}.svg", diagram)

@@ -167,7 +167,7 @@ def files_of(directory):
     return {str(path.relative_to(directory)): path.read_bytes() for path in directory.rglob("*") if path.is_file()}
 
 
-def below(prefix, files):
+def in_directory(prefix, files):
     """Returns the files with their paths moved into the directory `prefix`."""
     return {f"{prefix}/{name}": content for name, content in files.items()}
 
@@ -196,7 +196,7 @@ def scores(rows, *students):
 # ---- Reading submissions
 
 TEMPLATES = "Tutorials/teaching/build-your-own/templates"
-REPOSITORY = below(TEMPLATES, files_of(COURSE / "templates")) | {
+REPOSITORY = in_directory(TEMPLATES, files_of(COURSE / "templates")) | {
     ".git/HEAD": b"ref",
     ".build/x/run-raft": b"",
     "README.md": b"etcd",
@@ -204,9 +204,9 @@ REPOSITORY = below(TEMPLATES, files_of(COURSE / "templates")) | {
 #: Ways in which students might pack the same Raft.
 LAYOUTS = {
     "flat": RAFT,
-    "GitHub": below("raft-main", RAFT | {".gitignore": b"raft"}),
-    "macOS": below("my raft", RAFT | {".DS_Store": b"x"}) | {"__MACOSX/my raft/._run-raft": b"x"},
-    "Windows": from_windows(below("hw/hw", RAFT)),
+    "GitHub": in_directory("raft-main", RAFT | {".gitignore": b"raft"}),
+    "macOS": in_directory("my raft", RAFT | {".DS_Store": b"x"}) | {"__MACOSX/my raft/._run-raft": b"x"},
+    "Windows": from_windows(in_directory("hw/hw", RAFT)),
     "UTF-16": {name: content.decode().encode("utf-16") for name, content in RAFT.items()},
     "built clone": RAFT
     | {
@@ -216,9 +216,9 @@ LAYOUTS = {
         "last-run/lines.txt": b"x",
         "log": b"x" * 2_000_000,
     },
-    "whole repository": from_windows(REPOSITORY) | below("my-raft", RAFT),
-    "older repository": REPOSITORY | {f"{TEMPLATES}/Go/raft.go": b"older"} | below("my-raft", RAFT),
-    "spare template": below("mine", RAFT) | below("starter", files_of(COURSE / "templates/Go")),
+    "whole repository": from_windows(REPOSITORY) | in_directory("my-raft", RAFT),
+    "older repository": REPOSITORY | {f"{TEMPLATES}/Go/raft.go": b"older"} | in_directory("my-raft", RAFT),
+    "spare template": in_directory("mine", RAFT) | in_directory("starter", files_of(COURSE / "templates/Go")),
 }
 
 
@@ -264,7 +264,7 @@ def test_hostile_corrupt_and_ambiguous_submissions_are_unreadable():
         ["a/../../escaped", "..\\escaped", "/tmp/escaped", "a/" * 5000 + "a", "é" * 200, "run-raft/a"]
     ):
         zipped(f"path-{number}", RAFT | {path: ""})
-    zipped("two", below("old", RAFT) | below("new", RAFT))
+    zipped("two", in_directory("old", RAFT) | in_directory("new", RAFT))
     zipped("nested", {"anna.zip": good.read_bytes()})
     unzipped("tarball", {"raft.tar.gz": b""})
     zipped("method", RAFT, zipfile.ZIP_BZIP2)
@@ -272,7 +272,7 @@ def test_hostile_corrupt_and_ambiguous_submissions_are_unreadable():
     # Exceed the limits on the file count (2,000), the archive's index, and the unpacked size (10 MB). The last archive
     # also lies about its files' sizes.
     zipped("count", RAFT | {str(number): "" for number in range(2001)})
-    zipped("index", below("raft", RAFT) | {f"{number:060000}/": "" for number in range(300)})
+    zipped("index", in_directory("raft", RAFT) | {f"{number:060000}/": "" for number in range(300)})
     bomb = zipped("bomb", RAFT | {str(number): "a" * 999_999 for number in range(11)}).read_bytes()
     (inbox() / "false-size.zip").write_bytes(bomb.replace(struct.pack("<I", 999_999), struct.pack("<I", 50)))
     for path in inbox().glob("[!.]*"):
@@ -316,7 +316,7 @@ def recovered_snapshot(name):
 
 
 def test_each_student_gets_one_row():
-    clone = unzipped("anna.b", below("raft", RAFT))
+    clone = unzipped("anna.b", in_directory("raft", RAFT))
     output("git", "init", "-q", clone)
     # A spreadsheet would evaluate the first name as a formula, so the CSV file must escape it.
     for name in "=1+1;-2", "twice":
@@ -617,7 +617,7 @@ def autograder(files):
 
     Unlike a real release archive, this one includes the solutions, so we can check that student code can't read them.
     """
-    top = unzipped("autograder", below("submission", files) | {"source/seed.txt": SEED.hex().encode()})
+    top = unzipped("autograder", in_directory("submission", files) | {"source/seed.txt": SEED.hex().encode()})
     add_autograder(top)
     output(
         "tar",

@@ -154,7 +154,7 @@ def test_each_challenge_can_still_be_solved_without_the_hint_button(checkout, ha
         assert tasks
         browser.begin(handout / PAGE)
         for task in tasks:
-            time = task.get("setup", {}).get("start", 1000)
+            time_ms = task.get("setup", {}).get("start", 1000)
             url = f"challenge={task['name']}"
             browser.visit(url)
             browser.wait(100)
@@ -164,9 +164,9 @@ def test_each_challenge_can_still_be_solved_without_the_hint_button(checkout, ha
 
             # Replay the hints' commands through the URL, and look at the result three simulated seconds after the last.
             for hint in task["hints"]:
-                time += hint.get("after", 1500)
-                url += f"&do={time}:{hint['enter']}"
-            browser.visit(f"{url}&at={time + 3000}")
+                time_ms += hint.get("after", 1500)
+                url += f"&do={time_ms}:{hint['enter']}"
+            browser.visit(f"{url}&at={time_ms + 3000}")
             browser.wait(100)
             assert browser.text("#goal").startswith("Solved."), url
 

@@ -46,10 +46,12 @@ class Site(http.server.BaseHTTPRequestHandler):
         self.do_GET()
 
     def do_GET(self):
-        ending = next((ending for ending in (".tar.gz.sig", ".tar.gz", ".asc") if self.path.endswith(ending)), None)
+        extension = next(
+            (extension for extension in (".tar.gz.sig", ".tar.gz", ".asc") if self.path.endswith(extension)), None
+        )
         # A resumed download sends `Range: bytes=START-`. It gets 206 (Partial Content), or 416 if nothing is left.
         start = int(re.search(r"\d+", self.headers.get("Range", "0"))[0])
-        body = self.files[ending][start:]
+        body = self.files[extension][start:]
         self.requests.append((self.command, self.path, start))
         self.send_response(416 if start and not body else 206 if start else 200)
         self.send_header("Content-Length", str(len(body)))
@@ -57,7 +59,7 @@ class Site(http.server.BaseHTTPRequestHandler):
             self.send_header("Content-Range", f"bytes {start}-{start + len(body) - 1}/{start + len(body)}")
         self.end_headers()
         if self.command == "GET":
-            self.wfile.write(body if ending != ".tar.gz" else body[: self.limit])
+            self.wfile.write(body if extension != ".tar.gz" else body[: self.limit])
 
 
 def toolchain():
@@ -115,8 +117,8 @@ class Machine:
 
     def __init__(self, system="ID=debian\nVERSION_CODENAME=bookworm\n", is_root=True, **programs):
         self.home = home = Path(tempfile.mkdtemp(dir=work_directory()))
-        for folder in home, home.parent:
-            folder.chmod(0o755)  # Let the unprivileged user in.
+        for directory in home, home.parent:
+            directory.chmod(0o755)  # Let the unprivileged user in.
         shutil.copytree(TUTORIALS, home / "Tutorials", ignore=shutil.ignore_patterns("labs", "__pycache__"))
         shutil.copy(f"{CHECKOUT}/Package.swift", home)
         (home / "path").mkdir()
@@ -127,9 +129,9 @@ class Machine:
             script.chmod(0o755)
 
         # Link every other command into the new PATH, except swift and sudo.
-        for folder in filter(os.path.isdir, os.environ["PATH"].split(":")):
-            for name in {*os.listdir(folder)} - {"swift", "sudo", *os.listdir(home / "path")}:
-                os.symlink(f"{folder}/{name}", home / "path" / name)
+        for directory in filter(os.path.isdir, os.environ["PATH"].split(":")):
+            for name in {*os.listdir(directory)} - {"swift", "sudo", *os.listdir(home / "path")}:
+                os.symlink(f"{directory}/{name}", home / "path" / name)
         (home / "os-release").write_text(system)
         # A mount namespace replaces /etc/os-release for these processes only.
         self.command = [

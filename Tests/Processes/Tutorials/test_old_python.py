@@ -59,8 +59,8 @@ def evaluated_unions(node):
 
 
 def test_no_union_type_is_evaluated(scripts):
-    found = [f"{file}:{line}" for file in scripts for line in evaluated_unions(ast.parse(file.read_bytes()))]
-    assert not found, f"use typing.Union or typing.Optional in {found}"
+    locations = [f"{file}:{line}" for file in scripts for line in evaluated_unions(ast.parse(file.read_bytes()))]
+    assert not locations, f"use typing.Union or typing.Optional in {locations}"
 
 
 def test_timestamps_are_not_parsed_with_fromisoformat(scripts):

@@ -120,7 +120,7 @@ def write(name, text):
     return file
 
 
-def a_process_sleeps():
+def is_page_process_running():
     """Whether a test page's background process still runs. Its unusual sleep duration identifies it."""
     return run("pgrep", "-f", "^sleep 98765")[0] == 0
 
@@ -132,7 +132,7 @@ def test_a_small_page_fails_only_for_its_mistake_and_leaves_no_process(name):
     write("other.md", "## Try it\n")
     status, printed = run(RUNNER, write("page.md", f"{BEGINNING}{text}\n"))
     assert (status == 0) == (reason is None) and (reason or "") in printed, printed
-    assert not a_process_sleeps()
+    assert not is_page_process_running()
 
 
 def test_a_page_without_its_beginning_fails():
@@ -142,9 +142,9 @@ def test_a_page_without_its_beginning_fails():
 def test_the_processes_of_a_page_end_if_the_runner_is_killed():
     page = write("page.md", BEGINNING + "```sh run\nsetsid sleep 98765 &\nsleep 100\n```\n")
     with subprocess.Popen([RUNNER, page], env={**os.environ, "ETCD_PROGRAMS": BUILT}) as runner:
-        wait_for(a_process_sleeps, "the start of the page's process")
+        wait_for(is_page_process_running, "the start of the page's process")
         runner.kill()
-    wait_for(lambda: not a_process_sleeps(), "the end of the page's process")
+    wait_for(lambda: not is_page_process_running(), "the end of the page's process")
 
 
 @pytest.mark.own_network
@@ -160,8 +160,8 @@ def test_without_a_network_of_its_own_a_page_names_the_port_that_is_not_free(por
 
 
 def test_a_page_says_at_once_which_programs_are_missing():
-    folder = str(write("etcd", "").parent)
-    _, printed = run("bash", "-c", "source Tutorials/scripts/begin.sh", ETCD_PROGRAMS=folder, TMPDIR=folder)
+    directory = str(write("etcd", "").parent)
+    _, printed = run("bash", "-c", "source Tutorials/scripts/begin.sh", ETCD_PROGRAMS=directory, TMPDIR=directory)
     missing = [line.split()[3] for line in printed.splitlines() if line.startswith("There is no")]
     assert missing == ["etcdutl", "visualizer"]
 
@@ -172,7 +172,7 @@ def fenced(commands, output=""):
 
 
 def test_a_page_ends_the_servers_and_scripts_of_an_earlier_one_but_a_second_terminal_does_not():
-    ending = "<text>--same-page<text>"
+    resume_advice = "<text>--same-page<text>"
     page = [
         BEGINNING,
         fenced(
@@ -181,7 +181,7 @@ def test_a_page_ends_the_servers_and_scripts_of_an_earlier_one_but_a_second_term
         ),
         fenced("repeat_until OK head -1 client.log\nkill -STOP %2\n(setsid sleep 98764 &)", "OK"),
         fenced(f"bash -c '{BEGIN_AGAIN} --same-page; etcdctl get old --print-value-only'", "Resuming <text>\n1"),
-        fenced(BEGIN_AGAIN, ending),
+        fenced(BEGIN_AGAIN, resume_advice),
         # The new store is empty, and a program that is neither a server nor a client still runs.
         fenced("etcd &> log &\nready log\netcdctl get old\npgrep -c -f '^sleep 98764'", "1"),
         fenced("kill %1; wait %1\njobs -p"),
@@ -270,21 +270,21 @@ def test_a_page_warns_of_a_server_that_no_page_has_started():
 def test_repeat_until_tells_a_terminal_what_it_waits_for_and_why_it_gives_up():
     # Redefining `sleep` advances bash's clock without waiting. Only stderr goes to the pseudo-terminal.
     script = "source Tutorials/scripts/begin.sh; sleep() { SECONDS=$((SECONDS + 20)); }; repeat_until green echo red"
-    terminal, other = pty.openpty()
-    done = subprocess.run(
+    reader_fd, writer_fd = pty.openpty()
+    result = subprocess.run(
         ["bash", "-c", script],
         cwd=CHECKOUT,
         env={**os.environ, "ETCD_PROGRAMS": BUILT, "TMPDIR": work_directory()},
         stdout=subprocess.PIPE,
-        stderr=other,
+        stderr=writer_fd,
         text=True,
     )
     # Append a sentinel line, so we know when to stop reading.
-    os.write(other, b"end\n")
-    with open(terminal) as shown, open(other):
-        said = list(iter(shown.readline, "end\n"))
-    assert (done.returncode, done.stdout) == (1, "red\n")
-    assert said == [
+    os.write(writer_fd, b"end\n")
+    with open(reader_fd) as reader, open(writer_fd):
+        messages = list(iter(reader.readline, "end\n"))
+    assert (result.returncode, result.stdout) == (1, "red\n")
+    assert messages == [
         'repeat_until: waiting for `echo red` to print "green". Ctrl-C stops waiting.\n',
         'repeat_until: giving up, because `echo red` has not printed "green". Its last output was:\n',
     ]

@@ -36,7 +36,7 @@ def build(tmp_path_factory):
     return os.environ.get("LABS_BUILD") or str(tmp_path_factory.mktemp("labs-build"))
 
 
-def started(name):
+def start_lab(name):
     """Starts a lab without our binaries, as on a Mac, and returns its directory."""
     output(LABS, "start", name, folder=work_directory(), ETCD_PROGRAMS=work_directory())
     return Path(work_directory(), name)
@@ -49,7 +49,7 @@ def unwrapped(file):
 
 @pytest.mark.parametrize("name", SOURCE_LABS)
 def test_an_exercise_fits_the_source_and_its_chapter(name):
-    lab = started(name)
+    lab = start_lab(name)
     assert int(output(sys.executable, "-c", CUT_ALL_CASES, LABS, folder=lab)) >= (2 if name.startswith("bug-") else 5)
 
     # The student's copy must leave out the checks, the deliberately flawed variants, and comments that spoil the task.
@@ -96,7 +96,7 @@ def edit(lab, name, old, new):
     "replacement, is_stray", [(r'\1 print("none :)", min(1, 2)); return }', False), (r"/*\n\g<0>\n*/", True)]
 )
 def test_outside_the_task_a_print_is_allowed_but_commenting_out_code_is_not(replacement, is_stray):
-    lab = started("bug-lost-write")
+    lab = start_lab("bug-lost-write")
     edit(lab, "Proposals.swift", "(guard !entries.isEmpty else {) return }", replacement)
     stray_edit = output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "scripts", folder=lab)
     assert ("Proposals.swift" in stray_edit) == is_stray
@@ -105,7 +105,7 @@ def test_outside_the_task_a_print_is_allowed_but_commenting_out_code_is_not(repl
 @pytest.mark.prerelease
 @pytest.mark.compilers
 def test_a_random_failure_is_short_and_can_be_replayed(build):
-    lab = started("catch-up")
+    lab = start_lab("catch-up")
     edit(lab, "WatchStates.swift", "// Write this function.", "watchers[row].next = next; becomeUnsynced(row)")
     edit(
         lab,
@@ -123,7 +123,7 @@ def test_a_random_failure_is_short_and_can_be_replayed(build):
 @pytest.mark.prerelease
 @pytest.mark.compilers
 def test_a_timeline_is_only_shown_if_it_has_the_wrong_event(build):
-    lab = started("commit")
+    lab = start_lab("commit")
     _, printed = run(LABS, "check", folder=lab, LABS_BUILD=build)
     assert "but got `nothing`" in printed and "appends entry" not in printed
     edit(lab, "Safety.swift", "// Write this function.", "if log.durable > log.committed { return log.durable }")
@@ -135,7 +135,7 @@ def test_a_timeline_is_only_shown_if_it_has_the_wrong_event(build):
 @pytest.mark.prerelease
 @pytest.mark.compilers
 def test_an_infinite_loop_is_reported(build):
-    lab = started("torn-write")
+    lab = start_lab("torn-write")
     edit(lab, "Frame.swift", "// Write this function.", "while offset > 0 {}")
     assert "never finishes" in run(LABS, "check", folder=lab, LABS_BUILD=build)[1]
 
@@ -143,7 +143,7 @@ def test_an_infinite_loop_is_reported(build):
 @pytest.mark.prerelease
 @pytest.mark.compilers
 def test_a_fix_may_add_prints_but_not_change_unrelated_code(build):
-    lab = started("bug-lost-write")
+    lab = start_lab("bug-lost-write")
     edit(lab, "Proposals.swift", r"if configuration.isOnlyVoter.*", 'print("appended")  // The bug was here.')
     assert "SOLVED" in output(LABS, "check", folder=lab, LABS_BUILD=build)
     edit(lab, "Proposals.swift", "uncommittedBytes > 0", "uncommittedBytes > 1")
@@ -153,7 +153,7 @@ def test_a_fix_may_add_prints_but_not_change_unrelated_code(build):
 @pytest.mark.prerelease
 @pytest.mark.compilers
 def test_the_diagram_shows_the_election_that_has_failed_and_not_an_earlier_one(build):
-    lab = started("vote")
+    lab = start_lab("vote")
     (lab / "script").write_text("""option checkquorum off; option prevote off; members n1 n2 n3; elect n1; run 20
         partition n1 | n2 n3; elect n2; put n2 x=2; run 20
         crash n2; run 10; elect n3""")
@@ -165,7 +165,7 @@ def test_the_diagram_shows_the_election_that_has_failed_and_not_an_earlier_one(b
 @pytest.mark.compilers
 @pytest.mark.own_network
 def test_a_real_cluster_runs_the_students_code(build):
-    lab = started("old-revision")
+    lab = start_lab("old-revision")
     at_end(run, LABS, "stop", lab)
     output(LABS, "cluster", lab, LABS_BUILD=build)
     # The student has not written the search for older changes yet.

@@ -76,20 +76,20 @@ def test_a_stage_fails_without_its_feature(removal):
 
 
 def test_a_failure_is_drawn_and_its_seed_repeats_it():
-    folder = student_who("forgets its vote in a restart")
+    directory = student_who("forgets its vote in a restart")
     # The command in the report has to quote this name for the shell.
-    folder = folder.rename(folder.with_name("Ann's raft"))
-    report = examine(folder, "--stage", 3)
+    directory = directory.rename(directory.with_name("Ann's raft"))
+    report = examine(directory, "--stage", 3)
     assert " steps to 4." in report and "crash" in report and "breaks Raft-E2" in report
-    assert_drawn("Raft-E2", folder)
+    assert_drawn("Raft-E2", directory)
     assert examine(*shlex.split(report.split("To reproduce it: examiner ")[1])) == report
 
 
 def test_the_pictures_show_a_commit_that_is_too_early_and_the_replay_opens_there():
-    folder = student_who("commits without a majority")
-    examine(folder, "--stage", 2)
+    directory = student_who("commits without a majority")
+    examine(directory, "--stage", 2)
     logs = run(
-        program("visualizer"), "replication", "--details", "--from", folder / "last-run/trace.ndjson", "--width", 200
+        program("visualizer"), "replication", "--details", "--from", directory / "last-run/trace.ndjson", "--width", 200
     )
     logs = " ".join(logs.split())
     assert "may not commit entry 1" in logs and not re.search("copies, a majority|majority has it", logs), logs
@@ -97,9 +97,9 @@ def test_the_pictures_show_a_commit_that_is_too_early_and_the_replay_opens_there
     assert "leader in term 1, with commit 1, durable 1, applied 0" in logs, f"the last step lacks the commit:\n{logs}"
 
     # The replay must open at the violation. Its event numbers start at 1.
-    events = [line for line in (folder / "last-run/trace.ndjson").read_text().splitlines() if '"seq"' in line]
-    opening = int(re.search(r"'#event=(\d+)'", (folder / "last-run/replay.html").read_text())[1])
-    assert "breaks Simulation-C4" in events[opening - 1]
+    events = [line for line in (directory / "last-run/trace.ndjson").read_text().splitlines() if '"seq"' in line]
+    opening_event = int(re.search(r"'#event=(\d+)'", (directory / "last-run/replay.html").read_text())[1])
+    assert "breaks Simulation-C4" in events[opening_event - 1]
 
 
 def test_the_report_names_the_term_of_an_old_reply():
@@ -110,21 +110,21 @@ def test_the_report_names_the_term_of_an_old_reply():
 
 @pytest.mark.parametrize("mistake", EXPLANATIONS)
 def test_a_mistake_that_a_spare_member_or_a_restart_would_hide_is_explained(mistake):
-    folder = student_who(mistake)
+    directory = student_who(mistake)
     stage, rule, *_ = MISTAKES[mistake]
-    report = examine(folder, "--stage", stage)
+    report = examine(directory, "--stage", stage)
     assert_shrunk(report)
     assert re.search(f"{rule} .*{EXPLANATIONS[mistake]}", report)
-    assert_drawn(rule, folder)
+    assert_drawn(rule, directory)
 
 
 @pytest.mark.parametrize("error", PROGRAM_ERRORS)
 def test_a_program_error_gets_advice(error):
     line, rule, advice = PROGRAM_ERRORS[error]
     handler = "    def on_timeout(self, _):\n"
-    folder = python_student(error, handler, f"{handler}        import random, sys\n        {line}\n")
+    directory = python_student(error, handler, f"{handler}        import random, sys\n        {line}\n")
     # The infinite loops only end by timing out, so they get a short timeout.
-    report = run(program("examiner"), folder, "--stage", 1, "--patience", 1 if "while" in line else 120)
+    report = run(program("examiner"), directory, "--stage", 1, "--patience", 1 if "while" in line else 120)
     assert f": {rule} (" in report.splitlines()[0] and advice in report
 
 
@@ -133,43 +133,43 @@ def test_a_process_in_a_session_of_its_own_ends_with_the_examiner(ending):
     # The student's program starts a daemon and writes its PID to `id`, using a rename so we never read it half written.
     last = "exit" if ending == "exit" else "exec sleep 600"
     script = f'#!/bin/sh\ncd "$(dirname "$0")"\n(setsid sleep 600 >/dev/null 2>&1 & echo $! >new)\nmv new id\n{last}\n'
-    folder = student("daemon", **{"run-raft": script})
-    with subprocess.Popen([program("examiner"), folder, "--brief"], stdout=subprocess.DEVNULL) as examiner:
-        wait_for((folder / "id").exists, "the start of the program")
+    directory = student("daemon", **{"run-raft": script})
+    with subprocess.Popen([program("examiner"), directory, "--brief"], stdout=subprocess.DEVNULL) as examiner:
+        wait_for((directory / "id").exists, "the start of the program")
         if ending == "kill":
             examiner.kill()
-    process = Path("/proc", (folder / "id").read_text().strip())
+    process = Path("/proc", (directory / "id").read_text().strip())
     wait_for(lambda: not process.exists(), f"the end of {process}")
 
 
 @pytest.fixture(scope="module")
 def inputs():
     """Inputs of all 12 kinds. `timeout` is not among them, because the templates answer it themselves."""
-    folder = python_student("inputs")
-    found = []
+    directory = python_student("inputs")
+    messages = []
     for seed in range(24, 40):  # These runs have membership changes, snapshots and watches.
-        examine(folder, "--stage", 8, "--seed", seed)
-        lines = [line for path in sorted(folder.glob("last-run/*.input")) for line in path.read_text().splitlines()]
-        found += [{**json.loads(line), "echo": True} for line in lines if '"timeout"' not in line]
-        if len({message["type"] for message in found}) >= 12:
-            return found
+        examine(directory, "--stage", 8, "--seed", seed)
+        lines = [line for path in sorted(directory.glob("last-run/*.input")) for line in path.read_text().splitlines()]
+        messages += [{**json.loads(line), "echo": True} for line in lines if '"timeout"' not in line]
+        if len({message["type"] for message in messages}) >= 12:
+            return messages
     pytest.fail("the runs lack a kind of input")
 
 
 @pytest.mark.compilers
 @pytest.mark.parametrize("language", [*ECHOES, "swift"])
 def test_a_template_reads_and_writes_all_inputs_and_fails_only_because_it_elects_no_leader(language, inputs):
-    folder = student("template", language)
+    directory = student("template", language)
     if language in ECHOES:
         name, echo = ECHOES[language]
         # The last indented comment marks where the student's code goes.
-        text = (folder / name).read_text()
+        text = (directory / name).read_text()
         *_, marker = re.finditer(r"(?m)^[ \t]+((?:#|//) .*)", text)
-        (folder / name).write_text(text[: marker.start(1)] + echo + text[marker.end(1) :])
+        (directory / name).write_text(text[: marker.start(1)] + echo + text[marker.end(1) :])
         answers = run(
             "nice",
             "-n2",
-            folder / "run-raft",
+            directory / "run-raft",
             text="".join(json.dumps(message, separators=",:") + "\n" for message in inputs),
         )
         assert answers.startswith("{"), answers[:2000]
@@ -178,5 +178,5 @@ def test_a_template_reads_and_writes_all_inputs_and_fails_only_because_it_elects
             for message in inputs
         ]
         assert [json.loads(line) for line in answers.splitlines()] == expected
-    report = examine(folder, "--brief")
+    report = examine(directory, "--brief")
     assert "seed 0: Simulation-C6" in report and "there is no leader" in report

@@ -20,7 +20,7 @@ def run(*command, folder=CHECKOUT, text=None, **variables):
 
     Returns the exit status, and the combined stdout and stderr.
     """
-    done = subprocess.run(
+    result = subprocess.run(
         [str(word) for word in command],
         cwd=folder,
         env={**os.environ, "ETCD_PROGRAMS": BUILT, **variables},
@@ -29,7 +29,7 @@ def run(*command, folder=CHECKOUT, text=None, **variables):
         stderr=subprocess.STDOUT,
         text=True,
     )
-    return done.returncode, done.stdout
+    return result.returncode, result.stdout
 
 
 def output(*command, **options):
