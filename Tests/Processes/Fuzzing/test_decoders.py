@@ -36,9 +36,9 @@ def fuzz(*words):
 @pytest.fixture(scope="module")
 def seeds():
     """A folder with a file for each golden byte string."""
-    folder = Path(work_directory(), "seeds")
-    fuzz("seeds", folder, *sorted(Path(CHECKOUT, "Tests").rglob("Golden"))).check_returncode()
-    return folder
+    directory = Path(work_directory(), "seeds")
+    fuzz("seeds", directory, *sorted(Path(CHECKOUT, "Tests").rglob("Golden"))).check_returncode()
+    return directory
 
 
 def test_no_decoder_is_left_out():
@@ -54,7 +54,7 @@ def test_a_planted_bug_stops_the_process(seeds, decoder):
 
 @pytest.mark.parametrize("decoder", DECODERS)
 @pytest.mark.parametrize("copies", [2, pytest.param(COPIES, marks=pytest.mark.prerelease)])
-def test_a_decoder_survives_golden_bytes_and_damaged_copies(seeds, decoder, copies):
+def test_a_decoder_survives_golden_bytes_and_corrupted_copies(seeds, decoder, copies):
     finding = Path(CHECKOUT, ".build/findings", decoder)
     finding.parent.mkdir(parents=True, exist_ok=True)
     done = fuzz("replay", decoder, seeds, copies, finding)

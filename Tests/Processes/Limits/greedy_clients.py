@@ -16,6 +16,7 @@ from harness.workloads.expensive import FULL_SIZE, call, framed, put_all
 
 MB = 1 << 20
 MAX_FRAME_BYTES = 16384
+FRAME_HEADER_BYTES = 9
 BUDGET = 1024 * MB if FULL_SIZE else 32 * MB
 #: The number of keys that LIST returns, and the size of each value.
 KEYS, VALUE_BYTES = (200_000, 1_000) if FULL_SIZE else (400, 20_000)
@@ -55,7 +56,7 @@ def measure_count(server, kind):
     return metric(server, f'measures_total{{measure="{kind}"')
 
 
-def data(stream, body, flags=0):
+def data_frames(stream, body, flags=0):
     return b"".join(
         frame(DATA, flags if start + MAX_FRAME_BYTES >= len(body) else 0, stream, body[start : start + MAX_FRAME_BYTES])
         for start in range(0, len(body), MAX_FRAME_BYTES)
@@ -92,7 +93,7 @@ class Connection:
         streams = range(self.next, self.next + 2 * times, 2)
         self.socket.sendall(
             b"".join(
-                frame(HEADERS, END_HEADERS, stream, head) + data(stream, body, flags)
+                frame(HEADERS, END_HEADERS, stream, head) + data_frames(stream, body, flags)
                 if body
                 else frame(HEADERS, END_HEADERS | END_STREAM, stream, head)
                 for stream in streams
@@ -119,22 +120,24 @@ class Connection:
         if not received:
             raise ConnectionError(f"the connection was closed with {self.open} open streams")
         self.input += received
-        offset = taken = 0
-        while len(self.input) - offset >= 9 + (length := int.from_bytes(self.input[offset : offset + 3], "big")):
+        offset = data_bytes = 0
+        while len(self.input) - offset >= FRAME_HEADER_BYTES + (
+            length := int.from_bytes(self.input[offset : offset + 3], "big")
+        ):
             kind = self.input[offset + 3]
             flags = self.input[offset + 4]
             stream = int.from_bytes(self.input[offset + 5 : offset + 9], "big")
             if kind == DATA:
                 self.sizes[stream] += length
-                taken += length
+                data_bytes += length
             if kind == HEADERS:
                 self.begun.add(stream)
             if kind in (DATA, HEADERS) and flags & END_STREAM:
                 self.open -= 1
-            offset += 9 + length
+            offset += FRAME_HEADER_BYTES + length
         del self.input[:offset]
-        if taken:
-            self.socket.sendall(frame(WINDOW_UPDATE, 0, 0, taken.to_bytes(4, "big")))
+        if data_bytes:
+            self.socket.sendall(frame(WINDOW_UPDATE, 0, 0, data_bytes.to_bytes(4, "big")))
 
 
 def check_keys(server):

@@ -36,6 +36,10 @@ from harness.workloads.expensive import FULL_SIZE, anonymous_memory, call, post,
 
 #: How much a server may grow if its clients use few connections, or read.
 SMALL_GROWTH = 300 * MB if FULL_SIZE else 64 * MB
+#: How much it may grow if they exhaust the budget. Each test adds a fixed allowance for other allocations.
+GROWTH_AT_BUDGET = BUDGET + BUDGET // 2
+#: Each gRPC message is preceded by a compression flag and a 4-byte length.
+GRPC_PREFIX_BYTES = 5
 
 
 @pytest.fixture
@@ -78,12 +82,12 @@ def check_serves_others(server):
 
 
 def test_fifty_clients_list_all_keys_with_little_memory(server):
-    whole = call(server, "Range", LIST)
-    listed = [(pair.key, pair.value[-8:]) for pair in whole.kvs]
-    assert listed == [(b"k%07d" % n, b"%07d." % n) for n in range(KEYS)] and whole.count == KEYS, "the list is wrong"
+    response = call(server, "Range", LIST)
+    listed = [(pair.key, pair.value[-8:]) for pair in response.kvs]
+    assert listed == [(b"k%07d" % n, b"%07d." % n) for n in range(KEYS)] and response.count == KEYS, "the list is wrong"
     with growth_limit(server, SMALL_GROWTH):
         sizes = read_all([Connection(server).request(METHODS["Range"].path, LIST) for _ in range(50)])
-    assert sizes == [5 + whole.ByteSize()] * 50, f"the responses have the sizes {set(sizes)}"
+    assert sizes == [GRPC_PREFIX_BYTES + response.ByteSize()] * 50, f"the responses have the sizes {set(sizes)}"
 
 
 def test_a_transaction_of_many_lists_needs_little_memory(server):
@@ -116,7 +120,7 @@ def test_gets_of_large_values_wait_until_their_client_reads(server):
 def test_too_many_unread_short_responses_are_refused(server):
     """Short responses are sent without reserving memory, so the server refuses the connection's requests instead."""
     clients, count = (10, 15_000) if FULL_SIZE else (1, 12_000)
-    with growth_limit(server, BUDGET + BUDGET // 2 + 16 * MB):
+    with growth_limit(server, GROWTH_AT_BUDGET + 16 * MB):
         connections = [
             Connection(server).request(METHODS["Range"].path, GET_SHORT, times=count) for _ in range(clients)
         ]
@@ -132,7 +136,7 @@ def test_unread_tiny_responses_stay_within_the_budget(server):
     """Each response fits in the smallest send buffer."""
     call(server, "Put", pb.PutRequest(key=b"tiny", value=bytes(3_900)))
     clients, count = (40, 15_000) if FULL_SIZE else (10, 3_000)
-    with growth_limit(server, BUDGET + BUDGET // 2 + 16 * MB), contextlib.ExitStack() as stack:
+    with growth_limit(server, GROWTH_AT_BUDGET + 16 * MB), contextlib.ExitStack() as stack:
         for _ in range(clients):
             connection = Connection(server, window=0).request(
                 METHODS["Range"].path, pb.RangeRequest(key=b"tiny"), times=count
@@ -153,17 +157,17 @@ def test_a_thousand_unread_backups_need_little_memory(server):
 
 def test_too_many_watchers_with_huge_keys_are_refused(server):
     count = 2_000 if FULL_SIZE else 80
-    over = threading.Event()
+    finished = threading.Event()
 
     def requests():
         for number in range(count):
             yield pb.WatchRequest(
                 create_request=pb.WatchCreateRequest(key=b"%d" % number + bytes(1_000_000))
             ).SerializeToString()
-        over.wait()
+        finished.wait()
 
     with growth_limit(server, SMALL_GROWTH), server.channel() as channel, contextlib.ExitStack() as stack:
-        stack.callback(over.set)
+        stack.callback(finished.set)
         responses = channel.stream_stream(METHODS["Watch"].path)(requests(), timeout=10 * PATIENCE)
         reasons = [pb.WatchResponse.FromString(next(responses)).cancel_reason for _ in range(count)]
     assert set(reasons) == {"", "etcdserver: too many requests"}, f"the watchers have ended with {set(reasons)}"
@@ -176,7 +180,7 @@ def test_unread_responses_to_writes_stay_within_the_budget(server):
     request = pb.TxnRequest(
         success=[pb.RequestOp(request_put=pb.PutRequest(key=b"other")), pb.RequestOp(request_range=GET_SHORT)]
     )
-    with growth_limit(server, BUDGET + BUDGET // 2 + 32 * MB), contextlib.ExitStack() as stack:
+    with growth_limit(server, GROWTH_AT_BUDGET + 32 * MB), contextlib.ExitStack() as stack:
         for _ in range(clients):
             connection = Connection(server, window=0)
             stack.enter_context(connection.socket)
@@ -228,7 +232,7 @@ def test_a_large_event_for_many_watchers_stays_within_the_budget_of_the_proxy():
     clients, count = (20, 100) if FULL_SIZE else (5, 20)
     proxy = Proxy([server], [f"--max-client-memory-bytes={BUDGET}"]).start()
     request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"large"))
-    with growth_limit(proxy, BUDGET + BUDGET // 2 + 32 * MB), selectors.DefaultSelector() as selector:
+    with growth_limit(proxy, GROWTH_AT_BUDGET + 32 * MB), selectors.DefaultSelector() as selector:
         connections = [Connection(proxy).request(METHODS["Watch"].path, request, times=count) for _ in range(clients)]
         for connection in connections:
             connection.open_windows()
@@ -261,13 +265,13 @@ def test_unread_pages_of_metrics_need_little_memory(server):
 
 
 def test_twenty_lists_as_json_stay_within_the_budget(server):
-    whole = {"key": "aw==", "range_end": "bA=="}
+    all_keys = {"key": "aw==", "range_end": "bA=="}
     limit = KEYS // 4
 
     def count_values(_):
-        return post(server, "/v3/kv/range", {**whole, "limit": limit}, timeout=10 * PATIENCE).count(b'"value"')
+        return post(server, "/v3/kv/range", {**all_keys, "limit": limit}, timeout=10 * PATIENCE).count(b'"value"')
 
-    with growth_limit(server, BUDGET + BUDGET // 2 + 16 * MB), ThreadPoolExecutor(20) as pool:
+    with growth_limit(server, GROWTH_AT_BUDGET + 16 * MB), ThreadPoolExecutor(20) as pool:
         assert list(pool.map(count_values, range(20))) == [limit] * 20
 
 

@@ -31,15 +31,15 @@ def make_cold(member, reads_per_second):
     mapping = next(
         line for line in Path(f"/proc/{member.pid}/maps").read_text().splitlines() if line.endswith("/snap/db")
     )
-    pages = (ctypes.c_size_t * 2)(int(mapping.split("-")[0], 16), file.stat().st_size)
-    process = os.pidfd_open(member.pid)
-    process_madvise = 440
-    page_out = 21
+    iovec = (ctypes.c_size_t * 2)(int(mapping.split("-")[0], 16), file.stat().st_size)
+    pidfd = os.pidfd_open(member.pid)
+    sys_process_madvise = 440
+    madv_pageout = 21
     with open(file) as opened:
         os.fsync(opened.fileno())
-        assert ctypes.CDLL(None).syscall(process_madvise, process, pages, 1, page_out, 0) > 0
+        assert ctypes.CDLL(None).syscall(sys_process_madvise, pidfd, iovec, 1, madv_pageout, 0) > 0
         os.posix_fadvise(opened.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    os.close(process)
+    os.close(pidfd)
     group = GROUPS / f"etcd-{member.pid}"
     device = file.stat().st_dev
     group.mkdir()

@@ -49,6 +49,8 @@ SCALE = 1 if FULL_SIZE else 10
 #: expensive write.
 MAX_LATENCY_DURING_READ = 1
 MAX_LATENCY_DURING_WRITE = 5
+#: The most CPU time that one event loop turn may use in a full-size run.
+MAX_TURN_MILLISECONDS = 50
 
 
 @pytest.fixture(scope="module")
@@ -85,21 +87,21 @@ def others_are_served(cluster, limit=MAX_LATENCY_DURING_READ):
             with urllib.request.urlopen(f"http://{leader.address}{path}", timeout=PATIENCE) as reply:
                 assert reply.status == 200 and reply.read()
 
-    with repeating(put, pause=0.002) as times, repeating(probe, pause=0.05):
+    with repeating(put, pause=0.002) as latencies, repeating(probe, pause=0.05):
         time.sleep(0.3)
         yield
-    print(f"the slowest of {len(times)} small puts took {1000 * max(times):.0f} ms")
+    print(f"the slowest of {len(latencies)} small puts took {1000 * max(latencies):.0f} ms")
     assert cluster.leader().ask("Status", timeout=PATIENCE).raftTerm == term, "there was an election"
-    assert max(times) <= limit
+    assert max(latencies) <= limit
     check_bystanders(leader)
     if FULL_SIZE and not SANITIZE:
-        turns = [
+        slow_turns = [
             json.loads(line)
             for member in cluster.members
             for line in member.tail(100_000).splitlines()
             if '"raft-waited":true' in line
         ]
-        assert not [turn for turn in turns if milliseconds(turn["processor-time"]) > 50]
+        assert not [turn for turn in slow_turns if milliseconds(turn["processor-time"]) > MAX_TURN_MILLISECONDS]
 
 
 @pytest.mark.parametrize("puts", [1, 0], ids=["with a put", "read-only"])
@@ -114,7 +116,7 @@ def test_a_transaction_of_127_sorted_ranges_stops_no_other_client(cluster, leade
 
 
 @pytest.mark.parametrize("is_nested", [False, True], ids=["flat", "nested"])
-def test_comparisons_without_a_write_stop_no_other_client_and_end_with_their_own(cluster, leader, is_nested):
+def test_comparisons_without_a_write_stop_no_other_client_and_can_be_cancelled(cluster, leader, is_nested):
     fill(leader, b"compare/", 300_000 // SCALE)
     comparison = pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"compare/"))
     request = pb.TxnRequest(compare=[comparison] * 128)
@@ -132,7 +134,7 @@ def test_comparisons_without_a_write_stop_no_other_client_and_end_with_their_own
 def test_long_histories_and_long_values_stop_no_other_client(cluster, leader):
     puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"history/%d" % number)) for number in range(16)]
     with ThreadPoolExecutor(20) as pool:
-        first = min(
+        oldest = min(
             pool.map(lambda _: call(leader, "Txn", pb.TxnRequest(success=puts)).header.revision, range(20_000 // SCALE))
         )
     for number in range(1000 // SCALE):
@@ -141,7 +143,7 @@ def test_long_histories_and_long_values_stop_no_other_client(cluster, leader):
             "Put",
             pb.PutRequest(key=b"value/%d" % number, value=bytes(300_000) + b"%d" % (number * 7919 % 1000)),
         )
-    gets = [pb.RequestOp(request_range=pb.RangeRequest(**everything(b"history/", revision=first)))] * 128
+    gets = [pb.RequestOp(request_range=pb.RangeRequest(**everything(b"history/", revision=oldest)))] * 128
     with others_are_served(cluster):
         for _ in range(5):
             assert call(leader, "Txn", pb.TxnRequest(success=gets)).responses[127].response_range.count == 16
@@ -199,22 +201,22 @@ def test_many_clients_that_wait_for_one_lock_stop_no_other_client(cluster, leade
         with others_are_served(cluster):
             waiting = [begin("Lock", pb.LockRequest(name=b"lock", lease=1000 + number)) for number in range(count)]
             assert call(leader, "Range", pb.RangeRequest(**everything(b"count/", count_only=True))).count == count
-        for one in waiting:
-            one.cancel()
+        for waiter in waiting:
+            waiter.cancel()
 
 
 def test_a_follower_acknowledges_writes_while_it_reads_a_large_snapshot(cluster, leader):
     """The other follower is paused, so the leader needs this one for each write."""
-    first, second = cluster.followers()
-    first.stop()
+    lagging, paused = cluster.followers()
+    lagging.stop()
     # The leader keeps the last 5,000 entries.
     fill(leader, b"snapshot/", 2_500_000 // SCALE, batch=100 // SCALE)
-    first.spawn()
+    lagging.spawn()
     wait_for(lambda: "sent database snapshot" in leader.tail(100), "the snapshot")
-    at_end(second.resume)
+    at_end(paused.resume)
     with others_are_served(cluster):
-        second.pause()
-        goal = leader.ask("Status", timeout=PATIENCE).raftAppliedIndex
-        while first.ask("Status").raftAppliedIndex < goal:
+        paused.pause()
+        leader_index = leader.ask("Status", timeout=PATIENCE).raftAppliedIndex
+        while lagging.ask("Status").raftAppliedIndex < leader_index:
             time.sleep(0.01)
-    check_keys(first, b"snapshot/", 2_500_000 // SCALE)
+    check_keys(lagging, b"snapshot/", 2_500_000 // SCALE)

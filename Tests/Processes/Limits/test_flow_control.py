@@ -17,16 +17,19 @@ from harness.members import PATIENCE, wait_for
 from harness.servers import Proxy, Server, at_end, program, work_directory
 from harness.workloads.expensive import framed
 
+#: Every HTTP/2 connection starts with this window, which only a WINDOW_UPDATE can raise.
+INITIAL_CONNECTION_WINDOW = 65_535
+
 
 def first_window(incoming):
     """Reads the peer's first frames, and returns how much we may send on a stream without waiting."""
-    initial_window_size = 4
+    window_setting_id = 4
     payloads = {}
     while WINDOW_UPDATE not in payloads:
-        head = incoming.read(9)
-        payloads.setdefault(head[3], incoming.read(int.from_bytes(head[:3], "big")))
-    of_stream = dict(struct.iter_unpack("!HI", payloads[SETTINGS_TYPE]))[initial_window_size]
-    return min(of_stream, 65_535 + int.from_bytes(payloads[WINDOW_UPDATE], "big"))
+        header = incoming.read(9)
+        payloads.setdefault(header[3], incoming.read(int.from_bytes(header[:3], "big")))
+    stream_window = dict(struct.iter_unpack("!HI", payloads[SETTINGS_TYPE]))[window_setting_id]
+    return min(stream_window, INITIAL_CONNECTION_WINDOW + int.from_bytes(payloads[WINDOW_UPDATE], "big"))
 
 
 @pytest.mark.parametrize(

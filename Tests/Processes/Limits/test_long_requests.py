@@ -215,14 +215,14 @@ def test_a_compaction_that_leaves_every_page_half_empty_ends_the_alarm_of_the_qu
                 pb.TxnRequest(
                     success=[
                         pb.RequestOp(request_put=pb.PutRequest(key=key, value=bytes(900)))
-                        for key in (b"same", b"k%08d" % one)
+                        for key in (b"same", b"k%08d" % index)
                     ]
                 )
-                for one in range(number, number + 100)
+                for index in range(number, number + 100)
             ]
             number += 100
-            for running in [send.future(change.SerializeToString(), timeout=PATIENCE) for change in changes]:
-                running.exception()  # The last ones are rejected.
+            for future in [send.future(change.SerializeToString(), timeout=PATIENCE) for change in changes]:
+                future.exception()  # The last ones are rejected.
     before = call(server, "Status").dbSize
     compact(server)
     deadline = time.monotonic() + PATIENCE
@@ -243,7 +243,7 @@ def test_a_client_that_is_reading_at_a_shutdown_gets_all_keys(server):
         server.process.terminate()
         time.sleep(0.5)
         received += stream
-    assert sum(len(one.range_response.kvs) for one in received) == received[-1].range_response.count == 30_000
+    assert sum(len(chunk.range_response.kvs) for chunk in received) == received[-1].range_response.count == 30_000
     server.stop()
 
 

@@ -54,6 +54,22 @@ LOG_SLOW_TURNS = "--experimental-warning-apply-duration=20ms"
 ENFORCES_LIMIT = CHECKS_TIMING or SECONDS > 0
 ALL = {"key": encoded(b"k"), "range_end": encoded(b"l")}
 
+#: Encoded watch requests that hold an empty message in field 1, 2 or 3.
+CREATE_WATCH = b"\x0a\0"
+CANCEL_WATCH = b"\x12\0"
+REQUEST_PROGRESS = b"\x1a\0"
+#: An encoded keepalive request for lease 1, which owns the test's keys.
+RENEW_LEASE = b"\x08\x01"
+#: A revision that the store will never reach.
+FUTURE_REVISION = 1 << 40
+#: Key, version, create revision, mod revision and value.
+SORT_TARGET_COUNT = 5
+
+# ---- Actions
+#
+# Each function in ACTIONS generates one kind of load. `size` is the number of keys in the store. Most actions derive
+# their request counts from it, so ETCD_SEARCH_KEYS scales the whole search. The divisors and caps only size the load.
+
 
 def json_range(server, size, rng):
     post(
@@ -94,8 +110,10 @@ def long_text(server, size, rng):
 
 
 def connections(server, size, rng):
-    most = min(size // 60, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
-    clients = [socket.create_connection(("127.0.0.1", server.client_port)) for _ in range(rng.randrange(1, most))]
+    max_clients = min(size // 60, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
+    clients = [
+        socket.create_connection(("127.0.0.1", server.client_port)) for _ in range(rng.randrange(1, max_clients))
+    ]
     for client in clients:
         client.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
     time.sleep(rng.choice([0, 2]))
@@ -109,9 +127,9 @@ def connections(server, size, rng):
 def pages(server, size, rng):
     """Pipelines many HTTP/1.1 requests in one write."""
     page = rng.choice(["/metrics", "/health", "/version", "/livez?verbose", "/members"])
-    port, most = (server.peer_port, 10_000) if page == "/members" else (server.client_port, 500)
+    port, max_requests = (server.peer_port, 10_000) if page == "/members" else (server.client_port, 500)
     with socket.create_connection(("127.0.0.1", port), timeout=60) as client:
-        client.sendall(f"GET {page} HTTP/1.1\r\nHost: x\r\n\r\n".encode() * rng.randrange(1, most))
+        client.sendall(f"GET {page} HTTP/1.1\r\nHost: x\r\n\r\n".encode() * rng.randrange(1, max_requests))
         client.settimeout(0.5)
         try:
             while client.recv(1 << 20):
@@ -136,7 +154,7 @@ def streamed_pages(server, size, rng):
         time.sleep(rng.random())
 
 
-def field(name, value):
+def indexed_header(name, value):
     """A header that HPACK adds to its table. 0xbe then names the newest one, 0xbf the one before, and so on."""
     length = (
         bytes([len(value)])
@@ -146,13 +164,13 @@ def field(name, value):
     return b"\x40" + bytes([len(name)]) + name + length + value
 
 
-def calls_of(path, body, count, *headers, is_last=True, content_type=b"application/grpc"):
+def call_frames(path, body, count, *headers, is_last=True, content_type=b"application/grpc"):
     """Returns the frames for `count` calls, using as few bytes as possible. In HPACK, 0x83 means POST."""
     headers = [(b":path", path.encode()), (b":authority", b"x"), (b"content-type", content_type), *headers]
-    first = b"".join(field(*header) for header in headers)
-    again = bytes(range(0xBD + len(headers), 0xBD, -1))
+    literals = b"".join(indexed_header(*header) for header in headers)
+    references = bytes(range(0xBD + len(headers), 0xBD, -1))
     return [
-        frame(HEADERS, END_HEADERS, stream, b"\x83\x86" + (first if stream == 1 else again))
+        frame(HEADERS, END_HEADERS, stream, b"\x83\x86" + (literals if stream == 1 else references))
         + frame(DATA, is_last, stream, body)
         for stream in range(1, 2 * max(1, count), 2)
     ]
@@ -184,7 +202,7 @@ def tiny_calls(server, size, rng, name=None, request=None, *headers):
     sockets = rng.choice([1, 8, 64])
     body = request or framed(rng.choice([b"", b"\x0a\x01k", b"\x08\x02"]))
     count = min(15_000, size // 16 // sockets, 4 * size // len(body) // sockets)
-    with flood(server, calls_of(METHODS[name].path, body, count, *headers), sockets, rng):
+    with flood(server, call_frames(METHODS[name].path, body, count, *headers), sockets, rng):
         pass
 
 
@@ -194,7 +212,7 @@ def tiny_gets(server, size, rng):
         range_end=rng.choice([b"", b"k00000100"]),
         limit=1,
         serializable=rng.random() < 0.5,
-        sort_target=rng.randrange(5),
+        sort_target=rng.randrange(SORT_TARGET_COUNT),
     )
     tiny_calls(server, size, rng, "Range", framed(get.SerializeToString()))
 
@@ -212,7 +230,7 @@ def compressed_calls(server, size, rng):
 
 def repeated_headers(server, size, rng):
     """Each byte repeats a header of up to 3 KB."""
-    first = calls_of(METHODS["Range"].path, framed(b""), 1, (b"x", b"x" * rng.choice([0, 3_000])))
+    first = call_frames(METHODS["Range"].path, framed(b""), 1, (b"x", b"x" * rng.choice([0, 3_000])))
     head = b"\x83\x86\xc1\xc0\xbf" + b"\xbe" * rng.choice([1, 4, 100, 10_000])
     with flood(
         server,
@@ -232,16 +250,16 @@ def tiny_messages(server, size, rng):
     name, requests = rng.choice(
         [
             ("LeaseKeepAlive", [b""]),
-            ("LeaseKeepAlive", [b"\x08\x01"]),
-            ("Watch", [b"\x0a\0"]),
-            ("Watch", [b"\x12\0"]),
-            ("Watch", [b"\x0a\0", b"\x1a\0"]),
+            ("LeaseKeepAlive", [RENEW_LEASE]),
+            ("Watch", [CREATE_WATCH]),
+            ("Watch", [CANCEL_WATCH]),
+            ("Watch", [CREATE_WATCH, REQUEST_PROGRESS]),
         ]
     )
     body = b"".join(map(framed, requests)) * (min(16_000, size // 50) // 14)
     with flood(
         server,
-        calls_of(METHODS[name].path, body, rng.choice([2, 8]), is_last=False),
+        call_frames(METHODS[name].path, body, rng.choice([2, 8]), is_last=False),
         rng.choice([1, 8]),
         rng,
     ):
@@ -255,17 +273,23 @@ def many_watchers(server, size, rng):
         return framed(pb.WatchRequest(create_request=pb.WatchCreateRequest(**fields)).SerializeToString())
 
     options = rng.choice(
-        [{}, {"progress_notify": True}, {"range_end": b"idlf"}, {"filters": ["NOPUT"]}, {"start_revision": 1 << 40}]
+        [
+            {},
+            {"progress_notify": True},
+            {"range_end": b"idlf"},
+            {"filters": ["NOPUT"]},
+            {"start_revision": FUTURE_REVISION},
+        ]
     )
-    first = create(key=b"idle", start_revision=rng.choice([0, 1 << 40]))
+    first = create(key=b"idle", start_revision=rng.choice([0, FUTURE_REVISION]))
     body = create(key=b"idle0000000", **options)
     spacing = rng.choice([0, 1])
-    with flood(server, [WINDOWS + calls_of(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, rng) as client:
+    with flood(server, [WINDOWS + call_frames(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, rng) as client:
         for start in range(0, rng.randrange(size // 2), 500):
             bodies = (body.replace(b"0000000", b"%07d" % (number * spacing)) for number in range(start, start + 500))
             client.sendall(frame(DATA, 0, 1, b"".join(bodies)))
             client.recv(1 << 20)
-        client.sendall(frame(DATA, 0, 1, framed(b"\x1a\0") * 1_000))
+        client.sendall(frame(DATA, 0, 1, framed(REQUEST_PROGRESS) * 1_000))
         call(server, "Put", pb.PutRequest(key=b"idle%07d" % rng.choice([0, size])))
         time.sleep(rng.choice([0, 2]))
 
@@ -284,7 +308,7 @@ def numbered_calls(server, name, first, count, /, **fields):
     """Sends a call for each number, which replaces NUMBER_ in the fields, and waits until the server is silent."""
     body = framed(METHODS[name].request(**fields).SerializeToString())
     with socket.create_connection(("127.0.0.1", server.client_port), timeout=20) as client:
-        calls = calls_of(METHODS[name].path, body, count)
+        calls = call_frames(METHODS[name].path, body, count)
         client.sendall(
             START
             + WINDOWS
@@ -346,7 +370,7 @@ def tiny_posts(server, size, rng):
             ("watch", b"{}"),
         ]
     )
-    frames = calls_of("/v3/" + path, body, min(15_000, size // 50), content_type=b"application/json")
+    frames = call_frames("/v3/" + path, body, min(15_000, size // 50), content_type=b"application/json")
     with flood(server, frames, rng.choice([1, 4]), rng):
         pass
 
@@ -363,7 +387,7 @@ def open_streams(server, size, rng):
     )
     sockets = rng.choice([1, 10, 1_000])
     deadline = rng.choice([[], [], [(b"grpc-timeout", b"1S")]])
-    calls = calls_of(
+    calls = call_frames(
         path,
         framed(request.SerializeToString()),
         min(20_000, rng.randrange(size // 10) // sockets),
@@ -379,28 +403,36 @@ def open_streams(server, size, rng):
         time.sleep(rng.random())
 
 
-def at_once(server, name, requests):
+def send_concurrently(server, name, requests):
     """Sends all requests on one connection, and cancels those that take long."""
     with grpc.insecure_channel(server.address) as channel:
         send = channel.unary_unary(METHODS[name].path)
         running = [send.future(request.SerializeToString(), timeout=10) for request in requests]
-        for one in running:
-            one.exception()
+        for future in running:
+            future.exception()
 
 
 def gets(server, size, rng):
     count, limit = rng.choice([(2_000, 1), (200, 1_000), (10, 0)])
-    at_once(
+    send_concurrently(
         server,
         "Range",
-        [pb.RangeRequest(key=b"k", range_end=b"l", limit=limit, sort_target=rng.randrange(5), sort_order="DESCEND")]
+        [
+            pb.RangeRequest(
+                key=b"k",
+                range_end=b"l",
+                limit=limit,
+                sort_target=rng.randrange(SORT_TARGET_COUNT),
+                sort_order="DESCEND",
+            )
+        ]
         * count,
     )
 
 
 def puts(server, size, rng):
     value = bytes(rng.choice([0, 1_000, 100_000]))
-    at_once(
+    send_concurrently(
         server,
         "Put",
         [
@@ -411,7 +443,7 @@ def puts(server, size, rng):
 
 
 def leases(server, size, rng):
-    at_once(server, "LeaseGrant", [pb.LeaseGrantRequest(TTL=rng.randrange(1, 5)) for _ in range(3_000)])
+    send_concurrently(server, "LeaseGrant", [pb.LeaseGrantRequest(TTL=rng.randrange(1, 5)) for _ in range(3_000)])
     call(server, "LeaseLeases", pb.LeaseLeasesRequest())
 
 
@@ -428,8 +460,8 @@ def locks(server, size, rng):
             for _ in range(rng.randrange(1, 3_000))
         ]
         time.sleep(rng.random())
-        for one in running:
-            one.cancel()
+        for future in running:
+            future.cancel()
 
 
 def watchers(server, size, rng):
@@ -556,7 +588,7 @@ def test_random_expensive_requests_cause_no_crash_and_no_long_turn():
     seed = int(os.environ.get("ETCD_TEST_FIRST_SEED") or (time.time() if SECONDS else 1))
     print(f"ETCD_TEST_FIRST_SEED={seed}")
     rng = random.Random(seed)
-    found = []
+    slow_turns = []
     pool = ThreadPoolExecutor(100)
     # This runs after the server is killed, which ends the actions that still wait for it.
     at_end(pool.shutdown)
@@ -570,10 +602,10 @@ def test_random_expensive_requests_cause_no_crash_and_no_long_turn():
         while rounds < 10 or time.monotonic() < end:
             names = play_round(server, pool, rng)
             rounds += 1
-            found += [(time_used, names, commands) for time_used, commands in long_turns(log)]
+            slow_turns += [(cpu_ms, names, commands) for cpu_ms, commands in long_turns(log)]
     check_bystanders(server)
     server.stop()
-    for time_used, names, commands in sorted(found, reverse=True)[:10]:
-        print(f"{time_used:.0f} ms: {names}: {', '.join(commands)}")
+    for cpu_ms, names, commands in sorted(slow_turns, reverse=True)[:10]:
+        print(f"{cpu_ms:.0f} ms: {names}: {', '.join(commands)}")
     if ENFORCES_LIMIT:
-        assert not [turn for turn in found if turn[0] > LIMIT]
+        assert not [turn for turn in slow_turns if turn[0] > LIMIT]

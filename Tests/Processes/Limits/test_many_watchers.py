@@ -22,6 +22,7 @@ IDLE_WATCHERS = 100_000
 LATE_WATCHERS = 200 if IS_LONG else 80
 #: A quarter of the bytes that etcd 3.5.1 needs for a watcher.
 MAX_BYTES_PER_WATCHER = 780 / 4
+PUT_EVENT = 0
 
 
 class Stream:
@@ -146,10 +147,10 @@ def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(ser
             assert all(response.created and not response.canceled for response in connection.ask(stream, requests))
     time.sleep(3)
     # The connections and streams already existed, so this is the cost of the watchers only.
-    each = (anonymous_memory(server) - before) / IDLE_WATCHERS
-    print(f"{each:.0f} bytes per idle watcher")
+    bytes_per_watcher = (anonymous_memory(server) - before) / IDLE_WATCHERS
+    print(f"{bytes_per_watcher:.0f} bytes per idle watcher")
     # A sanitizer adds memory to each block, and keeps freed memory.
-    assert SANITIZE or each < MAX_BYTES_PER_WATCHER
+    assert SANITIZE or bytes_per_watcher < MAX_BYTES_PER_WATCHER
 
     for number in range(0, IDLE_WATCHERS, 251):
         revision = put(key(number))
@@ -157,7 +158,7 @@ def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(ser
         response = connection.receive(stream)
         assert response.watch_id == number // 100
         assert [(event.type, event.kv.key, event.kv.mod_revision) for event in response.events] == [
-            (0, key(number), revision)
+            (PUT_EVENT, key(number), revision)
         ]
     time.sleep(0.5)
     for connection, stream in streams:
@@ -173,7 +174,9 @@ def test_each_change_reaches_2000_watchers_of_a_prefix_once(server, put):
             stream.watch(b"/fan/", b"/fan0")
         stream.wait(lambda: stream.created == 500)
     revisions = [put(b"/fan/%d" % number) for number in range(3)]
-    expected = [(watcher, b"/fan/%d" % number, revisions[number], 0) for watcher in range(500) for number in range(3)]
+    expected = [
+        (watcher, b"/fan/%d" % number, revisions[number], PUT_EVENT) for watcher in range(500) for number in range(3)
+    ]
     for stream in streams:
         stream.wait(lambda: len(stream.events) >= len(expected))
         assert sorted(stream.events) == expected
@@ -199,11 +202,11 @@ def test_a_watcher_that_does_not_read_costs_little_memory_and_later_gets_all_eve
         return (anonymous_memory(server) - before) >> 20, revisions
 
     # The writes need memory even without a watcher, because the latest log entries stay in memory.
-    alone, _ = write()
+    baseline_mb, _ = write()
     stream = watcher_that_does_not_read(server)
-    watched, revisions = write()
-    print(f"the server grows by {alone} MB without the watcher, and then by {watched} MB with it")
-    assert watched - alone < 24
+    watched_mb, revisions = write()
+    print(f"the server grows by {baseline_mb} MB without the watcher, and then by {watched_mb} MB with it")
+    assert watched_mb - baseline_mb < 24
     stream.read().wait_for_revision(revisions[-1])
     revisions.append(put(b"/slow/last"))
     stream.wait_for_revision(revisions[-1])

@@ -17,9 +17,9 @@ def test_a_start_after_large_writes_needs_at_most_twice_the_memory_of_running():
         revision = ask(server, "Put", key=b"key", value=bytes(500_000)).header.revision
         if number % 10 == 0:
             ask(server, "Compact", revision=revision, physical=True)
-    running = peak_megabytes(server)
+    running_peak = peak_megabytes(server)
     server.kill()
     assert ask(server.start(), "Range", key=b"key").kvs[0].mod_revision == revision
-    starting = peak_megabytes(server)
-    print(f"{running} MB while running, {starting} MB to start")
-    assert starting <= 2 * running or SANITIZE
+    startup_peak = peak_megabytes(server)
+    print(f"{running_peak} MB while running, {startup_peak} MB to start")
+    assert startup_peak <= 2 * running_peak or SANITIZE

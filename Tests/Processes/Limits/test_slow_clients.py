@@ -30,6 +30,10 @@ from harness.workloads.expensive import call, framed, repeating
 
 #: A WINDOW_UPDATE for the first stream.
 ONE_MORE_BYTE = frame(WINDOW_UPDATE, 0, 1, (1).to_bytes(4, "big"))
+#: A byte count that no test reaches.
+UNLIMITED = 1 << 40
+#: Stays below the usual limit of 1,024 open files.
+MAX_CONNECTIONS = 900
 
 
 @pytest.fixture
@@ -52,11 +56,11 @@ def test_a_client_that_stalls_a_compaction_gets_an_error_that_may_be_retried():
                     target.sendall(part)
                     count -= len(part)
 
-        threading.Thread(target=copy, args=(client, upstream, 1 << 40), daemon=True).start()
+        threading.Thread(target=copy, args=(client, upstream, UNLIMITED), daemon=True).start()
         copy(upstream, client, 100_000)
         revision = call(server, "Put", pb.PutRequest(key=b"k%07d" % (KEYS - 1))).header.revision
         call(server, "Compact", pb.CompactionRequest(revision=revision, physical=True))
-        copy(upstream, client, 1 << 40)
+        copy(upstream, client, UNLIMITED)
         client.shutdown(socket.SHUT_RDWR)
         assert response.code() == grpc.StatusCode.UNAVAILABLE, f"the call has ended with {response.code()}"
 
@@ -89,7 +93,7 @@ def watching(server, key, token=None):
         yield lambda: pb.WatchResponse.FromString(next(responses)).events[0].kv.value
 
 
-def gets_large_value(server):
+def check_large_get(server):
     assert len(call(server, "Range", GET, timeout=PATIENCE).kvs[0].value) == LARGE, "the large value is wrong"
 
 
@@ -97,7 +101,7 @@ def log_in(server):
     return call(server, "Authenticate", pb.AuthenticateRequest(name="root", password="secret"), timeout=PATIENCE).token
 
 
-def with_users():
+def start_with_auth():
     """A server with auth enabled."""
     server = Server("ours", flags=[*STEADY, f"--max-client-memory-bytes={BUDGET}"]).start()
     call(server, "UserAdd", pb.AuthUserAddRequest(name="root", password="secret"))
@@ -109,12 +113,14 @@ def with_users():
 def test_a_large_get_is_served_while_hundreds_of_clients_read_a_byte_at_a_time(server):
     """Most of them wait for memory themselves, and the other client must not wait for all of those."""
     count = 10 * BUDGET // LARGE
-    connections = [Connection(server, window=0).request(METHODS["Range"].path, GET) for _ in range(min(count, 900))]
+    connections = [
+        Connection(server, window=0).request(METHODS["Range"].path, GET) for _ in range(min(count, MAX_CONNECTIONS))
+    ]
     with trickling(connections):
         wait_for(
             lambda: measure_count(server, "waited") >= len(connections) - BUDGET // LARGE, "that the budget is full"
         )
-        gets_large_value(server)
+        check_large_get(server)
 
 
 @pytest.mark.parametrize("held", ["unread responses", "half a request"])
@@ -129,10 +135,12 @@ def test_many_clients_that_each_hold_little_do_not_keep_a_large_response_waiting
     connections = []
     with trickling(connections, step):
         while (
-            metric(server, "bytes") < BUDGET * 3 // 4 and not measure_count(server, "closed") and len(connections) < 900
+            metric(server, "bytes") < BUDGET * 3 // 4
+            and not measure_count(server, "closed")
+            and len(connections) < MAX_CONNECTIONS
         ):
             connections += [Connection(server, window=0).request(**request) for _ in range(20)]
-        gets_large_value(server)
+        check_large_get(server)
 
 
 @pytest.mark.parametrize("clients, streams", [(1, 200), (8, 10)])
@@ -152,7 +160,7 @@ def test_a_watcher_gets_its_events_while_others_read_a_byte_at_a_time(server, cl
 
 def test_unread_rejections_of_strangers_do_not_stop_the_watcher_of_root():
     request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))
-    server = with_users()
+    server = start_with_auth()
     token = log_in(server)
     with watching(server, b"k", token) as next_value:
         connections = [
@@ -168,7 +176,7 @@ def test_unread_rejections_of_strangers_do_not_stop_the_watcher_of_root():
 
 def test_a_login_does_not_wait_for_1500_wrong_passwords_even_behind_the_proxy():
     wrong = pb.AuthenticateRequest(name="root", password="wrong")
-    server = with_users()
+    server = start_with_auth()
     proxy = Proxy([server]).start()
     for target in proxy, server:
         connection = Connection(target).request(METHODS["Authenticate"].path, wrong, times=1_500)
@@ -190,6 +198,6 @@ def test_slow_backups_through_the_proxy_do_not_delay_its_large_responses(server)
         with trickling(connections):
             wait_for(lambda: metric(proxy, "bytes") >= 20 * MB, "the backups")
             connections[0].read_heads()
-            gets_large_value(proxy)
+            check_large_get(proxy)
         wait_until_released(proxy)
         proxy.kill()

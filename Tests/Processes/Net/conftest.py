@@ -60,7 +60,7 @@ def certificate_folder():
 @pytest.fixture
 def netserver(certificate_folder, monkeypatch):
     """Starts a server that must survive the test: `netserver("--limit", "idle=1200", certificate="server")`.
-    The test runs in the folder with the files of harness/certificates.sh."""
+    The test runs in the directory with the files of harness/certificates.sh."""
     monkeypatch.chdir(certificate_folder)
     servers = []
 

@@ -29,6 +29,10 @@ ENHANCE_YOUR_CALM = 11
 LONG_AFTER_THE_LIMITS = 20
 #: The beginning of a TLS record with a ClientHello of 508 bytes.
 HELLO = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc"
+TLS_ALERT = 21
+#: What an attack may cost: the normal client's latency, and growth of the server's memory.
+MAX_LATENCY_SECONDS = 2
+MAX_GROWTH_KIB = 100_000
 
 
 @pytest.fixture
@@ -58,10 +62,10 @@ def counters(server):
 def attack_on(server, limit=None, count=1):
     """Runs a normal client during the attack in the `with` block, which must hit `limit` at least `count` times."""
     before = counters(server)
-    memory = server.memory()
+    memory_before = server.memory()
     stop = threading.Event()
 
-    def ask():
+    def timed_request():
         begin = time.monotonic()
         data = b""
         normal.sendall(GET)
@@ -70,15 +74,15 @@ def attack_on(server, limit=None, count=1):
             data += part
         return time.monotonic() - begin
 
-    def keep_asking():
+    def worst_latency():
         longest = 0
         while not stop.wait(0.005):
-            longest = max(longest, ask())
-        return max(longest, ask())
+            longest = max(longest, timed_request())
+        return max(longest, timed_request())
 
     with server.connect() as normal, ThreadPoolExecutor(1) as pool:
-        ask()
-        longest = pool.submit(keep_asking)
+        timed_request()
+        longest = pool.submit(worst_latency)
         try:
             yield
             if limit:
@@ -89,11 +93,11 @@ def attack_on(server, limit=None, count=1):
                 )
         finally:
             stop.set()
-    growth = server.memory() - memory
+    growth = server.memory() - memory_before
     print(f"the slowest response took {longest.result() * 1000:.0f} ms; the memory has grown by {growth} KiB")
-    assert longest.result() < 2 or not CHECKS_TIMING
+    assert longest.result() < MAX_LATENCY_SECONDS or not CHECKS_TIMING
     # A sanitizer keeps freed memory for a while.
-    assert growth < 100_000 or SANITIZE
+    assert growth < MAX_GROWTH_KIB or SANITIZE
 
 
 def send_from_many(server, count, first):
@@ -117,16 +121,16 @@ def send_from_many(server, count, first):
 def goaway(data):
     """The error code and the debug data of the last GOAWAY in the received bytes, or None."""
     offset = 0
-    found = None
+    last_goaway = None
     while len(data) - offset >= 9:
         length = int.from_bytes(data[offset : offset + 3], "big")
         if data[offset + 3] == GOAWAY and length >= 8:
-            found = (
+            last_goaway = (
                 int.from_bytes(data[offset + 13 : offset + 17], "big"),
                 data[offset + 17 : offset + 9 + length].decode(),
             )
         offset += 9 + length
-    return found
+    return last_goaway
 
 
 def flood(server, make):
@@ -245,7 +249,7 @@ def test_500_connections_that_send_nothing_are_closed(server):
         send_from_many(server, 500, b"")
 
 
-def test_a_client_that_does_not_read_reaches_the_time_limit(server):
+def test_a_client_that_does_not_read_times_out(server):
     with attack_on(server, "write_time"):
         client = server.connect()
         at_end(client.close)
@@ -350,7 +354,7 @@ def reply_to(client, data, shuts_down=False):
 
 def has_alert(data):
     """Whether one of these TLS records is an alert."""
-    return len(data) >= 7 and (data[0] == 21 or has_alert(data[5 + int.from_bytes(data[3:5], "big") :]))
+    return len(data) >= 7 and (data[0] == TLS_ALERT or has_alert(data[5 + int.from_bytes(data[3:5], "big") :]))
 
 
 def test_random_bytes_instead_of_a_handshake_fail(tls_server):

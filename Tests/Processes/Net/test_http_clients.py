@@ -28,7 +28,7 @@ def test_curl_gets_a_page_with_each_version_of_http(netserver):
 @pytest.mark.parametrize(
     "option", ["--http1.1", "--http2-prior-knowledge", "-HTransfer-Encoding: chunked"], ids=["http1", "http2", "chunks"]
 )
-def test_three_megabytes_go_there_and_back(netserver, option):
+def test_three_megabytes_are_echoed(netserver, option):
     body = os.urandom(3_000_000)
     assert curl(option, "--data-binary", "@-", netserver().url + "/echo", body=body) == body
 

@@ -45,9 +45,9 @@ def test_an_idle_connection_needs_little_memory(netserver, certificate, limit):
         return server.memory()
 
     before = memory_with_more(1)
-    each = (memory_with_more(count) - before) / count
-    print(f"{count} connections: {each:.1f} KiB each")
-    assert each < limit
+    kib_each = (memory_with_more(count) - before) / count
+    print(f"{count} connections: {kib_each:.1f} KiB each")
+    assert kib_each < limit
 
 
 def threads(server):
@@ -59,7 +59,7 @@ def cpu_time(server):
     return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads(server)) / 1000
 
 
-def cost(server, protocol, concurrency):
+def cpu_per_request(server, protocol, concurrency):
     """Microseconds of CPU time per request, with `concurrency` connections and as many streams on each.
 
     Other load on the machine can only increase it (cold caches, context switches), so this returns the best run.
@@ -93,11 +93,11 @@ def cost(server, protocol, concurrency):
         costs.append((cpu_time(server) - before) / requests)
         assert f" {requests} succeeded" in printed
         report += f"{costs[-1]:.2f} us of CPU time per request; load average {os.getloadavg()[0]:.2f}\n{printed}"
-    if folder := os.environ.get("ETCD_BENCH_DIR"):
+    if directory := os.environ.get("ETCD_BENCH_DIR"):
         # The test has changed its directory, and a relative path begins where pytest was started.
-        folder = Path(os.environ["PWD"], folder)
-        folder.mkdir(parents=True, exist_ok=True)
-        (folder / f"h2load-{name}.txt").write_text(report)
+        directory = Path(os.environ["PWD"], directory)
+        directory.mkdir(parents=True, exist_ok=True)
+        (directory / f"h2load-{name}.txt").write_text(report)
     print(f"{name}: {min(costs):.2f} us of CPU time per request, median {statistics.median(costs):.2f}")
     return min(costs)
 
@@ -113,11 +113,13 @@ def cost(server, protocol, concurrency):
     ],
 )
 def test_a_request_takes_little_cpu_time(netserver, protocol, certificate, concurrency, limit):
-    assert cost(netserver(certificate=certificate), protocol, concurrency) <= limit or not CHECKS_TIMING
+    assert cpu_per_request(netserver(certificate=certificate), protocol, concurrency) <= limit or not CHECKS_TIMING
 
 
 @pytest.mark.programs
 def test_concurrent_requests_take_less_cpu_time_and_tls_adds_little(netserver):
-    plain, encrypted = (cost(netserver(certificate=certificate), "http", 16) for certificate in (None, "server"))
+    plain, encrypted = (
+        cpu_per_request(netserver(certificate=certificate), "http", 16) for certificate in (None, "server")
+    )
     if CHECKS_TIMING:
         assert plain <= 1.6 and encrypted <= plain + 0.6

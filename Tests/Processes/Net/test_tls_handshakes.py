@@ -13,6 +13,8 @@ from harness.servers import program, work_directory
 
 MUTUAL = ["--ca", "ca.pem", "--verify", "required"]
 BAD_CERTIFICATE = "certificate unknown|handshake failure|bad certificate"
+#: The first three bytes of a TLS handshake record.
+PARTIAL_HANDSHAKE = b"\x16\x03\x01"
 
 
 def execute(*command, text=""):
@@ -96,15 +98,15 @@ def test_plain_http_gets_the_advice_to_use_https(netserver):
 def test_an_incomplete_handshake_does_not_delay_others(netserver):
     server = netserver(certificate="server")
     with server.connect_without_tls() as client:
-        client.sendall(b"\x16\x03\x01")
+        client.sendall(PARTIAL_HANDSHAKE)
         assert is_served(server)
 
 
-def test_an_incomplete_handshake_reaches_its_time_limit(netserver):
+def test_an_incomplete_handshake_times_out(netserver):
     # Only this server has a short limit, because a complete handshake can reach it, too, on a busy machine.
     server = netserver("--limit", "handshake=1000", certificate="server")
     with server.connect_without_tls() as client:
-        client.sendall(b"\x16\x03\x01")
+        client.sendall(PARTIAL_HANDSHAKE)
         server.wait_for_line("handshake_time")
 
 

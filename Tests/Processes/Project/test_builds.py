@@ -89,18 +89,18 @@ def test_the_optimizer_does_not_free_a_copy_together_with_its_original(lower_mod
     assert output_of_tiny_program("release") == "alive"
 
 
-def test_scripts_prefer_the_quick_build_unless_they_need_the_optimized_one():
+def test_scripts_prefer_the_debug_build_unless_they_need_the_release_build():
     script = shutil.copy(FIND_PROGRAMS, write("Tutorials/scripts/programs.sh", ""))
 
-    def found(*options, chosen=""):
+    def selected(*options, chosen=""):
         return run(script, *options, ETCD_PROGRAMS=chosen).stdout.strip().removeprefix(f"{work_directory()}/")
 
-    assert (found(), found("--optimized")) == (".build/debug", "")
-    for folder in ".build/archived/bin", ".build/release", ".build/debug":
-        write(f"{folder}/etcd", "#!/bin/sh\n").chmod(0o755)
-        assert found() == folder
-    assert found("--optimized") == ".build/release"
-    assert found(chosen="elsewhere") == "elsewhere"
+    assert (selected(), selected("--optimized")) == (".build/debug", "")
+    for directory in ".build/archived/bin", ".build/release", ".build/debug":
+        write(f"{directory}/etcd", "#!/bin/sh\n").chmod(0o755)
+        assert selected() == directory
+    assert selected("--optimized") == ".build/release"
+    assert selected(chosen="elsewhere") == "elsewhere"
 
 
 @pytest.mark.debug_build
@@ -122,6 +122,6 @@ def test_only_a_server_without_the_optimizer_says_so_when_it_starts():
         ),
     ],
 )
-def test_what_ships_or_measures_refuses_the_quick_build(command):
+def test_what_ships_or_measures_refuses_the_debug_build(command):
     refused = run(*command)
     assert refused.returncode != 0 and "built without the optimizer" in refused.stderr, refused

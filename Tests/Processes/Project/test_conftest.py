@@ -14,15 +14,15 @@ from harness.servers import CHECKOUT, work_directory
 from harness.workflows import WORKFLOWS
 
 
-def second_pytest(source):
+def nested_pytest(source):
     """Runs these tests in the work directory, with our conftest.py and its settings."""
-    folder = Path(work_directory())
+    directory = Path(work_directory())
     for path in ("Processes/conftest.py", "pyproject.toml", "Processes/harness"):
-        (folder / Path(path).name).symlink_to(Path(CHECKOUT, "Tests", path))
-    (folder / "test_example.py").write_text(textwrap.dedent(source))
+        (directory / Path(path).name).symlink_to(Path(CHECKOUT, "Tests", path))
+    (directory / "test_example.py").write_text(textwrap.dedent(source))
     return subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "test_example.py"],
-        cwd=folder,
+        cwd=directory,
         capture_output=True,
         text=True,
         timeout=5 * PATIENCE,
@@ -30,7 +30,7 @@ def second_pytest(source):
 
 
 def test_a_leftover_process_is_an_error_and_is_killed():
-    done = second_pytest("""
+    done = nested_pytest("""
         import os
 
         def test_leaves_a_process_without_a_parent():
@@ -38,12 +38,12 @@ def test_a_leftover_process_is_an_error_and_is_killed():
     """)
     assert done.returncode == 1 and "1 passed, 1 error" in done.stdout and "sleep 600" in done.stdout, done.stdout
     # A process that has ended has no command line, even before its parent has waited for it.
-    number = Path(work_directory(), "pid").read_text().strip()
-    assert not subprocess.run(["cat", f"/proc/{number}/cmdline"], capture_output=True).stdout
+    pid = Path(work_directory(), "pid").read_text().strip()
+    assert not subprocess.run(["cat", f"/proc/{pid}/cmdline"], capture_output=True).stdout
 
 
-def test_a_process_is_found_while_it_replaces_its_program():
-    done = second_pytest("""
+def test_a_process_is_found_while_it_calls_exec():
+    done = nested_pytest("""
         import subprocess
 
         from conftest import leftovers
@@ -61,7 +61,7 @@ def test_a_process_is_found_while_it_replaces_its_program():
 @pytest.mark.namespaces
 def test_own_network_is_another_network_and_reports_a_failure_inside_it():
     outside = os.readlink("/proc/self/ns/net")
-    done = second_pytest(f"""
+    done = nested_pytest(f"""
         import os
         import socket
 
@@ -82,7 +82,7 @@ def test_own_network_is_another_network_and_reports_a_failure_inside_it():
 
 def test_a_server_is_killed_after_its_test_and_its_directory_is_removed(monkeypatch):
     monkeypatch.delenv("ETCD_TEST_KEEP", raising=False)
-    done = second_pytest("""
+    done = nested_pytest("""
         import os
 
         seen = []

@@ -24,11 +24,9 @@ def test_the_swift_is_as_swift_format_would_leave_it():
 @pytest.mark.debug_build
 @pytest.mark.parametrize("command", [["format", "--check"], ["check"]], ids=["format", "check"])
 def test_the_python_passes_ruff(command):
-    files = [file for folder in FOLDERS for file in Path(CHECKOUT, folder).rglob("*") if file.is_file()]
-    programs = [file for file in files if not file.suffix and file.read_bytes().startswith(b"#!/usr/bin/env python")]
-    subprocess.run(
-        ["ruff", *command, "--config", "Tests/pyproject.toml", *FOLDERS, *programs], cwd=CHECKOUT, check=True
-    )
+    files = [file for directory in FOLDERS for file in Path(CHECKOUT, directory).rglob("*") if file.is_file()]
+    scripts = [file for file in files if not file.suffix and file.read_bytes().startswith(b"#!/usr/bin/env python")]
+    subprocess.run(["ruff", *command, "--config", "Tests/pyproject.toml", *FOLDERS, *scripts], cwd=CHECKOUT, check=True)
 
 
 @pytest.mark.debug_build
@@ -43,7 +41,9 @@ def test_the_javascript_passes_deno(command):
 
 
 def javascript_files():
-    files = [file for folder in FOLDERS for file in Path(CHECKOUT, folder).rglob("*.js") if ".build" not in file.parts]
+    files = [
+        file for directory in FOLDERS for file in Path(CHECKOUT, directory).rglob("*.js") if ".build" not in file.parts
+    ]
     assert files, "found no JavaScript"
     return files
 

@@ -159,14 +159,14 @@ class Machines:
 
 def blocks_of(page, sections):
     text = (RECIPES / f"{page}.md").read_text()
-    found = [
+    runnable = [
         block
         for name in sections
         for block in RUNNER["blocks"](text.split(f"\n## {name}")[1].partition("\n## ")[0])
         if block.runs
     ]
-    assert found, f"{page} has no commands in {sections}"
-    return found
+    assert runnable, f"{page} has no commands in {sections}"
+    return runnable
 
 
 class SystemdCluster(Machines):

@@ -53,9 +53,9 @@ def test_kubeadm_etcdctl_and_restore(node):
     node.refuses("kubeadm-etcdctl", 2)
     node.follow("kubeadm-restore", blocks=slice(3, None))
 
-    seen = max(create(name) for name in ("a", "b", "c"))
+    highest_version = max(create(name) for name in ("a", "b", "c"))
     node.follow("kubeadm-restore")
-    assert create("a") > seen
+    assert create("a") > highest_version
     node.follow("kubeadm-restore", "Roll back")
     node.follow("kubeadm-restore", blocks=4)
     node.run("cp1", "kubectl get configmap c")

@@ -49,7 +49,7 @@ def test_full_database(machines):
 
 @pytest.mark.etcd
 def test_upgrade(machines):
-    def running():
+    def running_binaries():
         return {
             cluster.run(role, "readlink /proc/$(systemctl show -P MainPID etcd)/exe") for role in MEMBERS.split(",")
         }
@@ -75,9 +75,9 @@ def test_upgrade(machines):
 
     cluster.follow("upgrade", "Steps", edits=upgrade_to("etcd"), on="n1,n2")
     cluster.follow("upgrade", "Roll back", on="n1,n2")
-    assert running() == {"/usr/local/bin/etcd"}
+    assert running_binaries() == {"/usr/local/bin/etcd"}
     cluster.follow("upgrade", edits=upgrade_to("etcd"))
-    assert running() == {"/opt/etcd/bin/etcd"}
+    assert running_binaries() == {"/opt/etcd/bin/etcd"}
 
     if cluster.binaries == BUILT:
         cluster.run(MEMBERS, "configure cluster-version 3.6; systemctl restart etcd; wait_healthy")

@@ -7,6 +7,9 @@ from harness.servers import BUILT
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.slow]
 
+#: How many backups the recipe keeps on the member.
+LOCAL_BACKUPS = "7"
+
 
 def test_backup(cluster):
     cluster.follow("backup")
@@ -15,7 +18,7 @@ def test_backup(cluster):
     # Old backups are pruned even if the upload fails, and the failure is reported.
     cluster.run("admin", "systemctl stop ssh")
     cluster.run("n1", "touch /var/backups/etcd/tested-2001-{1..9}.db; ! systemctl start etcd-backup")
-    assert cluster.run("n1", "ls /var/backups/etcd | wc -l") == "7"
+    assert cluster.run("n1", "ls /var/backups/etcd | wc -l") == LOCAL_BACKUPS
 
     # The line for cron works. As an @reboot job, it runs as soon as cron starts.
     job = (RECIPES / "backup.md").read_text().split("`0 * * * * ")[1].partition("`")[0]

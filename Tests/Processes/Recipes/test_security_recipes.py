@@ -42,7 +42,7 @@ def test_http_to_https(machines):
 
 
 def test_renew_certificates(machines):
-    def served():
+    def served_serial():
         return cluster.run("n1", "openssl s_client -connect $IP:2379 < /dev/null 2>&1 | openssl x509 -noout -serial")
 
     machines.variant.tls = True
@@ -55,18 +55,18 @@ def test_renew_certificates(machines):
     cluster.refuses("renew-certificates", 0, "Roll back")
     cluster.check_data()
 
-    before = served()
+    before = served_serial()
     cluster.follow("renew-certificates")
-    assert served() != before
+    assert served_serial() != before
     cluster.follow("renew-certificates", "Roll back")
-    assert served() == before
+    assert served_serial() == before
     cluster.check_data()
 
     # A certificate from the wrong CA would cut the member off.
     cluster.run("admin", "mv etcd-ca lost-ca")
     cluster.follow("certificates", blocks=1)
     cluster.refuses("renew-certificates", 1)
-    assert served() == before
+    assert served_serial() == before
 
 
 def test_root_password(machines):

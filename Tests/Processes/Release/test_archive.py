@@ -38,12 +38,12 @@ def output(*command, **options):
 
 def with_scripts(**scripts):
     """Returns an environment whose PATH has each of these shell snippets as a command."""
-    folder = tempfile.mkdtemp(dir=work_directory())
+    directory = tempfile.mkdtemp(dir=work_directory())
     for name, line in scripts.items():
-        with open(f"{folder}/{name}", "w") as file:
+        with open(f"{directory}/{name}", "w") as file:
             file.write(f"#!/bin/bash\n{line}\n")
         os.chmod(file.name, 0o755)
-    return {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}"}
+    return {**os.environ, "PATH": f"{directory}:{os.environ['PATH']}"}
 
 
 class GitHub:
@@ -333,8 +333,8 @@ def test_the_class_archive_can_create_assignments_and_grade_challenges(class_arc
 def prepare_container(origin):
     """Prepares a dev container in a clone of this URL. Installing Swift is stubbed out to exit with status 77."""
     clone = work_directory()
-    for folder in "Tutorials", ".devcontainer":
-        shutil.copytree(os.path.join(CHECKOUT, folder), os.path.join(clone, folder))
+    for directory in "Tutorials", ".devcontainer":
+        shutil.copytree(os.path.join(CHECKOUT, directory), os.path.join(clone, directory))
     Path(clone, "Tutorials/scripts/install.sh").write_text("exit 77\n")
     environment = {**with_scripts(git=f"echo {origin}"), "no_proxy": "127.0.0.1", "ETCD_PROGRAMS": ""}
     return subprocess.run(
@@ -412,7 +412,7 @@ def test_without_openssl_a_lab_says_that_it_needs_it(unpacked, monkeypatch):
     assert result.stderr.startswith("labs: can't find the openssl binary. Install it")
 
 
-def test_no_link_in_the_pages_of_the_archive_leads_nowhere(unpacked):
+def test_the_archives_pages_have_no_broken_links(unpacked):
     links = [
         (page, target)
         for page in map(Path, glob.glob(f"{unpacked}/Tutorials/**/*.md", recursive=True))
@@ -439,7 +439,7 @@ def test_with_an_archive_the_first_command_builds_nothing_and_ends_within_a_minu
     assert time.monotonic() - begin < 60
 
 
-def test_the_first_command_rejects_a_damaged_archive(quickstart):
+def test_the_first_command_rejects_a_corrupt_archive(quickstart):
     os.truncate(quickstart[-1], 1_000_000)
     result = subprocess.run(quickstart, capture_output=True, text=True)
     assert result.returncode == 1 and "is corrupt" in result.stderr

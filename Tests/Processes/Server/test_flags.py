@@ -161,11 +161,11 @@ int fsync(int file) { note(); return ((int (*)(int))dlsym(RTLD_NEXT, "fsync"))(f
 @pytest.fixture(scope="module")
 def pair():
     """Two servers: one with most of the flags that change limits and output, and one without them."""
-    folder = work_directory()
+    directory = work_directory()
     subprocess.run(
-        ["clang", "-shared", "-fPIC", "-o", f"{folder}/counter.so", "-xc", "-"], input=COUNTER, text=True, check=True
+        ["clang", "-shared", "-fPIC", "-o", f"{directory}/counter.so", "-xc", "-"], input=COUNTER, text=True, check=True
     )
-    many = Server(
+    with_flags = Server(
         "ours",
         name="many",
         flags=[
@@ -193,15 +193,15 @@ def pair():
     )
     # On a busy machine, normal requests can reach the default limits for warnings.
     plain = Server("ours", name="plain", flags=["--warning-unary-request-duration=1h", "--warning-apply-duration=1h"])
-    for server in (many, plain):
-        server.under = ["env", f"LD_PRELOAD={folder}/counter.so"]
+    for server in (with_flags, plain):
+        server.under = ["env", f"LD_PRELOAD={directory}/counter.so"]
         server.start()
         for number in range(12):
             put(server, str(number))
-    return many, plain
+    return with_flags, plain
 
 
-def frames(port, pings=0, patience=0.0):
+def watch_frames(port, pings=0, patience=0.0):
     """Starts a watch over HTTP/2, sends PING frames, and returns the frames that arrive within `patience` seconds."""
     head = b"".join(
         b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value
@@ -224,7 +224,7 @@ def frames(port, pings=0, patience=0.0):
         return read_frames(connection, patience)
 
 
-def notifies(server):
+def sends_progress(server):
     """Whether an idle watcher gets a second response within some seconds."""
     body = json.dumps({"create_request": {"key": "YQ==", "progress_notify": True}})
     done = subprocess.run(
@@ -233,7 +233,7 @@ def notifies(server):
     return len(done.stdout.splitlines()) > 1
 
 
-def turns(server):
+def idle_turns(server):
     """Counts an idle server's turns in one second. With a warning threshold of 0, it reports every turn as slow."""
     before = metric(server, "etcd_server_slow_apply_total")
     time.sleep(1)
@@ -245,7 +245,7 @@ def locked_kilobytes(server):
         return int(re.search(r"VmLck:\s+(\d+)", file.read())[1])
 
 
-def stored_hash(server):
+def stored_hash_prefix(server):
     request(server.port, "/v3/auth/user/add", {"name": "somebody", "password": "p"})
 
     def find():
@@ -272,16 +272,16 @@ EFFECTS = {
     ),
     "max-request-bytes": lambda server: "too large" in put(server, "x" * 30_000)[1],
     "max-concurrent-streams": lambda server: any(
-        kind == SETTINGS_TYPE and b"\0\3\0\0\0\7" in body for kind, _, body in frames(server.port, patience=1)
+        kind == SETTINGS_TYPE and b"\0\3\0\0\0\7" in body for kind, _, body in watch_frames(server.port, patience=1)
     ),
     "grpc-keepalive-min-time": lambda server: (
-        not any(each and each[0] == GOAWAY for each in frames(server.port, pings=6, patience=0.9))
+        not any(each and each[0] == GOAWAY for each in watch_frames(server.port, pings=6, patience=0.9))
     ),
     "grpc-keepalive-interval": lambda server: any(
-        each and each[:2] == (PING, 0) for each in frames(server.port, patience=2.5)
+        each and each[:2] == (PING, 0) for each in watch_frames(server.port, patience=2.5)
     ),
-    "grpc-keepalive-timeout": lambda server: None in frames(server.port, patience=8),
-    "watch-progress-notify-interval": notifies,
+    "grpc-keepalive-timeout": lambda server: None in watch_frames(server.port, patience=8),
+    "watch-progress-notify-interval": sends_progress,
     "warning-unary-request-duration": lambda server: "request stats" in server.tail(10_000),
     "warning-apply-duration": lambda server: "apply request took too long" in server.tail(10_000),
     "metrics": lambda server: "grpc_server_handling_seconds_bucket" in request(server.port, "/metrics")[1],
@@ -292,14 +292,14 @@ EFFECTS = {
         request(server.port, "/health", Origin="http://b.example:80")[2]["access-control-allow-origin"] is None
     ),
     "host-whitelist": lambda server: request(server.port, "/health", Host="b.example")[0] == 421,
-    "heartbeat-interval": lambda server: turns(server) > 15,
+    "heartbeat-interval": lambda server: idle_turns(server) > 15,
     "snapshot-count": lambda server: any(
         name.endswith(".snap") for name in os.listdir(f"{server.directory}/member/snap")
     ),
     "memory-mlock": lambda server: locked_kilobytes(server) > 0,
     "unsafe-no-fsync": lambda server: "a sync" not in server.tail(10_000),
     "quota-backend-bytes": lambda server: metric(server, "etcd_server_quota_backend_bytes") == 500_000_000,
-    "bcrypt-cost": lambda server: stored_hash(server).startswith(b"$2a$04$"),
+    "bcrypt-cost": lambda server: stored_hash_prefix(server).startswith(b"$2a$04$"),
     "auto-compaction-retention": is_compacted,
 }
 
@@ -315,18 +315,18 @@ def test_only_the_server_with_the_flag_shows_its_effect(pair, flag):
 # ---- The table --------------------------------------------------------------------------------------------
 
 
-def groups(program):
+def flags_in_help(program):
     """The flags in the output of --help, by the title of their group."""
-    text = subprocess.run([program, "--help"], capture_output=True, text=True, timeout=60)
-    found = {}
+    result = subprocess.run([program, "--help"], capture_output=True, text=True, timeout=60)
+    flags = {}
     title = ""
-    for line in (text.stdout + text.stderr).splitlines():
+    for line in (result.stdout + result.stderr).splitlines():
         if re.match(r"\S.*:$", line):
             title = re.match(r"\w*", line)[0]
         elif flag := re.match(r"\s+--([a-z0-9-]+) '(.*)'$", line):
-            found[flag[1]] = (title, flag[2])
-    assert found, f"found no flags in the help of {program}"
-    return found
+            flags[flag[1]] = (title, flag[2])
+    assert flags, f"found no flags in the help of {program}"
+    return flags
 
 
 def non_default_value(default):
@@ -341,8 +341,8 @@ WITHOUT_EFFECT = ["Accepted", "Obsolete", "Removed", "Missing"]
 @pytest.fixture(scope="module")
 def table():
     """The group and the default value of each flag of any version."""
-    upstream = [*groups(PROGRAMS["real"]), *groups(PROGRAMS["old"]), *NEWER]
-    return dict.fromkeys(upstream, ("Missing", "false")) | groups(PROGRAMS["ours"])
+    upstream = [*flags_in_help(PROGRAMS["real"]), *flags_in_help(PROGRAMS["old"]), *NEWER]
+    return dict.fromkeys(upstream, ("Missing", "false")) | flags_in_help(PROGRAMS["ours"])
 
 
 def is_treated_as_promised(flag, title, default):
@@ -401,4 +401,4 @@ def test_a_slow_turn_is_logged_with_the_fields_that_the_limits_tests_read():
 
 
 def test_at_most_15_flags_cause_only_a_warning():
-    assert 0 < len([flag for flag, (title, _) in groups(PROGRAMS["ours"]).items() if title == "Accepted"]) <= 15
+    assert 0 < len([flag for flag, (title, _) in flags_in_help(PROGRAMS["ours"]).items() if title == "Accepted"]) <= 15

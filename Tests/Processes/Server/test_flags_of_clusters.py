@@ -26,7 +26,7 @@ from harness.servers import Server, certificates, free_ports
 pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
 
-def at_once(function, *arguments):
+def run_concurrently(function, *arguments):
     """Calls the function concurrently with each argument list, and returns the results."""
     with ThreadPoolExecutor(len(arguments)) as pool:
         return list(pool.map(lambda words: function(*words), arguments))
@@ -35,7 +35,7 @@ def at_once(function, *arguments):
 # ---- Elections --------------------------------------------------------------------------------------------
 
 
-def term_without_majority(*flags):
+def term_without_quorum(*flags):
     """The term that a member reaches in eight seconds, while the other member of its cluster is missing."""
     (port,) = free_ports(1)
     cluster = f"--initial-cluster=default=http://127.0.0.1:2380,b=http://127.0.0.1:{port}"
@@ -47,8 +47,8 @@ def term_without_majority(*flags):
 
 def test_without_pre_vote_each_election_timeout_raises_the_term():
     """--election-timeout --pre-vote"""
-    short_timeout, long_timeout, with_pre_vote = at_once(
-        term_without_majority,
+    short_timeout, long_timeout, with_pre_vote = run_concurrently(
+        term_without_quorum,
         ["--pre-vote=false", "--election-timeout=500"],
         ["--pre-vote=false", "--election-timeout=20000"],
         ["--election-timeout=500"],
@@ -63,38 +63,38 @@ WHOLE_TIMEOUT = 7.7
 def observe_cluster(*flags):
     """Starts three members, adds a learner, kills the leader, and pauses the last follower."""
     cluster = Cluster(["ours"] * 3, flags=["--election-timeout=8000", *flags])
-    seen = SimpleNamespace(adds_member=False)
+    observed = SimpleNamespace(adds_member=False)
     begin = time.monotonic()
     for member in cluster.members:
         member.spawn()
     leader = cluster.leader()
-    seen.first_election = time.monotonic() - begin
+    observed.first_election = time.monotonic() - begin
     # The strict check rejects changes until all members have been connected for five seconds.
     restarted = cluster.followers()[0]
     restarted.kill()
     restarted.spawn().wait_until_ready()
     with contextlib.suppress(grpc.RpcError):
         leader.ask("MemberAdd", pb.MemberAddRequest(peerURLs=["http://127.0.0.1:9"], isLearner=True))
-        seen.adds_member = True
+        observed.adds_member = True
     begin = time.monotonic()
     leader.kill()
     leader = cluster.leader()
-    seen.second_election = time.monotonic() - begin
+    observed.second_election = time.monotonic() - begin
     # Make the new leader send more than the kernel will buffer for a member that isn't reading.
     next(member for member in cluster.running if member is not leader).pause()
     with ThreadPoolExecutor(12) as pool:
         for number in range(12):
             pool.submit(leader.ask, "Put", pb.PutRequest(key=b"%d" % number, value=bytes(1_400_000)), timeout=1)
     time.sleep(13)
-    seen.log = leader.tail(1000)
+    observed.log = leader.tail(1000)
     cluster.close()
-    return seen
+    return observed
 
 
 @pytest.fixture(scope="module")
 def clusters():
     """Observations from a cluster with the flags under test, and from one with their defaults."""
-    return at_once(
+    return run_concurrently(
         observe_cluster,
         [
             "--initial-election-tick-advance=false",
@@ -109,27 +109,27 @@ def clusters():
 
 def test_the_first_election_can_wait_for_a_whole_timeout(clusters):
     """--initial-election-tick-advance"""
-    other, usual = clusters
-    assert other.first_election > WHOLE_TIMEOUT >= usual.first_election
+    with_flags, defaults = clusters
+    assert with_flags.first_election > WHOLE_TIMEOUT >= defaults.first_election
 
 
 def test_the_election_after_a_crash_can_wait_for_a_whole_timeout(clusters):
     """--experimental-early-election"""
-    other, usual = clusters
-    assert other.second_election > WHOLE_TIMEOUT >= usual.second_election
+    with_flags, defaults = clusters
+    assert with_flags.second_election > WHOLE_TIMEOUT >= defaults.second_election
 
 
 def test_without_the_strict_check_a_member_can_be_added_just_after_a_restart(clusters):
     """--strict-reconfig-check"""
-    other, usual = clusters
-    assert other.adds_member and not usual.adds_member
+    with_flags, defaults = clusters
+    assert with_flags.adds_member and not defaults.adds_member
 
 
 def test_connections_to_a_paused_member_time_out(clusters):
     """--raft-read-timeout --raft-write-timeout"""
-    other, _ = clusters
-    assert "sent nothing for 9000 ms" in other.log
-    assert "waiting bytes in 6000 ms" in other.log
+    with_flags, _ = clusters
+    assert "sent nothing for 9000 ms" in with_flags.log
+    assert "waiting bytes in 6000 ms" in with_flags.log
 
 
 # ---- TLS --------------------------------------------------------------------------------------------------
@@ -140,21 +140,21 @@ def folder():
     return certificates()
 
 
-def identity(folder, name):
+def cert_and_key(folder, name):
     return f"{folder}/{name}.pem", f"{folder}/{name}.key"
 
 
-def listening(folder, *flags):
+def start_with_tls(folder, *flags):
     """Starts a member with TLS on both ports and acts as its peer. Returns the member and the common name in the client
     certificate that it presents."""
     server = Server("ours")
-    (other,) = free_ports(1)
+    (our_port,) = free_ports(1)
     server.flags = [
         f"--listen-client-urls=https://127.0.0.1:{server.client_port}",
         "--auto-tls",
         f"--listen-peer-urls=https://127.0.0.1:{server.peer_port}",
         "--initial-advertise-peer-urls=https://127.0.0.1:2380",
-        f"--initial-cluster=default=https://127.0.0.1:2380,b=https://127.0.0.1:{other}",
+        f"--initial-cluster=default=https://127.0.0.1:2380,b=https://127.0.0.1:{our_port}",
         f"--peer-trusted-ca-file={folder}/ca.pem",
         f"--peer-cert-file={folder}/server.pem",
         f"--peer-key-file={folder}/server.key",
@@ -162,10 +162,10 @@ def listening(folder, *flags):
         *flags,
     ]
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(*identity(folder, "server"))
+    context.load_cert_chain(*cert_and_key(folder, "server"))
     context.load_verify_locations(f"{folder}/ca.pem")
     context.verify_mode = ssl.CERT_REQUIRED
-    with socket.create_server(("127.0.0.1", other)) as listener:
+    with socket.create_server(("127.0.0.1", our_port)) as listener:
         listener.settimeout(30)
         server.spawn()
         try:
@@ -173,13 +173,13 @@ def listening(folder, *flags):
                 name = dict(pair[0] for pair in session.getpeercert()["subject"])["commonName"]
         except OSError as error:
             name = str(error)
-    wait_for(lambda: is_accepted(server.peer_port, *identity(folder, "alice")), "the peer port")
+    wait_for(lambda: is_accepted(server.peer_port, *cert_and_key(folder, "alice")), "the peer port")
     return server, name
 
 
 def test_a_member_can_call_others_with_a_second_certificate(folder):
     """--peer-client-cert-file --peer-client-key-file"""
-    _, name = listening(
+    _, name = start_with_tls(
         folder, f"--peer-client-cert-file={folder}/elsewhere.pem", f"--peer-client-key-file={folder}/elsewhere.key"
     )
     assert name == "db"
@@ -187,15 +187,15 @@ def test_a_member_can_call_others_with_a_second_certificate(folder):
 
 def test_a_member_creates_its_own_certificate_for_clients(folder):
     """--auto-tls"""
-    server, _ = listening(folder)
+    server, _ = start_with_tls(folder)
     assert os.path.exists(f"{server.directory}/fixtures/client/cert.pem")
 
 
 def test_a_peer_needs_a_certificate(folder):
     """--peer-client-cert-auth"""
-    server, _ = listening(folder, "--peer-client-cert-auth")
+    server, _ = start_with_tls(folder, "--peer-client-cert-auth")
     assert not is_accepted(server.peer_port)
-    assert is_accepted(server.peer_port, *identity(folder, "elsewhere"))
+    assert is_accepted(server.peer_port, *cert_and_key(folder, "elsewhere"))
 
 
 @pytest.mark.parametrize(
@@ -208,8 +208,8 @@ def test_a_peer_needs_a_certificate(folder):
 )
 def test_a_peer_with_another_name_or_a_revoked_certificate_is_refused(folder, flag, refused):
     """--peer-cert-allowed-cn --peer-cert-allowed-hostname --peer-crl-file"""
-    server, _ = listening(folder, flag.format(folder=folder))
-    assert not is_accepted(server.peer_port, *identity(folder, refused))
+    server, _ = start_with_tls(folder, flag.format(folder=folder))
+    assert not is_accepted(server.peer_port, *cert_and_key(folder, refused))
 
 
 @pytest.mark.parametrize(
@@ -217,9 +217,9 @@ def test_a_peer_with_another_name_or_a_revoked_certificate_is_refused(folder, fl
 )
 def test_other_versions_of_tls_are_refused(folder, flag, accepted):
     """--tls-min-version --tls-max-version"""
-    server, _ = listening(folder, flag)
+    server, _ = start_with_tls(folder, flag)
     versions = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
-    results = [is_accepted(server.peer_port, *identity(folder, "alice"), version=version) for version in versions]
+    results = [is_accepted(server.peer_port, *cert_and_key(folder, "alice"), version=version) for version in versions]
     assert results == accepted
 
 
@@ -240,8 +240,8 @@ def test_a_member_finds_its_cluster_through_a_service_that_requires_tls_a_certif
     ]
     service.spawn()
     context = ssl._create_unverified_context()
-    context.load_cert_chain(*identity(folder, "alice"))
-    wait_for(lambda: is_accepted(service.port, *identity(folder, "alice")), "the discovery service")
+    context.load_cert_chain(*cert_and_key(folder, "alice"))
+    wait_for(lambda: is_accepted(service.port, *cert_and_key(folder, "alice")), "the discovery service")
     size = {"key": base64.b64encode(b"/_etcd/registry/t/_config/size").decode(), "value": "MQ=="}
     for path, body in (
         ("kv/put", size),
@@ -288,9 +288,9 @@ def observe_discovery(scheme, seconds, *flags):
             if scheme == "http":
                 connection.sendall(SETTINGS)
                 connection.recv(len(PREFACE), socket.MSG_WAITALL)
-            found = read_frames(connection, seconds)
+            frames = read_frames(connection, seconds)
         server.kill()
-        return found, time.monotonic() - begin
+        return frames, time.monotonic() - begin
 
 
 @pytest.fixture(scope="module")
@@ -307,7 +307,7 @@ def silent_service():
             "--discovery-keepalive-timeout=1s",
         ),
     }
-    return dict(zip(cases, at_once(observe_discovery, *cases.values())))
+    return dict(zip(cases, run_concurrently(observe_discovery, *cases.values())))
 
 
 def test_a_member_can_wait_longer_for_the_handshake_of_the_service(silent_service):

@@ -35,11 +35,11 @@ def test_settings_are_read_from_a_file(run):
 
 def test_the_token_changes_the_id_of_the_cluster(server):
     """--initial-cluster-token"""
-    usual, other = (
-        json.loads(request(one.port, "/v3/maintenance/status", {})[1])
-        for one in (server, start("--initial-cluster-token=other"))
+    default, other = (
+        json.loads(request(member.port, "/v3/maintenance/status", {})[1])
+        for member in (server, start("--initial-cluster-token=other"))
     )
-    assert usual["header"]["cluster_id"] != other["header"]["cluster_id"]
+    assert default["header"]["cluster_id"] != other["header"]["cluster_id"]
 
 
 def forgets_token(server):
@@ -73,21 +73,21 @@ def test_metrics_can_have_a_port_of_their_own():
 
 def test_pages_can_have_a_port_of_their_own_without_the_gateway():
     """--listen-client-http-urls --enable-grpc-gateway"""
-    (pages,) = free_ports(1)
-    server = start("--enable-grpc-gateway=false", f"--listen-client-http-urls=http://127.0.0.1:{pages}")
-    assert [request(port, "/health")[0] for port in (pages, server.port)] == [200, 404]
-    assert request(pages, "/v3/kv/range", {"key": "aw=="})[0] == 404
+    (http_port,) = free_ports(1)
+    server = start("--enable-grpc-gateway=false", f"--listen-client-http-urls=http://127.0.0.1:{http_port}")
+    assert [request(port, "/health")[0] for port in (http_port, server.port)] == [200, 404]
+    assert request(http_port, "/v3/kv/range", {"key": "aw=="})[0] == 404
 
 
 def test_a_port_can_be_shared_and_used_again_at_once():
     """--socket-reuse-port --socket-reuse-address"""
     server = start("--socket-reuse-port", "--socket-reuse-address")
     assert request(server.port, "/health")[0] == 200
-    same = Server("ours", name="same-port", flags=["--socket-reuse-port"])
-    same.client_port = same.port = server.port
-    same.spawn()
-    wait_for(lambda: "ready to serve client requests" in same.tail(1000), "a second server on the port")
-    same.kill()
+    second = Server("ours", name="same-port", flags=["--socket-reuse-port"])
+    second.client_port = second.port = server.port
+    second.spawn()
+    wait_for(lambda: "ready to serve client requests" in second.tail(1000), "a second server on the port")
+    second.kill()
     server.kill()
     # The connections to the first server are now in the state TIME_WAIT.
     assert server.start().process.poll() is None
@@ -150,9 +150,9 @@ def comparable(line):
 
 @pytest.mark.etcd
 def test_the_level_debug_logs_each_request_as_etcd_does():
-    wanted = logged_requests("real")
-    assert len(wanted) == 5
-    assert logged_requests("ours") == wanted
+    expected = logged_requests("real")
+    assert len(expected) == 5
+    assert logged_requests("ours") == expected
 
 
 # ---- Storage ----------------------------------------------------------------------------------------------
@@ -160,9 +160,9 @@ def test_the_level_debug_logs_each_request_as_etcd_does():
 
 def test_the_write_ahead_log_can_have_a_directory_of_its_own():
     """--wal-dir"""
-    folder = f"{work_directory()}/wal"
-    server = start(f"--wal-dir={folder}")
-    assert os.listdir(folder) and not os.path.exists(f"{server.directory}/member/wal")
+    directory = f"{work_directory()}/wal"
+    server = start(f"--wal-dir={directory}")
+    assert os.listdir(directory) and not os.path.exists(f"{server.directory}/member/wal")
 
 
 def test_the_database_is_committed_when_a_batch_is_full():

@@ -23,7 +23,7 @@ from harness.workloads.expensive import put_all
 DEPLOY = os.path.join(CHECKOUT, "Tutorials", "deploy")
 
 
-def page(port):
+def scrape(port):
     with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=60) as reply:
         return reply.read().decode()
 
@@ -37,13 +37,13 @@ def promtool_warnings(text):
 @pytest.mark.etcd
 @pytest.mark.programs
 def test_promtool_finds_nothing_that_it_does_not_find_in_the_metrics_of_etcd(cluster):
-    theirs = promtool_warnings(page(Server("real").start().port))
-    ours = promtool_warnings(page(cluster.members[0].port))
+    theirs = promtool_warnings(scrape(Server("real").start().port))
+    ours = promtool_warnings(scrape(cluster.members[0].port))
     assert theirs, "promtool finds nothing in the metrics of etcd either, so this test may not work"
     assert ours <= theirs
 
 
-def values(text):
+def parse_samples(text):
     """The value of each line, by name and labels."""
     lines = [line.rpartition(" ") for line in text.splitlines() if not line.startswith("#")]
     return {name: float(value) for name, _, value in lines}
@@ -76,14 +76,14 @@ REQUESTS = [
 
 def page_after_requests(kind):
     server = Server(kind).start()
-    assert values(page(server.port))["etcd_debugging_mvcc_db_compaction_last"] == 0
+    assert parse_samples(scrape(server.port))["etcd_debugging_mvcc_db_compaction_last"] == 0
     with contextlib.closing(Side(server)) as side:
         for name, request in REQUESTS:
             side.ask(name, request)
         assert len(list(side.channel.unary_stream(METHODS["Snapshot"].path)(b""))) > 1
     for path in ("livez", "readyz", "readyz"):
         urllib.request.urlopen(f"http://127.0.0.1:{server.port}/{path}", timeout=60).close()
-    return page(server.port)
+    return scrape(server.port)
 
 
 @pytest.fixture(scope="module")
@@ -97,20 +97,20 @@ def test_we_lack_only_the_metrics_of_etcd_that_are_listed_as_differences(pages):
     ours, theirs = ({line.split()[2] for line in text.splitlines() if line.startswith("# TYPE")} for text in pages)
     missing = {name for name in theirs - ours if not name.startswith(tuple(ABSENT_METRICS))}
     assert not missing, f"etcd also has {sorted(missing)}"
-    unused = [start for start in ABSENT_METRICS if not any(name.startswith(start) for name in theirs - ours)]
+    unused = [prefix for prefix in ABSENT_METRICS if not any(name.startswith(prefix) for name in theirs - ours)]
     assert not unused, f"differences.py lists metrics that are not missing: {unused}"
 
 
 @pytest.mark.etcd
 def test_the_same_requests_are_counted_as_in_etcd(pages):
-    ours, theirs = map(values, pages)
-    for start in COUNTED:
+    ours, theirs = map(parse_samples, pages)
+    for prefix in COUNTED:
         # The check `non_learner` is new in 3.5.19.
-        one, other = (
-            {name: value for name, value in side.items() if name.startswith(start) and "non_learner" not in name}
+        our_samples, their_samples = (
+            {name: value for name, value in side.items() if name.startswith(prefix) and "non_learner" not in name}
             for side in (ours, theirs)
         )
-        assert one and one == other, f"{start}: ours {one}, etcd {other}"
+        assert our_samples and our_samples == their_samples, f"{prefix}: ours {our_samples}, etcd {their_samples}"
     assert abs(ours["etcd_debugging_mvcc_db_compaction_last"] - time.time()) < 60
     for name in (
         "etcd_disk_wal_write_duration_seconds_sum",
@@ -157,7 +157,9 @@ def pages_after_snapshot(kind):
         "both to lose contact",
     )
     leader_id, learner_id = (f"{cluster.identity(member):x}" for member in cluster.members)
-    return [page(member.port).replace(leader_id, "leader").replace(learner_id, "learner") for member in cluster.members]
+    return [
+        scrape(member.port).replace(leader_id, "leader").replace(learner_id, "learner") for member in cluster.members
+    ]
 
 
 @pytest.mark.releases
@@ -171,10 +173,11 @@ def test_snapshot_transfers_and_lost_peers_have_the_same_metrics_as_in_etcd():
         }
 
         ours, theirs = (
-            {name for name in values(text) if re.match("etcd_network_(snapshot|disconnected)", name)} for text in texts
+            {name for name in parse_samples(text) if re.match("etcd_network_(snapshot|disconnected)", name)}
+            for text in texts
         )
         assert ours and ours == theirs
-        assert all(values(texts[0])[name] == 0 for name in ours if "inflights" in name)
+        assert all(parse_samples(texts[0])[name] == 0 for name in ours if "inflights" in name)
 
 
 def test_the_transfer_of_the_database_to_a_learner_and_its_promotion_are_counted():
@@ -184,8 +187,8 @@ def test_the_transfer_of_the_database_to_a_learner_and_its_promotion_are_counted
         leader.ask("Put", pb.PutRequest(key=b"%d" % number, value=bytes(100_000)), timeout=60)
     learner = cluster.add("ours", learner=True)
     cluster.promote(learner)
-    sent = values(page(leader.port))
-    received = values(page(learner.port))
+    sent = parse_samples(scrape(leader.port))
+    received = parse_samples(scrape(learner.port))
     assert sent["etcd_server_learner_promote_successes"] == 1
     for side, name in (
         (sent, "etcd_disk_backend_snapshot_duration_seconds"),
@@ -207,9 +210,9 @@ def test_the_alerts_fire_in_the_situations_of_alerts_test_yml():
 @pytest.mark.programs
 def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_cluster(cluster):
     (port,) = free_ports(1)
-    settings = os.path.join(work_directory(), "prometheus.yml")
+    config_path = os.path.join(work_directory(), "prometheus.yml")
     targets = [f"127.0.0.1:{member.port}" for member in cluster.members]
-    with open(settings, "w") as file:
+    with open(config_path, "w") as file:
         json.dump(
             {
                 "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
@@ -223,7 +226,7 @@ def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_c
             KILLED_WITH_SCRIPT
             + [
                 "prometheus",
-                f"--config.file={settings}",
+                f"--config.file={config_path}",
                 f"--web.listen-address=127.0.0.1:{port}",
                 f"--storage.tsdb.path={work_directory()}/prometheus",
             ],
@@ -233,7 +236,7 @@ def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_c
     at_end(prometheus.wait)
     at_end(prometheus.kill)
 
-    def ask(path, **words):
+    def call_api(path, **words):
         try:
             with urllib.request.urlopen(
                 f"http://127.0.0.1:{port}/api/v1/{path}?{urllib.parse.urlencode(words)}", timeout=60
@@ -243,22 +246,22 @@ def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_c
             return None
 
     def query(expression):
-        return (ask("query", query=expression) or {}).get("result", [])
+        return (call_api("query", query=expression) or {}).get("result", [])
 
     wait_for(lambda: len(query("up == 1")) == 3, "three members in Prometheus")
     with open(f"{DEPLOY}/dashboard.json") as file:
         panels = json.load(file)["panels"]
-    wanted = {target["expr"] for panel in panels for target in panel["targets"]}
-    assert wanted
-    for expression in wanted:
+    expressions = {target["expr"] for panel in panels for target in panel["targets"]}
+    assert expressions
+    for expression in expressions:
         expression = expression.replace("$cluster", "etcd").replace("$__rate_interval", "30s")
         wait_for(lambda: query(expression), f"data for {expression}")
 
-    def evaluated():
-        groups = (ask("rules") or {}).get("groups", [])
+    def evaluated_groups():
+        groups = (call_api("rules") or {}).get("groups", [])
         return all(rule["health"] != "unknown" for group in groups for rule in group["rules"]) and groups
 
-    groups = wait_for(evaluated, "the first evaluation of every rule")
+    groups = wait_for(evaluated_groups, "the first evaluation of every rule")
     problems = [
         rule for group in groups for rule in group["rules"] if rule["health"] != "ok" or rule["state"] == "firing"
     ]

@@ -31,6 +31,8 @@ CLIENT_SPAN_ID = "b7ad6b7169203331"
 #: The latency that the slow disk adds to each fsync, in seconds.
 FSYNC_DELAY = 1.0
 PUT = "etcdserverpb.KV/Put"
+#: A gRPC status code.
+INVALID_ARGUMENT = 3
 
 
 @dataclasses.dataclass
@@ -55,8 +57,8 @@ class Span:
         return self.end - self.start
 
 
-def values(attributes):
-    return {one.key: getattr(one.value, one.value.WhichOneof("value")) for one in attributes}
+def attribute_dict(attributes):
+    return {pair.key: getattr(pair.value, pair.value.WhichOneof("value")) for pair in attributes}
 
 
 class Collector:
@@ -98,8 +100,8 @@ class Collector:
                             span.start_time_unix_nano / 1e9,
                             span.end_time_unix_nano / 1e9,
                             span.status.message if failed else "",
-                            values(span.attributes),
-                            values(process.resource.attributes),
+                            attribute_dict(span.attributes),
+                            attribute_dict(process.resource.attributes),
                         )
                     )
         return b""  # an empty ExportTraceServiceResponse
@@ -113,7 +115,7 @@ class Collector:
         return spans
 
 
-def flags(collector, *more):
+def tracing_flags(collector, *more):
     return [
         "--experimental-enable-distributed-tracing",
         f"--experimental-distributed-tracing-address=127.0.0.1:{collector.port}",
@@ -135,7 +137,7 @@ def ask(server, name, request, *headers):
         return start, time.time()
 
 
-def sampled(trace=TRACE_ID):
+def sampled_header(trace=TRACE_ID):
     return f"00-{trace}-{CLIENT_SPAN_ID}-01"
 
 
@@ -146,14 +148,16 @@ def sampled(trace=TRACE_ID):
 def traced():
     """A cluster, and the collector of its spans."""
     collector = Collector()
-    return Cluster(["ours"] * 3, flags=["--enable-fault-injection", *STEADY, *flags(collector)]).start(), collector
+    return Cluster(
+        ["ours"] * 3, flags=["--enable-fault-injection", *STEADY, *tracing_flags(collector)]
+    ).start(), collector
 
 
 def check_put_spans(spans, leader, followers, slow, start, end):
     """Checks the spans of a put that `leader` served between `start` and `end`. `slow` has the slow disk."""
     names = {span.id: span.name for span in spans} | {CLIENT_SPAN_ID: "the client"}
     tree = sorted((span.name, span.member, names.get(span.parent)) for span in spans)
-    wanted = sorted(
+    expected = sorted(
         [
             (PUT, leader, "the client"),
             ("raft.commit", leader, PUT),
@@ -162,14 +166,14 @@ def check_put_spans(spans, leader, followers, slow, start, end):
         ]
         + [("raft.replicate", follower, "raft.commit") for follower in followers]
     )
-    assert tree == wanted, f"the spans are {tree} instead of {wanted}"
+    assert tree == expected, f"the spans are {tree} instead of {expected}"
     assert {span.trace for span in spans} == {TRACE_ID}, "not all spans have the ID of the client's trace"
     assert len({span.id for span in spans}) == len(spans), "two spans have the same ID"
     by_name = {span.name: span for span in spans if span.member != slow}
     put = by_name[PUT]
     commit = by_name["raft.commit"]
     apply = by_name["apply"]
-    late = next(span for span in spans if span.member == slow)
+    slow_replication = next(span for span in spans if span.member == slow)
     for span in spans:
         assert put.start <= span.start <= span.end and not span.error, f"wrong times or an error: {span}"
     assert start <= put.start and put.end <= end, (
@@ -177,12 +181,12 @@ def check_put_spans(spans, leader, followers, slow, start, end):
     )
     assert commit.end == apply.start and apply.end <= put.end, "a put is committed, then applied, then answered"
     assert by_name["raft.replicate"].end <= commit.end, "an entry is committed when the second member has it"
-    assert late.duration >= FSYNC_DELAY > put.duration, (
-        f"the slow disk took {late.duration:.3f} s, and the put {put.duration:.3f} s"
+    assert slow_replication.duration >= FSYNC_DELAY > put.duration, (
+        f"the slow disk took {slow_replication.duration:.3f} s, and the put {put.duration:.3f} s"
     )
 
 
-def change(name, **fields):
+def replace_fields(name, **fields):
     """Returns a function that plants a mistake by replacing fields in the spans called `name`."""
     return lambda spans: [
         dataclasses.replace(span, **{key: value(span, spans) for key, value in fields.items()})
@@ -193,17 +197,17 @@ def change(name, **fields):
 
 
 MISTAKES = {
-    "a wrong parent": change(
+    "a wrong parent": replace_fields(
         "wal.sync", parent=lambda span, spans: next(other.id for other in spans if other.name == PUT)
     ),
-    "a wrong member": change("apply", attributes=lambda span, spans: {"etcd.member": "m9"}),
-    "another trace": change("apply", trace=lambda span, spans: "1" * 32),
+    "a wrong member": replace_fields("apply", attributes=lambda span, spans: {"etcd.member": "m9"}),
+    "another trace": replace_fields("apply", trace=lambda span, spans: "1" * 32),
     "a missing follower": lambda spans: [
         span for span in spans if span is not next(each for each in spans if each.name == "raft.replicate")
     ],
-    "a follower that is too fast": change("raft.replicate", end=lambda span, spans: span.start + 0.001),
-    "a put that begins too early": change(PUT, start=lambda span, spans: span.start - 1),
-    "an end before the beginning": change("wal.sync", end=lambda span, spans: span.start - 0.001),
+    "a follower that is too fast": replace_fields("raft.replicate", end=lambda span, spans: span.start + 0.001),
+    "a put that begins too early": replace_fields(PUT, start=lambda span, spans: span.start - 1),
+    "an end before the beginning": replace_fields("wal.sync", end=lambda span, spans: span.start - 0.001),
 }
 
 
@@ -214,7 +218,7 @@ def traced_put(traced):
     leader = cluster.leader()
     fast, slow = cluster.followers()
     begin(slow, "slow-disk", milliseconds=int(1000 * FSYNC_DELAY))
-    times = ask(leader, "Put", pb.PutRequest(key=b"color", value=b"blue"), sampled())
+    times = ask(leader, "Put", pb.PutRequest(key=b"color", value=b"blue"), sampled_header())
     spans = collector.take(PUT)
     heal(slow)
     return spans, leader.name, [fast.name, slow.name], slow.name, *times
@@ -244,7 +248,7 @@ def test_no_file_contains_the_id_of_the_trace(traced, traced_put):
 def test_a_follower_reports_the_time_until_its_request_returns_as_an_entry(traced):
     cluster, collector = traced
     follower = cluster.followers()[0]
-    ask(follower, "Put", pb.PutRequest(key=b"color", value=b"red"), sampled())
+    ask(follower, "Put", pb.PutRequest(key=b"color", value=b"red"), sampled_header())
     spans = collector.take(PUT)
     by_name = {span.name: span for span in spans}
     assert set(by_name) == {PUT, "raft.commit", "raft.forward", "wal.sync", "apply"}, f"the spans are {set(by_name)}"
@@ -257,23 +261,23 @@ def test_a_follower_reports_the_time_until_its_request_returns_as_an_entry(trace
 
 def test_a_read_has_a_span_for_its_read_index(traced):
     cluster, collector = traced
-    ask(cluster.leader(), "Range", pb.RangeRequest(key=b"color"), sampled())
+    ask(cluster.leader(), "Range", pb.RangeRequest(key=b"color"), sampled_header())
     read = {span.name: span for span in collector.take("etcdserverpb.KV/Range")}
     assert read["raft.read_index"].parent == read["etcdserverpb.KV/Range"].id, f"the spans are {set(read)}"
 
 
 def test_an_invalid_request_is_not_an_error_of_the_server(traced):
     cluster, collector = traced
-    ask(cluster.leader(), "Put", pb.PutRequest(), sampled())
+    ask(cluster.leader(), "Put", pb.PutRequest(), sampled_header())
     (failed,) = collector.take(PUT)
-    assert (failed.error, failed.attributes["rpc.grpc.status_code"]) == ("", 3)
+    assert (failed.error, failed.attributes["rpc.grpc.status_code"]) == ("", INVALID_ARGUMENT)
 
 
-def test_only_a_valid_field_of_a_sampled_trace_has_an_effect(traced):
+def test_only_a_valid_header_of_a_sampled_trace_has_an_effect(traced):
     cluster, collector = traced
     leader = cluster.leader()
-    last = "f" * 32
-    for field in [
+    valid_trace_id = "f" * 32
+    for header in [
         "",
         "00",
         f"00-{TRACE_ID}-{CLIENT_SPAN_ID}-00",
@@ -286,10 +290,12 @@ def test_only_a_valid_field_of_a_sampled_trace_has_an_effect(traced):
         f"01-{TRACE_ID}-{CLIENT_SPAN_ID}-011",
         "0" * 9000,
     ]:
-        ask(leader, "Put", pb.PutRequest(key=b"a"), field)
+        ask(leader, "Put", pb.PutRequest(key=b"a"), header)
     ask(leader, "Put", pb.PutRequest(key=b"a"))
-    ask(leader, "Put", pb.PutRequest(key=b"a"), f"01-{last}-{CLIENT_SPAN_ID}-03-later")
-    assert {span.trace for span in collector.take(PUT)} == {last}, "a request was traced without a valid field"
+    ask(leader, "Put", pb.PutRequest(key=b"a"), f"01-{valid_trace_id}-{CLIENT_SPAN_ID}-03-later")
+    assert {span.trace for span in collector.take(PUT)} == {valid_trace_id}, (
+        "a request was traced without a valid field"
+    )
 
 
 # ---- One server -------------------------------------------------------------------------------------------
@@ -303,11 +309,11 @@ def collector():
 @pytest.mark.etcd
 def test_the_span_of_a_request_is_the_same_as_in_etcd(collector):
     """We only compare the `rpc.` attributes, because etcd has additional ones."""
-    found = []
+    summaries = []
     for kind in ("real", "ours"):
         server = Server(
             kind,
-            flags=flags(
+            flags=tracing_flags(
                 collector,
                 "--experimental-distributed-tracing-service-name=db",
                 "--experimental-distributed-tracing-instance-id=db-1",
@@ -320,10 +326,10 @@ def test_the_span_of_a_request_is_the_same_as_in_etcd(collector):
             ("Alarm", pb.AlarmRequest(action="ACTIVATE", memberID=1, alarm="CORRUPT")),
             ("Put", pb.PutRequest(key=b"a")),
         ):
-            ask(server, name, request, sampled())
+            ask(server, name, request, sampled_header())
         spans = collector.take(PUT, 3)
         server.stop()
-        found.append(
+        summaries.append(
             [
                 (
                     span.name,
@@ -338,15 +344,17 @@ def test_the_span_of_a_request_is_the_same_as_in_etcd(collector):
                 if span.name == PUT
             ]
         )
-    assert [span[4] for span in found[0]] == ["", "", "etcdserver: corrupt cluster"], (
-        f"the errors of etcd are {found[0]}"
+    assert [span[4] for span in summaries[0]] == ["", "", "etcdserver: corrupt cluster"], (
+        f"the errors of etcd are {summaries[0]}"
     )
-    assert found[0] == found[1]
+    assert summaries[0] == summaries[1]
 
 
 def test_the_server_samples_for_clients_that_do_not_decide(collector):
     """The sampling rate is per million, so 500,000 samples half of the requests."""
-    server = Server("ours", flags=flags(collector, "--experimental-distributed-tracing-sampling-rate=500000")).start()
+    server = Server(
+        "ours", flags=tracing_flags(collector, "--experimental-distributed-tracing-sampling-rate=500000")
+    ).start()
     with server.channel() as channel:
         for _ in range(200):
             channel.unary_unary(METHODS["Put"].path)(pb.PutRequest(key=b"a").SerializeToString(), timeout=10)
@@ -359,9 +367,11 @@ def test_the_server_samples_for_clients_that_do_not_decide(collector):
 
 
 def test_a_silent_collector_delays_no_request_and_fills_no_memory(collector):
-    server = Server("ours", flags=flags(collector, "--experimental-distributed-tracing-sampling-rate=1000000")).start()
+    server = Server(
+        "ours", flags=tracing_flags(collector, "--experimental-distributed-tracing-sampling-rate=1000000")
+    ).start()
 
-    def memory():
+    def resident_mb():
         return int(subprocess.check_output(["ps", "-o", "rss=", "-p", str(server.pid)])) / 1024
 
     def load(batches):
@@ -371,19 +381,19 @@ def test_a_silent_collector_delays_no_request_and_fills_no_memory(collector):
             put = channel.unary_unary(METHODS["Put"].path)
             for _ in range(batches):
                 start = time.monotonic()
-                for one in [put.future(pb.PutRequest(key=b"a").SerializeToString(), timeout=10) for _ in range(100)]:
-                    one.result()
+                for future in [put.future(pb.PutRequest(key=b"a").SerializeToString(), timeout=10) for _ in range(100)]:
+                    future.result()
                 longest = max(longest, time.monotonic() - start)
         return longest
 
-    usual = load(10)
+    baseline = load(10)
     collector.replies.clear()
     load(15)
-    before = memory()
+    before = resident_mb()
     longest = load(15)
-    growth = memory() - before
+    growth = resident_mb() - before
     collector.replies.set()
-    assert longest < 5 * usual + 2, f"100 puts took {longest:.1f} s, and {usual:.1f} s before"
+    assert longest < 5 * baseline + 2, f"100 puts took {longest:.1f} s, and {baseline:.1f} s before"
     assert growth < 10, f"the server needs {growth:.1f} MB more after 1,500 traced requests"
     lost = wait_for(
         lambda: re.search(r'exporting spans again.*"lost":(\d+)', server.tail(1000)), "the number of lost spans"
@@ -397,7 +407,7 @@ def test_a_missing_collector_is_logged_and_does_not_delay_the_shutdown():
     server = Server(
         "ours", flags=["--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{port}"]
     ).start()
-    ask(server, "Put", pb.PutRequest(key=b"a"), sampled())
+    ask(server, "Put", pb.PutRequest(key=b"a"), sampled_header())
     wait_for(lambda: "cannot export the spans" in server.tail(), "a warning in the log")
     start = time.monotonic()
     server.stop()

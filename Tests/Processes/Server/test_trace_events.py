@@ -27,6 +27,9 @@ from harness.ui.visualizer import visualizer
 pytestmark = pytest.mark.etcd_tools
 
 WRITES = 100
+#: `run_commands` makes this many writes, and compacts at the fifth, which deletes y.
+COMMAND_WRITES = 8
+COMPACTED_WRITE = 5
 
 
 def etcdctl(server, *words, stdin=None):
@@ -35,14 +38,14 @@ def etcdctl(server, *words, stdin=None):
     )
 
 
-def ask(server, key, revision):
+def read_at(server, key, revision):
     """What etcdctl returns for a key at a revision: (mod_revision, version), None, or "compacted"."""
     words = ["get", key, "-w", "json"] + ([f"--rev={revision}"] if revision else [])
     result = etcdctl(server, *words)
     if "compacted" in result.stderr:
         return "compacted"
-    found = json.loads(result.stdout).get("kvs")
-    return (found[0]["mod_revision"], found[0]["version"]) if found else None
+    pairs = json.loads(result.stdout).get("kvs")
+    return (pairs[0]["mod_revision"], pairs[0]["version"]) if pairs else None
 
 
 def draw(name, trace, *words):
@@ -60,15 +63,15 @@ def text_of(trace):
 
 def write_keys(server):
     """Returns the revision of each put, with the times at which the client sent it and received the response."""
-    seen = []
+    writes = []
     with server.channel() as channel:
         put = channel.unary_unary(METHODS["Put"].path)
         for number in range(WRITES):
             message = pb.PutRequest(key=b"key-%d" % (number % 7), value=b"v" * 256).SerializeToString()
             sent = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
             reply = pb.PutResponse.FromString(put(message))
-            seen.append((reply.header.revision, sent, time.clock_gettime_ns(time.CLOCK_BOOTTIME)))
-    return seen
+            writes.append((reply.header.revision, sent, time.clock_gettime_ns(time.CLOCK_BOOTTIME)))
+    return writes
 
 
 def run_commands(server):
@@ -79,9 +82,11 @@ def run_commands(server):
     etcdctl(server, "txn", stdin='value("x") = "2"\n\nput x 3\nput z 1\n\n\n')
     for words in (["del", "y"], ["put", "y", "9"], ["del", "z"], ["put", "x", "4"]):
         etcdctl(server, *words)
-    etcdctl(server, "compact", str(first + 5))
-    last = first + 8
-    reads = {(key, revision): ask(server, key, revision) for key in "xyz" for revision in range(first + 1, last + 1)}
+    etcdctl(server, "compact", str(first + COMPACTED_WRITE))
+    last = first + COMMAND_WRITES
+    reads = {
+        (key, revision): read_at(server, key, revision) for key in "xyz" for revision in range(first + 1, last + 1)
+    }
     return first, last, reads
 
 
@@ -148,21 +153,21 @@ def test_the_events_of_each_write_are_in_order_and_within_the_time_that_its_clie
         assert times == sorted(times), f"revision {revision}"
 
 
-def test_the_phases_in_the_picture_of_the_slowest_write_add_up(recorded):
+def test_the_phases_in_the_diagram_of_the_slowest_write_add_up(recorded):
     """The tolerances allow for rounding in the printed numbers."""
     revision, sent, replied = max(recorded.writes, key=lambda one: one[2] - one[1])
     path = events_of_write(recorded.events, revision)
-    whole = path[-1]["mono"] - path[0]["mono"]
+    elapsed = path[-1]["mono"] - path[0]["mono"]
     lines = draw("write", recorded.trace, "--request", str(path[0]["seq"])).split("to scale")[-1].splitlines()
     phases = {}
     for line in lines:
-        found = re.match(r"(.{16,34}?)\s{2,}([0-9.]+ (?:ns|µs|ms|s))\s", line + " ")
-        if found:
-            phases[found[1].strip()] = nanoseconds(found[2])
+        match = re.match(r"(.{16,34}?)\s{2,}([0-9.]+ (?:ns|µs|ms|s))\s", line + " ")
+        if match:
+            phases[match[1].strip()] = nanoseconds(match[2])
     total = phases.pop("total", 0)
     assert len(phases) >= 5
-    assert abs(total - whole) <= 0.01 * whole
-    assert abs(sum(phases.values()) - whole) <= 0.01 * whole + 1000 * len(phases)
+    assert abs(total - elapsed) <= 0.01 * elapsed
+    assert abs(sum(phases.values()) - elapsed) <= 0.01 * elapsed + 1000 * len(phases)
     assert total <= replied - sent
 
 
@@ -176,25 +181,25 @@ def test_a_rejection_is_sent_before_the_next_request_is_received(recorded):
         assert later[:1] == ["responses-sent"], f"request {event['request']}"
 
 
-def test_the_picture_of_the_keys_shows_what_etcdctl_reads_at_each_revision(recorded):
+def test_the_diagram_of_the_keys_shows_what_etcdctl_reads_at_each_revision(recorded):
     text = draw("mvcc", recorded.trace, "--keys", "x,y,z")
     shown = {}
     revisions = []
     for block in re.findall(r"(?ms)^revision .*?^in the file", text):
         head, *lines = block.splitlines()
-        columns = {int(found[0]): found.start() for found in re.finditer(r"\d+", head)}
+        columns = {int(match[0]): match.start() for match in re.finditer(r"\d+", head)}
         revisions += columns
         # The version of a value is in the line below it.
         for line, below in zip(lines, lines[1:]):
-            for revision, place in columns.items():
-                version = below[:1] == " " and re.match(r"v\d+", below[place:])
-                if line[:1] in ("x", "y", "z") and (cell := re.match(r"\(?×", line[place:]) or version):
+            for revision, column in columns.items():
+                version = below[:1] == " " and re.match(r"v\d+", below[column:])
+                if line[:1] in ("x", "y", "z") and (cell := re.match(r"\(?×", line[column:]) or version):
                     shown[line[0], revision] = cell[0]
     assert revisions == list(range(recorded.first + 1, recorded.last + 1))
     for (key, revision), read in recorded.reads.items():
         where = f"{key} at {revision}: etcdctl reads {read}\n{text}"
         if read == "compacted":
-            assert revision < recorded.first + 5, where
+            assert revision < recorded.first + COMPACTED_WRITE, where
         elif read is None:
             # The key was deleted at or before this revision, so its latest cell up to here must be a tombstone.
             newest = max((r for k, r in shown if k == key and r <= revision), default=None)
@@ -206,10 +211,10 @@ def test_the_picture_of_the_keys_shows_what_etcdctl_reads_at_each_revision(recor
 
 
 def test_the_compaction_reports_the_records_that_it_removes(recorded):
-    gone = {(r["main"], r["sub"]) for e in recorded.events if e["event"] == "compaction-step" for r in e["removed"]}
+    removed = {(r["main"], r["sub"]) for e in recorded.events if e["event"] == "compaction-step" for r in e["removed"]}
     # The revisions of x before the transaction, and the revision of y that was deleted at the compacted revision.
-    assert {(recorded.first + number, 0) for number in (1, 2, 3)} <= gone
+    assert {(recorded.first + number, 0) for number in (1, 2, 3)} <= removed
 
 
-def test_the_picture_of_a_read_names_it(recorded):
+def test_the_diagram_of_a_read_names_it(recorded):
     assert "get x" in draw("read", recorded.trace, "--keys", "x")

@@ -42,29 +42,29 @@ def test_every_kind_of_port_accepts_both_families():
     # We mustn't rely on the system's default.
     Path("/proc/sys/net/ipv6/bindv6only").write_text("1")
     server = Server(KIND)
-    folder = certificates()
-    metrics, pages, secure_peers, gateway, proxy = free_ports(5)
+    certs = certificates()
+    metrics_port, http_port, secure_peers, gateway, proxy = free_ports(5)
     server.flags = [
         f"--listen-client-urls=http://0.0.0.0:{server.port}",
-        f"--listen-client-http-urls=http://0.0.0.0:{pages}",
+        f"--listen-client-http-urls=http://0.0.0.0:{http_port}",
         f"--listen-peer-urls=http://0.0.0.0:{server.peer_port},https://0.0.0.0:{secure_peers}",
-        f"--listen-metrics-urls=http://0.0.0.0:{metrics}",
+        f"--listen-metrics-urls=http://0.0.0.0:{metrics_port}",
         "--socket-reuse-port",
-        f"--peer-trusted-ca-file={folder}/ca.pem",
-        f"--peer-cert-file={folder}/server.pem",
-        f"--peer-key-file={folder}/server.key",
+        f"--peer-trusted-ca-file={certs}/ca.pem",
+        f"--peer-cert-file={certs}/server.pem",
+        f"--peer-key-file={certs}/server.key",
     ]
     server.start()
-    for name, port, target in ("gateway", gateway, pages), ("grpc-proxy", proxy, server.port):
+    for name, port, target in ("gateway", gateway, http_port), ("grpc-proxy", proxy, server.port):
         command = [server.program, name, "start", f"--endpoints=127.0.0.1:{target}", f"--listen-addr=0.0.0.0:{port}"]
         at_end(subprocess.Popen(KILLED_WITH_SCRIPT + command, cwd=work_directory()).kill)
 
-    for port in server.peer_port, metrics, pages, gateway, proxy:
+    for port in server.peer_port, metrics_port, http_port, gateway, proxy:
         wait_for(lambda: responds("127.0.0.1", port), f"port {port} to open")
         assert responds("::1", port)
     socket.create_connection(("::1", server.port)).close()
     # This peer arrives as ::ffff:127.0.0.1, but its certificate says 127.0.0.1.
-    assert is_accepted(secure_peers, f"{folder}/server.pem", f"{folder}/server.key")
+    assert is_accepted(secure_peers, f"{certs}/server.pem", f"{certs}/server.key")
 
 
 @pytest.mark.skipif(bool(SANITIZE), reason="a sanitizer must be the first library")

@@ -36,11 +36,11 @@ class AlternatingRun(Run):
     def switch(self, kind, kill):
         """Stops or kills both members and starts them again. The guest's directory is now used by `kind`.
 
-        The hash over all buckets is not compared between the members (see differences.py). But two programs must
+        The hash over all buckets is not compared between the members (see differences.py). But both servers must
         compute the same hash for the same directory. (The exception is our server after etcd, because it adds missing
         client URLs.)
         """
-        ours_before = self.servers[1].kind == "ours" or kind != "ours"
+        hash_must_match = self.servers[1].kind == "ours" or kind != "ours"
         self.restarted = True
         hash_before = self.sides[1].ask("Hash", pb.HashRequest()).hash
         for side in self.sides:
@@ -59,7 +59,7 @@ class AlternatingRun(Run):
             )
         self.sides = [Side(server.start()) for server in self.servers]
         hash_after = self.sides[1].ask("Hash", pb.HashRequest()).hash
-        assert hash_before == hash_after or not ours_before, f"{kind} computes another hash over all buckets"
+        assert hash_before == hash_after or not hash_must_match, f"{kind} computes another hash over all buckets"
 
     def compare_state(self):
         """Compares all data of the two members."""
@@ -69,7 +69,7 @@ class AlternatingRun(Run):
 
 
 @pytest.mark.parametrize("guests", [("ours", "real"), ("real", "ours")], ids=" then ".join)
-def test_each_program_continues_with_the_directory_and_the_snapshots_of_the_other(guests):
+def test_each_server_continues_with_the_directory_and_the_snapshots_of_the_other(guests):
     count, first = wanted_seeds(2, 20)
     # Each program creates the directory for every second seed.
     for seed in range(first, first + max(count, 2)):
@@ -82,8 +82,8 @@ def take_turns(guests, seed):
     run = AlternatingRun(["real", guests[0]], seed, Coverage(), flags=FLAGS)
     at_end(run.close)
     run.differs_in_file = True
-    wanted = ("put", "delete", "range", "txn", "compact", "hash_kv")
-    run.work.kinds = [(weight, kind) for weight, kind in run.work.kinds if kind.__name__ in wanted]
+    call_kinds = ("put", "delete", "range", "txn", "compact", "hash_kv")
+    run.work.kinds = [(weight, kind) for weight, kind in run.work.kinds if kind.__name__ in call_kinds]
     for turn in range(ROUNDS):
         for run.step in range(turn * CALLS_PER_ROUND, (turn + 1) * CALLS_PER_ROUND):
             run.take(run.work.next())
@@ -98,8 +98,8 @@ def take_turns(guests, seed):
 
 def check_snapshot(run):
     """Checks a snapshot of the guest with etcd's tools, and starts both programs from it."""
-    folder = tempfile.mkdtemp(dir=work_directory())
-    saved = os.path.join(folder, "snapshot.db")
+    directory = tempfile.mkdtemp(dir=work_directory())
+    saved = os.path.join(directory, "snapshot.db")
     guest = run.servers[1]
     tool(ETCDCTL, f"--endpoints={guest.address}", "snapshot", "save", saved)
     status = json.loads(tool(ETCDUTL, "snapshot", "status", saved, "-w", "json"))
@@ -111,23 +111,23 @@ def check_snapshot(run):
         if flag.split("=")[0] in ("--name", "--initial-cluster", "--initial-advertise-peer-urls")
     ]
     for kind in ("ours", "real"):
-        restored = os.path.join(folder, kind)
+        restored = os.path.join(directory, kind)
         tool(ETCDUTL, "snapshot", "restore", saved, "--data-dir", restored, *flags)
         side = Side(Server(kind, directory=restored).start())
         after = side.ask("HashKV", pb.HashKVRequest())
         put = side.ask("Put", pb.PutRequest(key=b"after", value=b"restore"))
         side.close()
         side.server.stop()
-        which = f"{kind} with a restored snapshot of {guest.kind}"
+        context = f"{kind} with a restored snapshot of {guest.kind}"
         assert (after.hash, after.compact_revision, after.header.revision) == (
             before.hash,
             before.compact_revision,
             run.work.revision,
-        ), which
-        assert put.header.revision == run.work.revision + 1, which
+        ), context
+        assert put.header.revision == run.work.revision + 1, context
 
 
-def test_each_program_knows_the_alarms_that_the_other_has_raised():
+def test_each_server_knows_the_alarms_that_the_other_has_raised():
     directory = None
     for number, kind in enumerate(["real", "ours", "real", "ours"], 1):
         server = Server(kind, directory=directory, name=f"alarm-{kind}").start()
@@ -135,8 +135,8 @@ def test_each_program_knows_the_alarms_that_the_other_has_raised():
         side = Side(server)
         put = side.ask("Put", pb.PutRequest(key=b"a"))
         side.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", memberID=number, alarm="NOSPACE"))
-        found = sorted(alarm.memberID for alarm in side.ask("Alarm", pb.AlarmRequest()).alarms)
+        alarmed_ids = sorted(alarm.memberID for alarm in side.ask("Alarm", pb.AlarmRequest()).alarms)
         side.close()
         server.stop()
-        assert found == list(range(1, number + 1)), kind
+        assert alarmed_ids == list(range(1, number + 1)), kind
         assert ("space exceeded" in str(put)) == (number > 1), kind

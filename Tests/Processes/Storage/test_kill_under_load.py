@@ -34,6 +34,8 @@ pytestmark = pytest.mark.etcd
 WRITERS = 8
 KEYS = 12
 FLAGS = ["--snapshot-count=1000"]
+#: How many revisions the compactor stays behind the slowest watcher.
+COMPACTION_LAG = 20
 
 
 class Writer(threading.Thread):
@@ -77,11 +79,11 @@ class Writer(threading.Thread):
         channel.close()
 
     def request(self, value):
-        kind = self.random.random()
+        roll = self.random.random()
         key = self.key()
-        if kind < 0.7:
+        if roll < 0.7:
             return "Put", pb.PutRequest(key=key, value=value), {key: value}
-        if kind < 0.8:
+        if roll < 0.8:
             return "DeleteRange", pb.DeleteRangeRequest(key=key), {key: None}
         other = b"w/%d/t" % self.number
         return (
@@ -116,7 +118,7 @@ class Compactor(threading.Thread):
         while not self.stopping:
             time.sleep(0.07)
             # For a watcher of few keys, this is the revision of its own last event, which may be older than necessary.
-            revision = min(watcher.seen for watcher in self.watchers) - 20
+            revision = min(watcher.seen for watcher in self.watchers) - COMPACTION_LAG
             if revision <= self.done:
                 continue
             try:
@@ -159,9 +161,9 @@ class Trial:
         at_end(self.stop_watchers)
         at_end(self.stop_writers)
         deadline = time.monotonic() + seconds
-        turn = 0
-        while turn < rounds or time.monotonic() < deadline:
-            turn += 1
+        rounds_done = 0
+        while rounds_done < rounds or time.monotonic() < deadline:
+            rounds_done += 1
             self.round()
         self.finish()
 
@@ -228,19 +230,19 @@ class Trial:
     def check(self, last):
         for watcher in self.watchers:
             assert not watcher.error, f"K4: {watcher.error}"
-        whole = self.watchers[0]
-        at = changes_by_revision(whole.events, 2, last)
-        check_acknowledged(at, [one for writer in self.writers for one in writer.acknowledged])
+        all_keys_watcher = self.watchers[0]
+        changes = changes_by_revision(all_keys_watcher.events, 2, last)
+        check_acknowledged(changes, [change for writer in self.writers for change in writer.acknowledged])
         for writer in self.writers:
             revisions = [revision for revision, _ in writer.acknowledged]
             assert revisions == sorted(revisions), (
                 f"K2: writer {writer.number} received a lower revision after a higher one"
             )
-        check_single_writes(at)
+        check_single_writes(changes)
 
         state = {}
         expected = []
-        for revision, key, value, _ in whole.events:
+        for revision, key, value, _ in all_keys_watcher.events:
             expected.append((revision, key, value, state.get(key)))
             if value is None:
                 state.pop(key, None)
@@ -250,11 +252,11 @@ class Trial:
         compare("the watcher with previous values", expected, self.watchers[1].events, previous=True)
         compare(
             "the watcher of one writer's keys",
-            [one for one in expected if one[1].startswith(b"w/3/")],
+            [change for change in expected if change[1].startswith(b"w/3/")],
             self.watchers[2].events,
         )
-        held = {kv.key: kv.value for kv in self.ask("Range", pb.RangeRequest(key=b"w/", range_end=b"w0")).kvs}
-        assert held == state, "K5: the store does not match its events"
+        stored = {kv.key: kv.value for kv in self.ask("Range", pb.RangeRequest(key=b"w/", range_end=b"w0")).kvs}
+        assert stored == state, "K5: the store does not match its events"
         assert not [writer.error for writer in self.writers if writer.error]
         self.check_hash()
         print(

@@ -36,15 +36,15 @@ def test_a_member_waits_for_a_database_that_another_process_is_still_creating():
 
 def test_a_member_whose_log_is_not_mounted_says_where_it_should_be():
     cluster = Cluster(["ours"] * 3)
-    log = os.path.join(folder(), "wal")
+    wal_directory = os.path.join(folder(), "wal")
     member = cluster.members[2]
-    member.flags = [f"--wal-dir={log}"]
+    member.flags = [f"--wal-dir={wal_directory}"]
     cluster.start()
     member.stop()
-    os.rename(log, log + ".away")
+    os.rename(wal_directory, wal_directory + ".away")
     text = refusal(member)
-    assert "already been bootstrapped" in text and log in text
-    os.rename(log + ".away", log)
+    assert "already been bootstrapped" in text and wal_directory in text
+    os.rename(wal_directory + ".away", wal_directory)
     member.start()
 
 
@@ -54,11 +54,11 @@ def test_a_member_whose_log_is_not_mounted_says_where_it_should_be():
     ids=["used", "link"],
 )
 def test_a_wrong_log_directory_is_not_taken_for_a_bad_disk(name, advice):
-    place = folder()
-    os.makedirs(f"{place}/used/lost+found")
-    os.makedirs(f"{place}/target")
-    os.symlink(f"{place}/target", f"{place}/link")
-    text = refusal(Server("ours", flags=[f"--wal-dir={place}/{name}"]))
+    parent = folder()
+    os.makedirs(f"{parent}/used/lost+found")
+    os.makedirs(f"{parent}/target")
+    os.symlink(f"{parent}/target", f"{parent}/link")
+    text = refusal(Server("ours", flags=[f"--wal-dir={parent}/{name}"]))
     assert advice in text and "replace the disk" not in text
 
 

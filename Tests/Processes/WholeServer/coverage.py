@@ -23,6 +23,8 @@ import seeds
 
 FOLDER = os.path.join(seeds.CHECKOUT, ".build/coverage")
 LAYERS = ["Consensus", "Member", "StateMachine", "Storage", "Server", "Net", "Compatibility/GRPCProxy"]
+#: How many seeds run before we merge and delete their counters.
+BATCH_SIZE = 50
 
 
 def llvm(name, *arguments):
@@ -37,13 +39,13 @@ def measure(count):
     counters = os.path.join(FOLDER, "counters")
     profile = os.path.join(FOLDER, "all.profdata")
     # Each run writes 2 MB of counters. If runs shared a file, the counters of inlined functions would overflow.
-    for first in range(1, count + 1, 50):
+    for first in range(1, count + 1, BATCH_SIZE):
         shutil.rmtree(counters, ignore_errors=True)
-        batch = range(first, min(first + 50, count + 1))
+        batch = range(first, min(first + BATCH_SIZE, count + 1))
         for failure in seeds.failures(program, batch, LLVM_PROFILE_FILE=os.path.join(counters, "%p.profraw")):
             print(failure)
         llvm("llvm-profdata", "merge", "-o", profile, counters, *([profile] if first > 1 else []))
-    files = json.loads(
+    exported = json.loads(
         llvm("llvm-cov", "export", "-skip-functions", "-skip-expansions", f"-instr-profile={profile}", program)
     )
     return {
@@ -52,7 +54,7 @@ def measure(count):
             for line, column, runs, is_counted, is_start, is_gap in file["segments"]
             if is_counted and is_start and not is_gap
         ]
-        for file in files["data"][0]["files"]
+        for file in exported["data"][0]["files"]
     }
 
 

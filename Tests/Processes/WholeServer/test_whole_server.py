@@ -100,21 +100,21 @@ def test_no_seed_violates_a_rule(search):
 @pytest.mark.prerelease
 def test_the_seeds_reach_each_point_of_etcds_list(search):
     counts, _ = search
-    points = set(re.findall(r"(?m)^\| `([A-Z]\w+)` \|", Path(CHECKOUT, "Tests/robustness.md").read_text()))
+    failpoints = set(re.findall(r"(?m)^\| `([A-Z]\w+)` \|", Path(CHECKOUT, "Tests/robustness.md").read_text()))
     # etcd's failpoints have CamelCase names, unlike the faults that only our simulator has.
     source = "".join(
         (Path(__file__).parent / "whole-server" / name).read_text()
         for name in ("Failpoints.swift", "InjectedFaults.swift")
     )
-    assert points and points == set(re.findall(r'\(\s*"([A-Z][a-z]+[A-Z]\w+)",', source))
+    assert failpoints and failpoints == set(re.findall(r'\(\s*"([A-Z][a-z]+[A-Z]\w+)",', source))
     minimum = COUNT // 10 if COUNT >= 10_000 else int(COUNT >= 100)
-    assert not {point: counts[point] for point in points if counts[point] < minimum}
+    assert not {point: counts[point] for point in failpoints if counts[point] < minimum}
 
 
 @pytest.mark.prerelease
 def test_the_seeds_make_the_thresholds_of_the_source_small(search):
     counts, _ = search
-    small = {found.groups() for name in counts if (found := re.match(r"threshold \w+/(\S+) (\d+)\.\.\.", name))}
+    lowered = {match.groups() for name in counts if (match := re.match(r"threshold \w+/(\S+) (\d+)\.\.\.", name))}
     thresholds = {
         (path.name, str(int(least) << int(shift or 0)))
         for path in Path(CHECKOUT, "Sources").rglob("*.swift")
@@ -124,8 +124,8 @@ def test_the_seeds_make_the_thresholds_of_the_source_small(search):
     }
     assert thresholds
     # Few seeds use the rarest thresholds, so a short search may miss these.
-    allowed = 0 if COUNT >= 300 else 2 if COUNT >= 100 else len(thresholds)
-    assert len(thresholds - small) <= allowed, sorted(thresholds - small)
+    allowed_misses = 0 if COUNT >= 300 else 2 if COUNT >= 100 else len(thresholds)
+    assert len(thresholds - lowered) <= allowed_misses, sorted(thresholds - lowered)
 
 
 @pytest.mark.parametrize("traffic", TRAFFICS)
@@ -135,7 +135,7 @@ def test_one_member_survives_a_traffic_of_etcd_with_and_without_power_failures(t
         run(seed, "--scenario", traffic, "--power-failures")
 
 
-def test_a_disk_that_ignores_the_syncs_of_the_log_is_noticed():
+def test_a_disk_that_ignores_wal_fsyncs_is_noticed():
     with pytest.raises(AssertionError, match="violation: Simulation-C"):
         for seed in range(1, 11):
             run(seed, "--scenario", TRAFFICS[0], "--lying-disks")

@@ -65,12 +65,12 @@ def core_mutants(find):
     mutants = []
     for layer in CORE_LAYERS:
         for module in sorted((CHECKOUT / "Sources" / layer).glob("*/")):
-            found = []
+            in_module = []
             for file in sorted(module.rglob("*.swift")):
                 path = str(file.relative_to(CHECKOUT))
                 if not IGNORED_FILES.search(path):
-                    found += mutants_in(path, file.read_text(encoding="utf-8"), find, first_number=len(found))
-            mutants += found
+                    in_module += mutants_in(path, file.read_text(encoding="utf-8"), find, first_number=len(in_module))
+            mutants += in_module
     return mutants
 
 

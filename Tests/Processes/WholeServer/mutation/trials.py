@@ -34,6 +34,8 @@ CPU_LIMIT_FACTOR = 5
 MINIMUM_CPU_SECONDS = 5
 #: For a test that blocks without using the CPU.
 TIMEOUT_SECONDS = 600
+#: When ordering tests, those of the mutant's own module count as this many times faster.
+OWN_MODULE_ADVANTAGE = 10
 
 
 @dataclass
@@ -90,7 +92,7 @@ def tests_for(mutant, baselines):
 
     def cost(baseline):
         is_own = module_of(baseline.test) == own_tests
-        return baseline.cpu_seconds / 10 if is_own else baseline.cpu_seconds
+        return baseline.cpu_seconds / OWN_MODULE_ADVANTAGE if is_own else baseline.cpu_seconds
 
     return sorted((baseline for baseline in baselines if mutant.switch in baseline.switches), key=cost)
 
