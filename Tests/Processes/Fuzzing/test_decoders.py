@@ -17,12 +17,14 @@ DECODERS = [
     for line in Path(__file__).with_name("floors.txt").read_text().splitlines()
     if line and not line.startswith("#")
 ]
+#: Decoders with a deliberate bug, triggered by any input that starts with "etcd" (PlantedBugs.swift).
 PLANTED = ["planted-trap", "planted-overread", "planted-memory"]
 #: How many corrupted copies of each input to try.
 COPIES = 20 if IS_LONG else 10
 
 
 def fuzz(*words):
+    """Runs the `fuzz` binary at a lower priority, without backtraces."""
     return subprocess.run(
         ["nice", "-n2", program("fuzz"), *map(str, words)],
         cwd=work_directory(),
@@ -35,7 +37,7 @@ def fuzz(*words):
 
 @pytest.fixture(scope="module")
 def seeds():
-    """A folder with a file for each golden byte string."""
+    """A directory with a file for each golden byte string."""
     directory = Path(work_directory(), "seeds")
     fuzz("seeds", directory, *sorted(Path(CHECKOUT, "Tests").rglob("Golden"))).check_returncode()
     return directory
@@ -48,6 +50,7 @@ def test_no_decoder_is_left_out():
 
 @pytest.mark.parametrize("decoder", PLANTED)
 def test_a_planted_bug_stops_the_process(seeds, decoder):
+    # A negative return code means that a signal killed it. It leaves its last input behind, after an 8-byte length.
     assert fuzz("replay", decoder, seeds, COPIES, "input").returncode < 0
     assert Path(work_directory(), "input").read_bytes()[8:].startswith(b"etcd"), "another input has stopped it"
 
@@ -59,5 +62,6 @@ def test_a_decoder_survives_golden_bytes_and_corrupted_copies(seeds, decoder, co
     finding.parent.mkdir(parents=True, exist_ok=True)
     done = fuzz("replay", decoder, seeds, copies, finding)
     assert done.returncode == 0, f"The input is in {finding}, after 8 bytes with its length.\n{done.stderr[-1000:]}"
+    # It prints how many inputs it tried. Make sure that it had enough of them.
     assert int(done.stdout) > 1000
     finding.unlink()

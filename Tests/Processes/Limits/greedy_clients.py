@@ -20,6 +20,7 @@ FRAME_HEADER_BYTES = 9
 BUDGET = 1024 * MB if FULL_SIZE else 32 * MB
 #: The number of keys that LIST returns, and the size of each value.
 KEYS, VALUE_BYTES = (200_000, 1_000) if FULL_SIZE else (400, 20_000)
+#: The sizes of the values that GET and GET_SHORT return, in bytes.
 LARGE = 1_400_000
 SHORT = 7_000
 LIST = pb.RangeRequest(key=b"k", range_end=b"l")
@@ -28,11 +29,13 @@ GET_SHORT = pb.RangeRequest(key=b"short")
 
 
 def start(*flags):
+    """Starts a server with the budget, and writes the keys that LIST, GET and GET_SHORT read."""
     server = Server("ours", flags=[*STEADY, "--enable-v2", f"--max-client-memory-bytes={BUDGET}", *flags]).start()
     put_all(
         server,
         lambda number: (b"k%07d" % number, (b"%07d." % number) * (VALUE_BYTES // 8)),
         KEYS,
+        # Puts per transaction: at most 128 (the default --max-txn-ops) and about 1 MB.
         min(128, 1_000_000 // VALUE_BYTES),
         at_once=1,
     )
@@ -53,10 +56,12 @@ def metric(server, name):
 
 
 def measure_count(server, kind):
+    """How often the server has enforced its budget in one way: "waited", "refused" or "closed"."""
     return metric(server, f'measures_total{{measure="{kind}"')
 
 
 def data_frames(stream, body, flags=0):
+    """Splits `body` into DATA frames, and sets `flags` on the last one."""
     return b"".join(
         frame(DATA, flags if start + MAX_FRAME_BYTES >= len(body) else 0, stream, body[start : start + MAX_FRAME_BYTES])
         for start in range(0, len(body), MAX_FRAME_BYTES)
@@ -68,10 +73,15 @@ class Connection:
 
     def __init__(self, server, window=MB):
         self.socket = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
+        # Setting 4 is the initial window: how much the server may send on each stream before it has to wait.
         self.socket.sendall(PREFACE + frame(SETTINGS_TYPE, 0, 0, b"\0\4" + window.to_bytes(4, "big")))
+        #: Received bytes that don't form a complete frame yet.
         self.input = bytearray()
+        #: The number of response bytes so far, by stream ID.
         self.sizes = {}
+        #: How many responses haven't ended.
         self.open = 0
+        #: The next stream ID. Clients use the odd ones.
         self.next = 1
         #: The streams whose responses have begun.
         self.begun = set()
@@ -86,6 +96,7 @@ class Connection:
         }
         if message:
             fields[b"content-type"] = b"application/grpc"
+        # Encode each header as an HPACK literal: a zero byte, then the name and the value, each after its length.
         head = b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items())
         flags = 0 if body else END_STREAM
         if message and not body:
@@ -112,14 +123,18 @@ class Connection:
         )
 
     def read_heads(self):
+        """Reads until every stream has received its response headers."""
         while len(self.begun) < len(self.sizes):
             self.read()
 
     def read(self):
+        """Reads from the socket once, and processes all complete frames."""
         received = self.socket.recv(MB)
         if not received:
             raise ConnectionError(f"the connection was closed with {self.open} open streams")
         self.input += received
+
+        # A frame header holds the payload length (3 bytes), the type, the flags and the stream ID (4 bytes).
         offset = data_bytes = 0
         while len(self.input) - offset >= FRAME_HEADER_BYTES + (
             length := int.from_bytes(self.input[offset : offset + 3], "big")
@@ -136,11 +151,14 @@ class Connection:
                 self.open -= 1
             offset += FRAME_HEADER_BYTES + length
         del self.input[:offset]
+
+        # Replenish the connection's window (stream 0), but not the windows of the individual streams.
         if data_bytes:
             self.socket.sendall(frame(WINDOW_UPDATE, 0, 0, data_bytes.to_bytes(4, "big")))
 
 
 def check_keys(server):
+    """Checks the number of keys that `start` wrote, and a sample of their values."""
     count = call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True)).count
     assert count == KEYS, f"the server has {count} of {KEYS} keys"
     for number in (0, KEYS // 2, KEYS - 2):

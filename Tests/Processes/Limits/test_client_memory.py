@@ -34,7 +34,7 @@ from harness.members import PATIENCE, STEADY, wait_for
 from harness.servers import SANITIZE, Proxy, Server
 from harness.workloads.expensive import FULL_SIZE, anonymous_memory, call, post, repeating
 
-#: How much a server may grow if its clients use few connections, or read.
+#: How much a server may grow if its clients use few connections, or read their responses.
 SMALL_GROWTH = 300 * MB if FULL_SIZE else 64 * MB
 #: How much it may grow if they exhaust the budget. Each test adds a fixed allowance for other allocations.
 GROWTH_AT_BUDGET = BUDGET + BUDGET // 2
@@ -76,6 +76,7 @@ def read_all(connections):
 
 
 def check_serves_others(server):
+    """Checks that a well-behaved client can still read, write and run a health check."""
     assert len(call(server, "Range", pb.RangeRequest(key=b"k0000001")).kvs) == 1, "a short get has failed"
     call(server, "Put", pb.PutRequest(key=b"other", value=b"1"))
     assert '"health":"true"' in page(server, "/health"), "the health check has failed"
@@ -127,6 +128,7 @@ def test_too_many_unread_short_responses_are_refused(server):
         wait_for(lambda: measure_count(server, "refused"), "the first refusal")
         check_serves_others(server)
         sizes = read_all(connections)
+    # A refused request has no response body. Some must be refused, and the others answered in full.
     assert 0 < sizes.count(0) < len(sizes) and all(size == 0 or size > SHORT for size in sizes), (
         f"the responses have the sizes {set(sizes)}"
     )
@@ -164,6 +166,7 @@ def test_too_many_watchers_with_huge_keys_are_refused(server):
             yield pb.WatchRequest(
                 create_request=pb.WatchCreateRequest(key=b"%d" % number + bytes(1_000_000))
             ).SerializeToString()
+        # Keep the request stream open until the test has read all responses.
         finished.wait()
 
     with growth_limit(server, SMALL_GROWTH), server.channel() as channel, contextlib.ExitStack() as stack:
@@ -207,7 +210,7 @@ def test_v2_watchers_that_do_not_read_a_large_event_need_little_memory(server):
             urllib.request.Request(f"http://{server.address}/v2/keys/large", b"value=" + b"v" * LARGE, method="PUT"),
             timeout=PATIENCE,
         ).read()
-        # When the last one has its first bytes, all others have theirs.
+        # Read one byte per watcher, so the event is in flight to all of them at once. Then check every 20th.
         starts = [response.read(1) for response in responses]
         for start, response in list(zip(starts, responses))[::20]:
             assert json.loads(start + response.read())["node"]["value"] == "v" * LARGE, "an event is wrong"
@@ -246,6 +249,7 @@ def test_a_large_event_for_many_watchers_stays_within_the_budget_of_the_proxy():
                     key.data.read()
                     assert key.data.open == count, "a watch has ended"
 
+        # Wait for every watcher's creation response, and then for its copy of the event.
         read_until(1)
         call(server, "Put", pb.PutRequest(key=b"large", value=bytes(LARGE)))
         read_until(LARGE)
@@ -265,6 +269,7 @@ def test_unread_pages_of_metrics_need_little_memory(server):
 
 
 def test_twenty_lists_as_json_stay_within_the_budget(server):
+    # The range from "k" to "l", in base64.
     all_keys = {"key": "aw==", "range_end": "bA=="}
     limit = KEYS // 4
 

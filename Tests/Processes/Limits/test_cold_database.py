@@ -26,12 +26,17 @@ pytestmark = [
 
 
 def make_cold(member, reads_per_second):
-    """Evicts the member's database from memory and throttles its reads. Mapped pages need `process_madvise`."""
+    """Evicts the member's database from memory and throttles its reads. Returns the cgroup's directory."""
     file = Path(member.directory, "member/snap/db")
+
+    # Find the address and length of the member's mapping. A line of /proc/PID/maps starts with "START-END" in hex.
     mapping = next(
         line for line in Path(f"/proc/{member.pid}/maps").read_text().splitlines() if line.endswith("/snap/db")
     )
     iovec = (ctypes.c_size_t * 2)(int(mapping.split("-")[0], 16), file.stat().st_size)
+
+    # fadvise only drops pages that are clean and unmapped, so we first fsync the file and page out the mapping. Python
+    # has no wrapper for process_madvise, so we call it by its Linux syscall number.
     pidfd = os.pidfd_open(member.pid)
     sys_process_madvise = 440
     madv_pageout = 21
@@ -40,6 +45,8 @@ def make_cold(member, reads_per_second):
         assert ctypes.CDLL(None).syscall(sys_process_madvise, pidfd, iovec, 1, madv_pageout, 0) > 0
         os.posix_fadvise(opened.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     os.close(pidfd)
+
+    # Move the member into its own cgroup. At the end we move it back, since only an empty cgroup can be removed.
     group = GROUPS / f"etcd-{member.pid}"
     device = file.stat().st_dev
     group.mkdir()
@@ -57,6 +64,8 @@ def test_a_list_from_a_cold_file_causes_no_election(reads_per_second, tmp_path):
         # Test directories are normally in memory, but we need a real disk.
         member.directory = str(tmp_path / member.name)
     cluster.start()
+
+    # The file is ordered by revision, so writing the keys in random order makes a list jump around in it.
     numbers = random.Random(1).sample(range(KEYS), KEYS)
     put_all(cluster.leader(), lambda place: (b"pods/%05d" % numbers[place], bytes(6_000)), KEYS, at_once=2)
     leader = cluster.leader()

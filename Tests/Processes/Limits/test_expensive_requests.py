@@ -44,6 +44,7 @@ from harness.workloads.expensive import (
 
 pytestmark = pytest.mark.prerelease
 
+#: The sizes below are those of a full-size run, and are divided by this.
 SCALE = 1 if FULL_SIZE else 10
 #: The maximum latency of another client's put, in seconds. Entries are applied in order, so the put has to wait for an
 #: expensive write.
@@ -126,17 +127,20 @@ def test_comparisons_without_a_write_stop_no_other_client_and_can_be_cancelled(c
         reply = channel.unary_unary(METHODS["Txn"].path).future(request.SerializeToString(), timeout=300)
         time.sleep(1)
         reply.cancel()
-    # A compaction waits for all reads that began before it.
+    # A compaction waits for all reads that began before it, so this times out if the cancelled read is still running.
     revision = leader.ask("Put", pb.PutRequest(key=b"small"), PATIENCE).header.revision
     leader.ask("Compact", pb.CompactionRequest(revision=revision, physical=True), PATIENCE)
 
 
 def test_long_histories_and_long_values_stop_no_other_client(cluster, leader):
+    # Give 16 keys a long history each, so we can read them at their oldest revision.
     puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"history/%d" % number)) for number in range(16)]
     with ThreadPoolExecutor(20) as pool:
         oldest = min(
             pool.map(lambda _: call(leader, "Txn", pb.TxnRequest(success=puts)).header.revision, range(20_000 // SCALE))
         )
+
+    # Write values that only differ at the end, which makes them slow to compare. The prime 7919 shuffles their order.
     for number in range(1000 // SCALE):
         call(
             leader,
@@ -182,6 +186,7 @@ def test_a_large_event_for_a_watcher_of_the_gateway_stops_no_other_client(cluste
     watch = {"key": encoded(b"event/"), "range_end": encoded(b"event0"), "prev_kv": True}
     connection.request("POST", "/v3/watch", json.dumps({"create_request": watch}))
     lines = connection.getresponse()
+    # Skip the response that says the watcher was created.
     lines.readline()
     with others_are_served(cluster):
         call(leader, "DeleteRange", pb.DeleteRangeRequest(**everything(b"event/")))
@@ -196,6 +201,7 @@ def test_many_clients_that_wait_for_one_lock_stop_no_other_client(cluster, leade
         def begin(name, request):
             return channel.unary_unary(METHODS[name].path).future(request.SerializeToString(), timeout=300)
 
+        # Each waiter needs its own lease, because the lease ID is part of its key in the lock's queue.
         for grant in [begin("LeaseGrant", pb.LeaseGrantRequest(TTL=600, ID=1000 + number)) for number in range(count)]:
             grant.result()
         with others_are_served(cluster):
@@ -209,7 +215,7 @@ def test_a_follower_acknowledges_writes_while_it_reads_a_large_snapshot(cluster,
     """The other follower is paused, so the leader needs this one for each write."""
     lagging, paused = cluster.followers()
     lagging.stop()
-    # The leader keeps the last 5,000 entries.
+    # The leader keeps the last 5,000 entries. We write 25,000, so the stopped follower will need a snapshot.
     fill(leader, b"snapshot/", 2_500_000 // SCALE, batch=100 // SCALE)
     lagging.spawn()
     wait_for(lambda: "sent database snapshot" in leader.tail(100), "the snapshot")

@@ -24,10 +24,14 @@ INITIAL_CONNECTION_WINDOW = 65_535
 def first_window(incoming):
     """Reads the peer's first frames, and returns how much we may send on a stream without waiting."""
     window_setting_id = 4
+
+    # Keep the first payload of each frame type. A 9-byte frame header starts with a 3-byte length and the type.
     payloads = {}
     while WINDOW_UPDATE not in payloads:
         header = incoming.read(9)
         payloads.setdefault(header[3], incoming.read(int.from_bytes(header[:3], "big")))
+
+    # SETTINGS holds pairs of a 16-bit ID and a 32-bit value. We're limited by both the stream and the connection.
     stream_window = dict(struct.iter_unpack("!HI", payloads[SETTINGS_TYPE]))[window_setting_id]
     return min(stream_window, INITIAL_CONNECTION_WINDOW + int.from_bytes(payloads[WINDOW_UPDATE], "big"))
 
@@ -72,6 +76,7 @@ def test_a_backup_has_at_least_the_largest_window_of_a_go_client():
     ],
 )
 def test_requests_that_wait_in_the_proxy_count_toward_its_budget(name, message):
+    # This member is never started, so the requests pile up in the proxy.
     unreachable = Server("ours")
     proxy = Proxy([unreachable]).start()
     client = Connection(proxy).request(METHODS[name].path, message, body=5_000 * framed(message))

@@ -33,10 +33,12 @@ class User:
         self.channels = {member: member.direct_channel() for member in cluster.members}
         for channel in self.channels.values():
             at_end(channel.close)
+        # `call` reads this attribute, so it has to exist before we log in.
         self.metadata = None
         self.metadata = [("token", self.call(cluster.members[0], "Authenticate", name=name, password=name).token)]
 
     def begin(self, member, call, /, **fields):
+        """Starts a unary call and returns its future."""
         method = METHODS[call]
         stub = self.channels[member].unary_unary(
             method.path, method.request.SerializeToString, method.response.FromString
@@ -47,6 +49,7 @@ class User:
         return self.begin(member, call, **fields).result()
 
     def renew(self, member, lease):
+        """Sends one keepalive through `member`, and checks that the lease still exists."""
         method = METHODS["LeaseKeepAlive"]
         requests = queue.Queue()
         requests.put(method.request(ID=lease).SerializeToString())
@@ -60,6 +63,7 @@ class User:
 
 
 def add_user(ask, name, prefix):
+    """Adds a user who can read and write keys with this prefix. `name` is also the password and the role."""
     ask("UserAdd", name=name, password=name)
     ask("RoleAdd", name=name)
     ask("RoleGrantPermission", name=name, perm=dict(permType="READWRITE", **everything(prefix)))
@@ -119,6 +123,8 @@ def test_a_lease_is_renewed_through_each_member_while_large_leases_are_revoked(c
 def test_waiting_transactions_of_a_deleted_user_read_nothing_new(cluster, root):
     leader = cluster.leader()
     bob = User(cluster, "bob")
+
+    # Queue up slow reads. Once the first has finished, delete their user, and only then write the secret.
     reads = [bob.begin(leader, "Txn", compare=comparisons(4), success=GET) for _ in range(100)]
     reads[0].result()
     root.call(leader, "UserDelete", name="bob")
@@ -139,6 +145,8 @@ def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, roo
     leader = cluster.leader()
     root.call(leader, "AuthDisable")
     alice.call(leader, "LeaseGrant", ID=ABANDONED_LEASE, TTL=8)
+
+    # Start the job: a write that first scans all keys 20,000 times.
     write = root.begin(
         leader, "Txn", compare=comparisons(20_000), success=[pb.RequestOp(request_put=pb.PutRequest(key=b"data/end"))]
     )
@@ -151,7 +159,7 @@ def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, roo
     assert b"busy with an expensive write" in unready.value.read()
 
     def is_revoked():
-        """No member can apply the revocation yet, but it's the only entry after the job's."""
+        """No member can apply the revocation yet, but it's the only entry after the job's, so two are unapplied."""
         for member in cluster.members:
             alice.renew(member, KEPT_LEASE)
         time.sleep(0.2)
@@ -161,6 +169,8 @@ def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, roo
         )
 
     wait_for(is_revoked, "the revocation of the abandoned lease")
+
+    # The write and the read queued behind it must time out instead of hanging.
     for request in write, read:
         assert request.exception().details() == "etcdserver: request timed out"
     assert metric(leader, "etcd_server_job_seconds") > 7, "the job has ended, so the test shows nothing"

@@ -40,6 +40,7 @@ pytestmark = pytest.mark.prerelease
 
 KEYS = 200_000 if IS_LONG or CHECKS_TIMING else 100_000
 ALL = pb.RangeRequest(**everything(b"k")).SerializeToString()
+#: A range request for the JSON gateway, from "k" to "l" in base64.
 AS_JSON = {"key": "aw==", "range_end": "bA==", "limit": 40_000}
 #: How many milliseconds of CPU time the server may use for other work before it responds. (The time is read shortly
 #: after the response, so it may include some later work.)
@@ -52,6 +53,7 @@ SMALL_WINDOW = [("grpc.http2.bdp_probe", 0), ("grpc.http2.lookahead_bytes", 1 <<
 
 def value(number):
     """Returns 256 bytes. The values sort in a different order than their keys."""
+    # Multiplying by one prime modulo another shuffles the numbers without producing duplicates.
     return b"%08x" % (number * 7919 % 1_000_003) + bytes(248)
 
 
@@ -120,9 +122,11 @@ def test_short_requests_are_served_during_a_list_of_all_keys(filled, fields, ran
     request = pb.RangeRequest(**everything(b"k", **fields)).SerializeToString()
     with filled.channel() as channel, short_requests(filled, LIMIT) as costs:
         raw = channel.unary_unary(METHODS["Range"].path)(request, timeout=120)
+    # Several short requests must have completed while the long one ran.
     assert len(costs) > 10
     reply = pb.RangeResponse.FromString(raw)
     assert reply.count == KEYS
+    # Compare outside the assertion, so that pytest doesn't diff two huge lists if it fails.
     is_in_order = [pair.key for pair in reply.kvs] == [b"k%08d" % number for number in sorted(range(KEYS), key=rank)]
     assert is_in_order
 
@@ -183,6 +187,7 @@ def test_a_compaction_does_not_wait_until_a_slow_client_has_read_all_keys(filled
 @pytest.mark.etcd
 def test_a_defragmentation_shrinks_the_file_in_place_while_short_requests_are_served(server):
     path = os.path.join(server.directory, "member/snap/db")
+    # Write every key four times, so compaction frees about three quarters of the file.
     for _ in range(4):
         fill(server)
     compact(server)
@@ -206,6 +211,8 @@ def test_a_compaction_that_leaves_every_page_half_empty_ends_the_alarm_of_the_qu
     server = Server(
         "ours", flags=[f"--quota-backend-bytes={24 << 20}", "--experimental-quota-counts-pages-in-use"]
     ).start()
+
+    # Write in batches of 100 transactions until the quota alarm is raised.
     with server.channel() as channel:
         send = channel.unary_unary(METHODS["Txn"].path)
         number = 0
@@ -223,6 +230,8 @@ def test_a_compaction_that_leaves_every_page_half_empty_ends_the_alarm_of_the_qu
             number += 100
             for future in [send.future(change.SerializeToString(), timeout=PATIENCE) for change in changes]:
                 future.exception()  # The last ones are rejected.
+
+    # After compaction, the alarm must clear by itself, and the file mustn't grow much in the meantime.
     before = call(server, "Status").dbSize
     compact(server)
     deadline = time.monotonic() + PATIENCE
@@ -256,5 +265,6 @@ def test_streams_of_the_gateway_that_have_ended_leave_nothing_in_memory(server):
                 connection.getresponse().read()
             return anonymous_memory(server)
 
+        # Warm up first. The limit of 2,000 KiB then detects a leak of about 200 bytes per stream.
         before = memory_after(2_000)
         assert memory_after(10_000) - before < 2_000 << 10

@@ -50,7 +50,7 @@ KEYS = int(os.environ.get("ETCD_SEARCH_KEYS", 20_000))
 LIMIT = 50
 FLAGS = ["--quota-backend-bytes=8000000000", "--max-txn-ops=200", "--experimental-watch-progress-notify-interval=1s"]
 LOG_SLOW_TURNS = "--experimental-warning-apply-duration=20ms"
-#: Like other timings, it's only enforced on request. Otherwise we print long turns, and the server just has to survive.
+#: Like other timings, the limit is only enforced on request. Otherwise the server just has to survive.
 ENFORCES_LIMIT = CHECKS_TIMING or SECONDS > 0
 ALL = {"key": encoded(b"k"), "range_end": encoded(b"l")}
 
@@ -110,6 +110,7 @@ def long_text(server, size, rng):
 
 
 def connections(server, size, rng):
+    """Opens many connections, using at most half of our file descriptors, and closes them all at once."""
     max_clients = min(size // 60, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
     clients = [
         socket.create_connection(("127.0.0.1", server.client_port)) for _ in range(rng.randrange(1, max_clients))
@@ -138,7 +139,7 @@ def pages(server, size, rng):
             pass
 
 
-#: Setting 4 and a WINDOW_UPDATE let the server send without a limit.
+#: Setting 4 (the initial window size) and a WINDOW_UPDATE let the server send without a limit.
 WINDOWS = frame(SETTINGS_TYPE, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
 
 
@@ -156,6 +157,7 @@ def streamed_pages(server, size, rng):
 
 def indexed_header(name, value):
     """A header that HPACK adds to its table. 0xbe then names the newest one, 0xbf the one before, and so on."""
+    # A length of 127 or more is written as 127 and then the remainder, 7 bits per byte (RFC 7541, section 5.1).
     length = (
         bytes([len(value)])
         if len(value) < 127
@@ -167,6 +169,7 @@ def indexed_header(name, value):
 def call_frames(path, body, count, *headers, is_last=True, content_type=b"application/grpc"):
     """Returns the frames for `count` calls, using as few bytes as possible. In HPACK, 0x83 means POST."""
     headers = [(b":path", path.encode()), (b":authority", b"x"), (b"content-type", content_type), *headers]
+    # The first call adds the headers to HPACK's table. The others refer to them with one byte each, oldest first.
     literals = b"".join(indexed_header(*header) for header in headers)
     references = bytes(range(0xBD + len(headers), 0xBD, -1))
     return [
@@ -197,10 +200,11 @@ def flood(server, frames, sockets, rng, preface=START):
 
 
 def tiny_calls(server, size, rng, name=None, request=None, *headers):
-    """Calls of any method, whose first field is missing, `k` or 2."""
+    """Floods the server with one request. By default, the method is random and field 1 is missing, `k` or 2."""
     name = name or rng.choice(sorted(METHODS))
     sockets = rng.choice([1, 8, 64])
     body = request or framed(rng.choice([b"", b"\x0a\x01k", b"\x08\x02"]))
+    # Divide the calls among the connections, and send fewer of them if the request is large.
     count = min(15_000, size // 16 // sockets, 4 * size // len(body) // sockets)
     with flood(server, call_frames(METHODS[name].path, body, count, *headers), sockets, rng):
         pass
@@ -229,8 +233,9 @@ def compressed_calls(server, size, rng):
 
 
 def repeated_headers(server, size, rng):
-    """Each byte repeats a header of up to 3 KB."""
+    """Sends header blocks in which each byte expands to a header of up to 3 KB."""
     first = call_frames(METHODS["Range"].path, framed(b""), 1, (b"x", b"x" * rng.choice([0, 3_000])))
+    # POST and http, then references to the first call's path, host and content type, and many to its last header.
     head = b"\x83\x86\xc1\xc0\xbf" + b"\xbe" * rng.choice([1, 4, 100, 10_000])
     with flood(
         server,
@@ -256,6 +261,7 @@ def tiny_messages(server, size, rng):
             ("Watch", [CREATE_WATCH, REQUEST_PROGRESS]),
         ]
     )
+    # Two framed requests take 14 bytes, so the body always fits in one 16 KiB frame.
     body = b"".join(map(framed, requests)) * (min(16_000, size // 50) // 14)
     with flood(
         server,
@@ -283,6 +289,7 @@ def many_watchers(server, size, rng):
     )
     first = create(key=b"idle", start_revision=rng.choice([0, FUTURE_REVISION]))
     body = create(key=b"idle0000000", **options)
+    # With 0, all watchers share one key. With 1, each has its own.
     spacing = rng.choice([0, 1])
     with flood(server, [WINDOWS + call_frames(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, rng) as client:
         for start in range(0, rng.randrange(size // 2), 500):
@@ -413,6 +420,7 @@ def send_concurrently(server, name, requests):
 
 
 def gets(server, size, rng):
+    """Sends many small sorted range reads, or a few large ones."""
     count, limit = rng.choice([(2_000, 1), (200, 1_000), (10, 0)])
     send_concurrently(
         server,
@@ -443,6 +451,7 @@ def puts(server, size, rng):
 
 
 def leases(server, size, rng):
+    """Grants thousands of leases that expire within seconds, and lists them."""
     send_concurrently(server, "LeaseGrant", [pb.LeaseGrantRequest(TTL=rng.randrange(1, 5)) for _ in range(3_000)])
     call(server, "LeaseLeases", pb.LeaseLeasesRequest())
 
@@ -472,6 +481,7 @@ def watchers(server, size, rng):
                 key=b"k", range_end=b"l", start_revision=rng.choice([0, 0, 2]), prev_kv=True
             )
         )
+        # A watcher that starts in the past replays the whole history, so we only create a few of those.
         count = 5_000 if create.create_request.start_revision == 0 else 3
         stream = channel.stream_stream(METHODS["Watch"].path)(iter([create.SerializeToString()] * count), timeout=10)
         try:
@@ -542,6 +552,7 @@ ACTIONS = [
 
 
 def perform(action, server, size, seed):
+    """Runs an action with its own random generator, so thread scheduling can't change its choices."""
     try:
         action(server, size, random.Random(seed))
     except (grpc.RpcError, OSError, http.client.HTTPException):

@@ -35,7 +35,9 @@ class Stream:
         )
         self.condition = threading.Condition()
         self.created = 0
+        #: A (watch ID, key, revision, event type) tuple for each event so far.
         self.events = []
+        #: The responses that cancelled a watcher.
         self.cancelled = []
         at_end(self.outgoing.put, None)
         at_end(self.call.cancel)
@@ -105,20 +107,23 @@ class TenStreams:
         # In HPACK, 0x83 and 0x86 mean POST and http, 4 is the path, 1 the host, and 0x0f10 the content type.
         path = METHODS["Watch"].path.encode()
         head = b"\x83\x86\x04" + bytes([len(path)]) + path + b"\x01\x01x\x0f\x10\x10application/grpc"
-        # Setting 4 and a WINDOW_UPDATE let the server send without a limit.
+        # Setting 4 (the initial window size) and a WINDOW_UPDATE let the server send without a limit.
         windows = frame(SETTINGS_TYPE, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
         self.socket.sendall(
             PREFACE + windows + b"".join(frame(HEADERS, END_HEADERS, 2 * stream + 1, head) for stream in range(10))
         )
 
     def ask(self, stream, requests):
-        """Returns as many responses as there are requests."""
+        """Sends the requests and returns one response for each. Streams 0 to 9 have the HTTP/2 IDs 1, 3, ... 19."""
         self.socket.sendall(frame(DATA, 0, 2 * stream + 1, b"".join(map(framed, requests))))
         return [self.receive(stream) for _ in requests]
 
     def receive(self, stream):
+        """Returns the next response on a stream, and buffers whatever arrives for the others."""
         body = self.bodies[stream]
+        # Read until we have a complete gRPC message: a flag byte, a 4-byte length and the payload.
         while len(body) < (end := 5 + int.from_bytes(body[1:5], "big")):
+            # An HTTP/2 frame header holds the length (3 bytes), the type, the flags and the stream ID (4 bytes).
             head = self.frames.read(9)
             assert head, "the server has closed the connection"
             payload = self.frames.read(int.from_bytes(head[:3], "big"))
@@ -138,6 +143,7 @@ def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(ser
     streams = [(connection, stream) for connection in [TenStreams(server) for _ in range(10)] for stream in range(10)]
     time.sleep(2)
     before = anonymous_memory(server)
+    # Create 10,000 watchers per round, 100 on each stream.
     for first in range(0, IDLE_WATCHERS, 10_000):
         for index, (connection, stream) in enumerate(streams):
             requests = [
@@ -152,6 +158,7 @@ def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(ser
     # A sanitizer adds memory to each block, and keeps freed memory.
     assert SANITIZE or bytes_per_watcher < MAX_BYTES_PER_WATCHER
 
+    # Write a sample of the keys. The step is coprime to 100, so the sample covers every stream.
     for number in range(0, IDLE_WATCHERS, 251):
         revision = put(key(number))
         connection, stream = streams[number % 100]
@@ -160,6 +167,8 @@ def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(ser
         assert [(event.type, event.kv.key, event.kv.mod_revision) for event in response.events] == [
             (PUT_EVENT, key(number), revision)
         ]
+
+    # No stream may have an event left over, so the next thing it receives must be the response to a new request.
     time.sleep(0.5)
     for connection, stream in streams:
         (response,) = connection.ask(stream, [pb.WatchRequest(create_request={"key": b"unused"})])
@@ -206,6 +215,7 @@ def test_a_watcher_that_does_not_read_costs_little_memory_and_later_gets_all_eve
     stream = watcher_that_does_not_read(server)
     watched_mb, revisions = write()
     print(f"the server grows by {baseline_mb} MB without the watcher, and then by {watched_mb} MB with it")
+    # The server may buffer at most a fifth of the 120 MB that the watcher hasn't read.
     assert watched_mb - baseline_mb < 24
     stream.read().wait_for_revision(revisions[-1])
     revisions.append(put(b"/slow/last"))

@@ -7,6 +7,7 @@ from harness.api import METHODS, pb
 from harness.members import PATIENCE, wait_for
 from harness.servers import Server, at_end, free_ports
 
+#: The server's limit on open file descriptors.
 FILES = 200
 #: How many file descriptors must remain free, however many clients connect.
 MIN_FREE_FILES = 100
@@ -30,6 +31,7 @@ def test_idle_connections_to_all_ports_leave_files_for_a_snapshot():
                 pb.PutRequest(key=b"key").SerializeToString(), timeout=PATIENCE
             )
 
+        # Connect the writer first, then try to exhaust the descriptors through each port.
         put()
         for port in (server.peer_port, server.client_port, http_port, metrics_port):
             for _ in range(FILES):

@@ -8,11 +8,13 @@ from harness.storage.snapshots import ask
 
 
 def peak_megabytes(server):
+    """The process's peak resident memory. Linux reports it in KiB."""
     return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{server.pid}/status").read_text())[1]) >> 10
 
 
 def test_a_start_after_large_writes_needs_at_most_twice_the_memory_of_running():
     server = Server("ours").start()
+    # Write 250 MB to the WAL, while compaction keeps the database small.
     for number in range(1, 501):
         revision = ask(server, "Put", key=b"key", value=bytes(500_000)).header.revision
         if number % 10 == 0:

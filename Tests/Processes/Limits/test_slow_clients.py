@@ -42,6 +42,7 @@ def server():
 
 
 def test_a_client_that_stalls_a_compaction_gets_an_error_that_may_be_retried():
+    """The client connects through a TCP relay, which lets us stall its response halfway."""
     server = start("--election-timeout=500")
     options = GRPC_OPTIONS + [("grpc.http2.bdp_probe", 0)]
     relay = socket.create_server(("127.0.0.1", 0))
@@ -56,8 +57,11 @@ def test_a_client_that_stalls_a_compaction_gets_an_error_that_may_be_retried():
                     target.sendall(part)
                     count -= len(part)
 
+        # Forward everything the client sends, but only the start of the response.
         threading.Thread(target=copy, args=(client, upstream, UNLIMITED), daemon=True).start()
         copy(upstream, client, 100_000)
+
+        # Overwrite a key that the client hasn't received yet, and compact away the version it was going to get.
         revision = call(server, "Put", pb.PutRequest(key=b"k%07d" % (KEYS - 1))).header.revision
         call(server, "Compact", pb.CompactionRequest(revision=revision, physical=True))
         copy(upstream, client, UNLIMITED)
@@ -67,7 +71,10 @@ def test_a_client_that_stalls_a_compaction_gets_an_error_that_may_be_retried():
 
 @contextlib.contextmanager
 def trickling(connections, step=ONE_MORE_BYTE):
-    """Lets each connection read one byte of its first stream twice a second, so that none of them is ever silent."""
+    """Sends `step` on each connection twice a second, so none of them looks idle.
+
+    By default, it lets the server send one more byte on the first stream. Closes the connections afterward.
+    """
 
     def trickle():
         for connection in connections:
@@ -134,6 +141,7 @@ def test_many_clients_that_each_hold_little_do_not_keep_a_large_response_waiting
         step = frame(DATA, 0, 1, b"\0")
     connections = []
     with trickling(connections, step):
+        # Add clients until they hold three quarters of the budget, or the server starts closing them.
         while (
             metric(server, "bytes") < BUDGET * 3 // 4
             and not measure_count(server, "closed")
@@ -163,6 +171,7 @@ def test_unread_rejections_of_strangers_do_not_stop_the_watcher_of_root():
     server = start_with_auth()
     token = log_in(server)
     with watching(server, b"k", token) as next_value:
+        # These clients have no token, so each of their watch requests is rejected. They barely read the rejections.
         connections = [
             Connection(server, window=0).request(METHODS["Watch"].path, request, times=12, body=framed(request) * 1_000)
             for _ in range(BUDGET // 4 // MB)
@@ -184,6 +193,7 @@ def test_a_login_does_not_wait_for_1500_wrong_passwords_even_behind_the_proxy():
             while not connection.begun:
                 connection.read()
             log_in(target)
+            # If the server still holds over 500 KiB of requests, our login has overtaken many of the wrong ones.
             assert metric(target, 'bytes{use="requests"') > 500 << 10, "the login has waited for most of the others"
         wait_until_released(target)
 

@@ -25,6 +25,7 @@ class NetServer(Server):
         return [program("netserver"), "--listen", self.address, *self.flags]
 
     def wait_until_ready(self, patience=PATIENCE):
+        # It logs one line for its main address, and one for each extra --listen flag.
         wait_for(
             lambda: len(self.lines("^listening at")) > self.flags.count("--listen") or self.process.poll() is not None,
             "the start",

@@ -18,12 +18,14 @@ from harness.members import PATIENCE, wait_for
 from harness.servers import CHECKS_TIMING, IS_LONG, SANITIZE, at_end
 
 GET = b"GET /fixed HTTP/1.1\r\nHost: x\r\n\r\n"
+#: A PING frame (type 6) with its 8 bytes of arbitrary data.
 PING = frame(6, 0, 0, b"12345678")
 #: HTTP/2 frame types and flags.
 DATA, HEADERS, PRIORITY, RST_STREAM, GOAWAY, WINDOW_UPDATE, CONTINUATION = 0, 1, 2, 3, 7, 8, 9
 END_STREAM, END_HEADERS = 1, 4
 #: The payload of an RST_STREAM frame with the error code CANCEL.
 CANCEL = b"\0\0\0\x08"
+#: The HTTP/2 error code for a peer that generates excessive load.
 ENHANCE_YOUR_CALM = 11
 #: In seconds. These servers' timeouts are at most 3 s, while most defaults are at least 30 s.
 LONG_AFTER_THE_LIMITS = 20
@@ -50,6 +52,7 @@ def receive(client):
 
 
 def counters(server):
+    """How often each of the server's limits has been reached, by name."""
     with server.connect() as client:
         client.sendall(b"GET /counters HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
         return {
@@ -122,6 +125,8 @@ def goaway(data):
     """The error code and the debug data of the last GOAWAY in the received bytes, or None."""
     offset = 0
     last_goaway = None
+    # A 9-byte frame header starts with the payload length (3 bytes) and the type. A GOAWAY's payload holds the last
+    # stream ID (4 bytes), the error code (4 bytes) and the debug data.
     while len(data) - offset >= 9:
         length = int.from_bytes(data[offset : offset + 3], "big")
         if data[offset + 3] == GOAWAY and length >= 8:
@@ -146,6 +151,7 @@ def flood(server, make):
         client.sendall(START)
         client.setblocking(False)
         with contextlib.suppress(ConnectionError):
+            # Alternate between sending and reading without blocking, 500 streams at a time. Clients use odd IDs.
             while time.monotonic() < deadline:
                 if not pending:
                     pending = b"".join(map(make, range(stream, stream + 1000, 2)))
@@ -167,8 +173,9 @@ def flood(server, make):
 
 # ---- Frames
 
-#: A header block that decompresses to 39 MB.
+#: A header block that decompresses to 39 MB: it adds a 3,000-byte header to HPACK's table and repeats it 13,000 times.
 BOMB = b"\x82\x86\x84\x01\x01x\x40\x01a\x7f\xb9\x16" + b"b" * 3000 + b"\xbe" * 13000
+#: For each attack, the limit that it must reach and a function that returns the frames for one stream.
 FLOODS = {
     "rapid-reset": (
         "reset_flood",
@@ -198,6 +205,7 @@ def test_a_flood_of_frames_ends_with_enhance_your_calm(server, limit, make):
 
 def test_endless_continuation_frames_end_with_an_error(server):
     with attack_on(server, "malformed"):
+        # The header block never ends, since no frame has END_HEADERS. Error code 0 would mean a graceful close.
         assert flood(server, lambda stream: frame(HEADERS if stream == 1 else CONTINUATION, 0, 1, b"\x82")) != 0
 
 
@@ -224,6 +232,7 @@ def test_a_huge_request_head_gets_the_status_431(server):
 def test_random_bytes_do_no_harm(server):
     rng = random.Random(7)
     with attack_on(server):
+        # The garbage follows nothing, or the valid start of HTTP/2, HTTP/1.1 or TLS.
         for first in [b"", START, b"GET / HTTP/1.1\r\n", b"\x16\x03\x01"] * 75:
             with server.connect() as client, contextlib.suppress(OSError):
                 client.sendall(first + rng.randbytes(2000))
@@ -296,6 +305,7 @@ def test_clients_that_have_disappeared_are_pinged_and_closed(short_timeouts):
     """The stream stays open, so the connection is not idle."""
     with attack_on(short_timeouts, "ping_timeout", 200):
         replies = send_from_many(short_timeouts, 200, START + get(1, b"/echo", END_HEADERS))
+        # Only compare the frame header, because the server picks its own payload.
         assert all(PING[:9] in data for data in replies)
 
 
@@ -309,6 +319,7 @@ def is_served(server):
 
 
 def is_closed(client):
+    """Whether the server has closed this non-blocking connection."""
     try:
         return client.recv(1) == b""
     except OSError as error:
@@ -344,6 +355,7 @@ def tls_server(netserver):
 
 
 def reply_to(client, data, shuts_down=False):
+    """Sends `data`, optionally half-closes the connection, and returns everything that the server sends back."""
     with client:
         with contextlib.suppress(OSError):
             client.sendall(data)
@@ -354,6 +366,7 @@ def reply_to(client, data, shuts_down=False):
 
 def has_alert(data):
     """Whether one of these TLS records is an alert."""
+    # A record has a 5-byte header (type, version, length), and an alert adds at least two bytes.
     return len(data) >= 7 and (data[0] == TLS_ALERT or has_alert(data[5 + int.from_bytes(data[3:5], "big") :]))
 
 
@@ -378,6 +391,7 @@ def test_random_bytes_end_an_established_connection(tls_server):
         for _ in range(100):
             raw = socket.socket(fileno=tls_server.connect().detach())  # bypasses OpenSSL
             raw.settimeout(PATIENCE)
+            # An application data record of 64 bytes, which the server can't decrypt.
             reply_to(raw, b"\x17\x03\x03\x00\x40" + rng.randbytes(64))
 
 

@@ -14,6 +14,7 @@ from harness.members import PATIENCE
 from harness.servers import at_end
 
 Code = grpc.StatusCode
+#: The largest message that the server accepts, in bytes.
 LIMIT = 4 << 20
 
 
@@ -24,6 +25,8 @@ def server(request, netserver):
 
 
 class Client:
+    """A channel with a stub for each method of netserver's test service."""
+
     def __init__(self, server, options=(("grpc.max_receive_message_length", -1),), compression=None):
         if server.context:
             credentials = grpc.ssl_channel_credentials(Path("ca.pem").read_bytes())
@@ -45,12 +48,14 @@ def client(server):
 
 
 def error_of(function, *arguments):
+    """Returns the status code and message of a call that must fail."""
     with pytest.raises(grpc.RpcError) as raised:
         function(*arguments)
     return raised.value.code(), raised.value.details()
 
 
 def test_messages_up_to_the_limit_come_back_and_a_larger_one_is_rejected(client):
+    # The sizes include HTTP/2's default frame size (16,384) and both sides of its default window (65,535).
     for message in (b"hello", *(b"x" * size for size in (0, 16384, 65535, 65536, 1_000_000, LIMIT))):
         assert client.echo(message) == message
     assert error_of(client.echo, b"x" * (LIMIT + 1)) == (
@@ -82,6 +87,7 @@ def test_an_unknown_method_is_named(client):
 
 
 def test_streams_of_all_three_kinds_carry_all_messages(client):
+    # ServerStream takes "COUNT SIZE", and ClientStream replies with "COUNT TOTAL_BYTES".
     assert [len(message) for message in client.server_stream(b"1000 100")] == [100] * 1000
     assert sum(map(len, client.server_stream(b"50 1000000"))) == 50_000_000
     assert client.client_stream(iter([b"x" * 10] * 1000)) == b"1000 10000"

@@ -77,6 +77,7 @@ def test_etcdctl_puts_gets_and_deletes_keys(netserver, certificate):
     assert etcdctl("put", "foo", "bar") == "OK\n"
     assert etcdctl("get", "foo") == "foo\nbar\n"
     assert etcdctl("put", "large", text="x" * 1_000_000) == "OK\n"
+    # etcdctl adds a newline.
     assert len(etcdctl("get", "large", "--print-value-only")) == 1_000_001
     assert re.search('"revision":3.*"count":2', etcdctl("get", "", "--prefix", "--keys-only", "-w", "json"))
     assert etcdctl("del", "foo") == "1\n"

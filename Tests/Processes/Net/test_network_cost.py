@@ -31,6 +31,7 @@ def test_an_idle_connection_needs_little_memory(netserver, certificate, limit):
         server.context.set_alpn_protocols(["h2"])
 
     def memory_with_more(count):
+        """Opens `count` more connections, completes a request on each, and returns the server's memory in KiB."""
         clients = []
         for _ in range(count):
             clients.append(client := server.connect())
@@ -44,6 +45,7 @@ def test_an_idle_connection_needs_little_memory(netserver, certificate, limit):
         time.sleep(1)
         return server.memory()
 
+    # The first connection pays for one-time allocations, so it's part of the baseline.
     before = memory_with_more(1)
     kib_each = (memory_with_more(count) - before) / count
     print(f"{count} connections: {kib_each:.1f} KiB each")
@@ -55,7 +57,10 @@ def threads(server):
 
 
 def cpu_time(server):
-    """In microseconds. /proc/PID/stat has a resolution of only 10 ms."""
+    """The CPU time of all the server's threads, in microseconds.
+
+    We read schedstat, which counts nanoseconds, because /proc/PID/stat has a resolution of only 10 ms.
+    """
     return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads(server)) / 1000
 
 
@@ -72,6 +77,7 @@ def cpu_per_request(server, protocol, concurrency):
     command = ["h2load", f"-n{requests}", f"-c{concurrency}", f"-m{concurrency}", "-t1"]
     if protocol == "grpc":
         body = Path(work_directory(), "request")
+        # One gRPC message: uncompressed, 5 bytes long.
         body.write_bytes(b"\0\0\0\0\5hello")
         command += ["-d", body, "-H", "content-type: application/grpc", "-H", "te: trailers"]
         command += [server.url + "/test.Test/Fixed"]
@@ -113,6 +119,7 @@ def cpu_per_request(server, protocol, concurrency):
     ],
 )
 def test_a_request_takes_little_cpu_time(netserver, protocol, certificate, concurrency, limit):
+    """`limit` is in microseconds per request."""
     assert cpu_per_request(netserver(certificate=certificate), protocol, concurrency) <= limit or not CHECKS_TIMING
 
 
@@ -122,4 +129,5 @@ def test_concurrent_requests_take_less_cpu_time_and_tls_adds_little(netserver):
         cpu_per_request(netserver(certificate=certificate), "http", 16) for certificate in (None, "server")
     )
     if CHECKS_TIMING:
+        # Both are microseconds of CPU time per request.
         assert plain <= 1.6 and encrypted <= plain + 0.6

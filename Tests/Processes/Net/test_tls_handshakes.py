@@ -11,6 +11,7 @@ import pytest
 from harness.members import PATIENCE, wait_for
 from harness.servers import program, work_directory
 
+#: Flags for mutual TLS, in which the client must present a certificate too.
 MUTUAL = ["--ca", "ca.pem", "--verify", "required"]
 BAD_CERTIFICATE = "certificate unknown|handshake failure|bad certificate"
 #: The first three bytes of a TLS handshake record.
@@ -34,6 +35,7 @@ def curl(server, *words, ca="ca.pem", host="127.0.0.1"):
 
 
 def openssl(server, *words, ca="ca.pem", text=""):
+    """Connects with `openssl s_client`, sends `text`, and returns its report of the session."""
     return execute("openssl", "s_client", "-connect", server.address, "-CAfile", ca, *words, text=text).stdout
 
 

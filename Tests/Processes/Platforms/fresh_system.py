@@ -51,6 +51,8 @@ class FreshSystem:
             check=True,
         )
         self.root.chmod(0o755)
+
+        # Borrow the host's DNS configuration and CA certificates, then add the user.
         for file in "/etc/hosts", "/etc/resolv.conf":
             self.path(file).write_bytes(Path(file).read_bytes())
         shutil.copytree(
@@ -86,6 +88,7 @@ class FreshSystem:
         subprocess.run(["chroot", self.root, "chown", "-R", "student:", "/home/student", self.clone], check=True)
 
     def path(self, inside):
+        """Translates a path inside the system to its path on the host."""
         return self.root / inside.lstrip("/")
 
     def run(self, command, **variables):
@@ -106,6 +109,8 @@ class FreshSystem:
             "PATH": "/usr/local/bin:/usr/bin" + ":/usr/sbin" * self.privileged,
             "PIP_CERT": "/etc/ssl/certs/ca-certificates.crt",
         }
+
+        # Each of these commands runs the next: create the namespaces, mount, change the root, reset the environment.
         unshare = ["unshare", "--mount", "--pid", "--kill-child"]
         mount = ["bash", "-ec", ENTER, "-", self.root, swift_toolchain(), self.clone]
         env = ["env", "-i", f"--chdir={self.clone}", *(f"{name}={value}" for name, value in variables.items())]

@@ -9,6 +9,7 @@ from fresh_system import FreshSystem
 def test_both_readme_commands_pass():
     system = FreshSystem("trixie", "/home/student/my projects/etcd")
     system.unzip_source()
+    # Make sure this user really can't create namespaces.
     system.run("! unshare --map-root-user --net true")
     system.run("bash Tutorials/quickstart.sh")
     system.run("bash Tests/run.sh")

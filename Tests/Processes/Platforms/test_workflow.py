@@ -22,6 +22,8 @@ def test_the_ci_job_passes_and_its_checkout_can_be_released():
     job = WORKFLOWS["tests"]["jobs"]["ci"]
     assert job["container"] == {"image": "debian:12", "options": "--privileged --init"}
     system = FreshSystem("bookworm", "/workspace/etcd", privileged=True)
+
+    # Steps pass variables to later steps by appending NAME=VALUE lines to the file that GITHUB_ENV names.
     exported = system.path("/tmp/github-env")
     exported.touch()
 
@@ -29,6 +31,7 @@ def test_the_ci_job_passes_and_its_checkout_can_be_released():
         variables = dict(line.split("=", 1) for line in exported.read_text().splitlines())
         system.run(command, CI="true", GITHUB_ENV="/tmp/github-env", **variables)
 
+    # Imitate the checkout and cache actions, and run every unconditional shell step.
     for step in steps_of(job):
         if checks_out_this_project(step):
             check_out(system)

@@ -19,6 +19,8 @@ pytestmark = pytest.mark.compilers
 TARGETS = """[.target(name: "Raft"), .target(name: "EtcdClient", dependencies: ["Raft"]),
               .executableTarget(name: "tiny", dependencies: ["EtcdClient"])]"""
 
+#: Copies a field out of a noncopyable struct and then consumes the struct. Prints "freed" if the optimizer wrongly
+#: releases the copy along with it, and "alive" otherwise.
 COPY_OF_A_CONSUMED_FIELD = """
 final class Flag { var isFreed = false }
 final class Contents {
@@ -68,6 +70,7 @@ def output_of_tiny_program(configuration):
 
 @pytest.fixture
 def lower_modules():
+    """Writes two library modules, where `Outer` in one privately contains `Inner` from the other."""
     write("Sources/Raft/Inner.swift", "package struct Inner { private var first = 1; package init() {} }")
     write(
         "Sources/EtcdClient/Outer.swift",
@@ -80,6 +83,7 @@ def lower_modules():
 def test_a_new_private_field_reaches_the_modules_that_depend_on_it_indirectly(lower_modules, configuration):
     write("Sources/tiny/main.swift", "import EtcdClient\nprint(Outer().last, MemoryLayout<Outer>.size)")
     assert output_of_tiny_program(configuration) == "7 16"
+    # Adding an Int grows `Outer` by 8 bytes and moves `last`. A stale main.swift would still use the old layout.
     write("Sources/Raft/Inner.swift", "package struct Inner { private var first = 1, second = 2; package init() {} }")
     assert output_of_tiny_program(configuration) == "7 24"
 
@@ -96,6 +100,7 @@ def test_scripts_prefer_the_debug_build_unless_they_need_the_release_build():
         return run(script, *options, ETCD_PROGRAMS=chosen).stdout.strip().removeprefix(f"{work_directory()}/")
 
     assert (selected(), selected("--optimized")) == (".build/debug", "")
+    # Add the builds from least to most preferred, so each new one must win.
     for directory in ".build/archived/bin", ".build/release", ".build/debug":
         write(f"{directory}/etcd", "#!/bin/sh\n").chmod(0o755)
         assert selected() == directory

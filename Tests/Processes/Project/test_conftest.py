@@ -105,6 +105,7 @@ def test_only_an_older_etcd_lowers_the_version_of_our_servers(cluster, version):
 
 
 def test_the_parts_of_the_prerelease_check_cover_every_directory():
+    # run.sh lists the parts in a Bash associative array, with one [name]='paths' per line.
     parts = dict(re.findall(r"(?m)^ +\[(\w+)\]='(.*)'$", Path(CHECKOUT, "Tests/run.sh").read_text()))
     top = Path(CHECKOUT, "Tests/Processes")
     covered = {path.partition("/")[0] for path in " ".join(parts.values()).split()}

@@ -52,6 +52,7 @@ def test_swift_code_matches_the_proto_files(module, tmp_path):
 
 def test_the_example_event_in_trace_proto_generates_what_the_recipe_says(tmp_path):
     protos = shutil.copytree(Path(CHECKOUT, "Sources/Base/Trace/Protos"), tmp_path / "Trace/Protos")
+    # The recipe is a comment in trace.proto. Uncomment it, and extract the example message with its doc comment.
     recipe = re.sub(r"(?m)^// *", "", (protos / "trace.proto").read_text())
     [example] = re.findall(r"//.*\nmessage CacheCleared {[^}]*}", recipe)
 

@@ -47,6 +47,7 @@ def test_scripts_run_in_a_clone_made_with_the_windows_defaults(tmp_path):
 
 def test_setup_restores_the_executable_bits_that_unzipping_may_drop(tmp_path):
     directories = "Tests", "Tutorials", "Visualizer"
+    # `copyfile` doesn't copy permissions, so no file in the copy starts out executable.
     for name in directories:
         shutil.copytree(
             f"{CHECKOUT}/{name}",
@@ -127,6 +128,7 @@ def test_a_lab_works_in_any_path(tmp_path):
 
 
 def test_setup_names_the_packages_if_protoc_is_missing_and_there_is_no_apt(tmp_path):
+    # Build a PATH that has everything in /usr/bin except those two.
     for file in Path("/usr/bin").iterdir():
         if file.name not in ("protoc", "apt-get"):
             (tmp_path / file.name).symlink_to(file)

@@ -10,6 +10,7 @@ import pytest
 
 from harness.servers import CHECKOUT
 
+#: The changelog's first heading is the current version.
 VERSION = re.search(r"(?m)^## (.*)", Path(CHECKOUT, "Tutorials/project/changes.md").read_text())[1]
 ETCDCTL_LINES = ["etcdctl version", "API version"]
 ETCDUTL_LINES = ["etcdutl version", "API version"]

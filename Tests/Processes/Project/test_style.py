@@ -25,6 +25,7 @@ def test_the_swift_is_as_swift_format_would_leave_it():
 @pytest.mark.parametrize("command", [["format", "--check"], ["check"]], ids=["format", "check"])
 def test_the_python_passes_ruff(command):
     files = [file for directory in FOLDERS for file in Path(CHECKOUT, directory).rglob("*") if file.is_file()]
+    # ruff only discovers files by their extension, so we list the scripts that have none.
     scripts = [file for file in files if not file.suffix and file.read_bytes().startswith(b"#!/usr/bin/env python")]
     subprocess.run(["ruff", *command, "--config", "Tests/pyproject.toml", *FOLDERS, *scripts], cwd=CHECKOUT, check=True)
 
@@ -52,6 +53,7 @@ def jsdoc_types(source):
     """Yields the type in each JSDoc tag, without its string literals or the asterisks that begin comment lines."""
     source = re.sub(r"(?m)^ *\*", "", source)
     for tag in re.finditer(r"@(?!import)\w+\s*\{", source):
+        # Types can contain braces, so scan to the one that closes the tag's opening brace.
         depth = 1
         end = tag.end()
         while depth > 0:
@@ -67,6 +69,7 @@ def test_the_javascript_passes_the_type_checker():
 
 @pytest.mark.debug_build
 def test_no_javascript_opts_out_of_type_checking():
+    # In JSDoc, * and a lone ? are other spellings of `any`.
     unchecked_type = re.compile(r"\b(any|Function|Object)\b|\*|^\?$")
     assert any(any(jsdoc_types(file.read_text())) for file in javascript_files()), "found no JSDoc types"
     for file in javascript_files():

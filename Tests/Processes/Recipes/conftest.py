@@ -16,6 +16,7 @@ CASES = [
     pytest.param(
         (server, variant),
         id=f"{server}-{variant}",
+        # Multiplying a list by a Boolean includes the mark only if the condition holds.
         marks=[pytest.mark.prerelease] * ((server, variant) != ("ours", "custom"))
         + [pytest.mark.releases] * (server == "newest"),
     )
@@ -41,6 +42,7 @@ def cluster(machines):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item):
+    """Adds each member's systemd journal to the report of a failed test."""
     report = yield
     if report.failed and hasattr(item, "machines"):
         report.sections += [(f"journal of {role}", item.machines.journal(role)) for role in MEMBERS.split(",")]

@@ -23,17 +23,20 @@ from harness.servers import BUILT, CHECKOUT, at_end, work_directory
 SCRIPTS = Path(CHECKOUT, "Tutorials/scripts")
 RECIPES = Path(CHECKOUT, "Tutorials/how-to")
 sys.path.append(str(SCRIPTS))
+#: The globals of the book's page runner. It has no .py extension, so we can't import it.
 RUNNER = runpy.run_path(str(SCRIPTS / "run"))
 MEMBERS = "n1,n2,n3"
 EVERY_MACHINE = "n1,n2,n3,admin"
+#: What each terminal's ERR trap prints.
 FAILED = "This command failed:"
 
-#: A client on admin that keeps writing, and records which writes were acknowledged.
+#: A script on admin that runs an etcdctl command as an application would.
 CLIENT = """source ~/etcd-env
 [ $SCHEME = http ] || export ETCDCTL_CACERT=~/etcd-ca/ca.crt ETCDCTL_CERT=~/etcd-ca/my-app/member.crt \
 ETCDCTL_KEY=~/etcd-ca/my-app/member.key
 ETCDCTL_COMMAND_TIMEOUT=3s ETCDCTL_DIAL_TIMEOUT=3s others "$@"
 """
+#: Keeps writing through CLIENT, and records which writes were acknowledged.
 WRITER = (
     "while sleep 0.5; do key=/written/$EPOCHREALTIME; bash ~/client put $key x && echo $key >> ~/acknowledged; done"
 )
@@ -41,6 +44,8 @@ WRITER = (
 
 @dataclasses.dataclass
 class Variant:
+    """How a reader's setup and behavior differ from the example on the page."""
+
     shift: int = 0  # With 1, machine n2 plays the page's n1, and so on.
     # Other member names, paths, user and umask, a separate wal-dir, and a data directory that is a mount point.
     custom: bool = False
@@ -64,11 +69,15 @@ CUSTOM_PATHS = {
 
 
 class Machines:
+    """A set of running machines, with a terminal on each. A role is the name that the page gives a machine."""
+
     def __init__(self, kind, variant, binaries=BUILT):
         self.variant = dataclasses.replace(variant)
         self.terminals = {}
+        #: Text replacements that apply to every block.
         self.edits = {}
         self.directory = Path(work_directory(), "machines")
+        #: The start of every command that manages the machines.
         self.nodes = [
             "env",
             f"ETCD_PROGRAMS={binaries}",
@@ -87,6 +96,7 @@ class Machines:
         subprocess.run([*self.nodes, "start", "--only", kind], check=True)
 
     def machine(self, role):
+        """The machine that plays a role. n1 to n3 are rotated by the variant's shift, and others keep their names."""
         return f"n{(int(role[1]) - 1 + self.variant.shift) % 3 + 1}" if role in CUSTOM_NAMES else role
 
     def edited(self, text, edits):
@@ -94,10 +104,12 @@ class Machines:
         for old, new in (self.edits | edits).items():
             text = text.replace(old, new)
         names = CUSTOM_NAMES if self.variant.custom else {name: name for name in CUSTOM_NAMES}
+        # Rotate the addresses along with the names. Member nX is at 10.0.0.1X, or at 10.0.0.2X after it has moved.
         text = re.sub(r"(?<=10\.0\.0\.[12])[123]", lambda digit: self.machine(f"n{digit[0]}")[1], text)
         return re.sub(r"\bn[123]\b", lambda role: names[self.machine(role[0])], text)
 
     def terminal(self, role):
+        """Returns the shell for a role, opening it on first use."""
         if role not in self.terminals:
             shell = RUNNER["Shell"](work_directory())
             at_end(shell.end)
@@ -106,6 +118,7 @@ class Machines:
                 [f"PATH=$ETCD_PROGRAMS:$PATH exec {shlex.join(self.nodes)} enter {self.machine(role)}"],
                 changes_shell=True,
             )
+            # Clear the test's ETCD variables, disable the pager, and make every failing command print a marker.
             shell.paste(
                 [f"cd; unset ${{!ETCD@}}; export SYSTEMD_PAGER=; trap 'echo \"{FAILED} ${{BASH_COMMAND:0:20}}\"' ERR"]
             )
@@ -138,11 +151,13 @@ class Machines:
                 assert succeeded, f"{page} failed on {role}:\n{output}"
                 if block.output:
                     self.compare(block, output.splitlines(), edits)
+                # Pasting a block again must either work or be refused cleanly.
                 if self.variant.twice:
                     succeeded, output = self.paste(role, text)
                     assert succeeded or "STOP:" in output, f"{page} failed on {role} when pasted again:\n{output}"
 
     def compare(self, block, actual, edits):
+        """Checks a block's output against the output that the page shows."""
         expected = [
             self.edited(line if self.variant.tls else line.replace("https:", "http:"), edits) for line in block.expected
         ]
@@ -151,13 +166,14 @@ class Machines:
         assert RUNNER["matches"](expected, actual), f"The page shows {expected}, not {actual}"
 
     def refuses(self, page, index, section="Steps", on=None, edits={}, saying="STOP:"):
-        """Pastes a block at the wrong time, or with a mistake."""
+        """Pastes a block at the wrong time, or with a mistake, and checks that it fails and prints `saying`."""
         block = blocks_of(page, [section])[index]
         succeeded, output = self.paste(on or block.machines[0], self.edited("\n".join(block.lines), edits))
         assert not succeeded and saying in output, output
 
 
 def blocks_of(page, sections):
+    """The runnable code blocks under these headings of a recipe."""
     text = (RECIPES / f"{page}.md").read_text()
     runnable = [
         block
@@ -177,6 +193,7 @@ class SystemdCluster(Machines):
         self.binaries = binaries
 
     def install(self, **settings):
+        """Follows the setup recipes, writes /shop/price and starts the client. `settings` are extra config options."""
         variant = self.variant
         twice = self.variant.twice
         variant.twice = False  # The test of new-cluster.md covers that.
@@ -228,7 +245,10 @@ source ~/etcd-env""",
         self.run(MEMBERS, "ldconfig")
 
     def stop(self, roles, after="true"):
-        """An outage, which starts on the first member immediately after a command."""
+        """Stops these members, or kills them if the variant says so.
+
+        The shell command `after` runs on the first member immediately before it goes down.
+        """
         for role in roles.split(","):
             self.run(role, f"{after}; {'pkill -9 -x etcd; ' * self.variant.crash}systemctl stop etcd")
             after = "true"
@@ -239,6 +259,7 @@ source ~/etcd-env""",
 
     def check_data(self, price=10):
         """The client can write, and every member has all acknowledged writes and would start after a reboot."""
+        # Start the writer if necessary, wait for one more acknowledged write, and fetch the list of all of them.
         acknowledged = self.run(
             "admin",
             """systemctl -q is-active writer || systemd-run -q --collect --unit writer bash ~/writer

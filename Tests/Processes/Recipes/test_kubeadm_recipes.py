@@ -53,6 +53,7 @@ def test_kubeadm_etcdctl_and_restore(node):
     node.refuses("kubeadm-etcdctl", 2)
     node.follow("kubeadm-restore", blocks=slice(3, None))
 
+    # Resource versions must keep increasing after a restore, even though the newer objects are gone.
     highest_version = max(create(name) for name in ("a", "b", "c"))
     node.follow("kubeadm-restore")
     assert create("a") > highest_version
@@ -72,6 +73,7 @@ def test_kubeadm_certificates(node):
     node.follow("kubeadm-certificates")
     node.refuses("kubeadm-certificates", 0, "Roll back", saying="will expire")
 
+    # Rolling back to certificates that are still valid works, and restores exactly the old file.
     node.variant.twice = False
     before = node.run("cp1", "cat /etc/kubernetes/pki/etcd/server.crt")
     node.follow("kubeadm-certificates", blocks=slice(2))

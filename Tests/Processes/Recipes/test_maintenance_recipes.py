@@ -13,6 +13,7 @@ pytestmark = [pytest.mark.namespaces, pytest.mark.slow]
 def test_full_database(machines):
     cluster = machines.install(quota_backend_bytes=2_000_000)
     for _ in range(2):
+        # Overwrite a 300 KB value until its history exceeds the quota.
         cluster.run(
             "n1",
             "while printf %300000s | etcdctl put big; do :; done; "
@@ -55,6 +56,7 @@ def test_upgrade(machines):
         }
 
     def upgrade_to(name):
+        """The edit that replaces the page's example release with /opt/NAME."""
         return {"etcd-swift-v0.1.0-linux-amd64": name}
 
     # Start with the version before the one under test.
@@ -73,12 +75,14 @@ def test_upgrade(machines):
     cluster.refuses("upgrade", 1, edits=upgrade_to("broken"), on="n2")
     cluster.follow("upgrade", "Roll back", on="n1")
 
+    # Upgrade two members and roll them back, then upgrade all three.
     cluster.follow("upgrade", "Steps", edits=upgrade_to("etcd"), on="n1,n2")
     cluster.follow("upgrade", "Roll back", on="n1,n2")
     assert running_binaries() == {"/usr/local/bin/etcd"}
     cluster.follow("upgrade", edits=upgrade_to("etcd"))
     assert running_binaries() == {"/opt/etcd/bin/etcd"}
 
+    # Once the cluster version has been raised, the recipe must refuse to roll back.
     if cluster.binaries == BUILT:
         cluster.run(MEMBERS, "configure cluster-version 3.6; systemctl restart etcd; wait_healthy")
         cluster.run(
@@ -104,6 +108,7 @@ def test_a_member_moves_from_a_dynamic_user_to_our_unit_and_can_load_its_key_as_
         systemctl daemon-reload; systemctl start etcd; check_setup""",
     )
 
+    # Make the key readable only by root, and have systemd pass it to the server.
     cluster.run(
         "n2",
         """chown root $PKI/member.key; sed -i "s#$PKI/member.key#/run/credentials/etcd.service/server.key#" $CONFIG

@@ -12,11 +12,14 @@ def test_new_cluster_and_diagnostics(cluster):
     cluster.follow("slow-disk")
     cluster.follow("memory")
     cluster.run("n1", "configure snapshot-count 10000; systemctl restart etcd")
+
+    # The recipes refuse to overwrite or remove a running cluster, and notice a wrong data directory.
     cluster.refuses("new-cluster", 0)
     cluster.refuses("new-cluster", 0, "Roll back")
     cluster.refuses("README", 2, "Set up your shell", edits={"(set -eu": "(set -eu; DATA=/wrong"})
     cluster.check_data()
 
+    # Once it's stopped, we can remove the cluster and create an empty one.
     cluster.stop_client(forget=True)
     cluster.stop(MEMBERS)
     cluster.follow("new-cluster", "Roll back")
@@ -35,6 +38,7 @@ def test_replace_and_add_member(cluster):
     cluster.follow("replace-member", "Roll back")
     cluster.check_data()
 
+    # Corrupt n3's database and replace the member: first on the same installation, then on a wiped machine.
     for is_reinstalled in False, True:
         cluster.stop("n3")
         cluster.run("n3", "truncate -s 5000 $DATA/member/snap/db")
@@ -83,12 +87,14 @@ def test_changed_address(cluster):
         move(cluster, "n3", old, new)
         cluster.run("n1,n2", "wait_healthy")
         edits = {"=10.0.0.1": f"={old}", "//10.0.0.2": f"//{new}"}
+        # Without TLS, skip the first block, which is about certificates.
         cluster.follow("changed-address", blocks=slice(0 if cluster.variant.tls else 1, None), edits=edits)
         cluster.check_data()
 
 
 def test_all_addresses(cluster):
     cluster.run("n2", "configure listen-peer-urls $SCHEME://0.0.0.0:2380")
+    # The price starts at 10. Each round writes a new one, so we can tell that the last write survived.
     for price, (old, new) in enumerate(MOVES, 11):
         # n1 misses the last write, and the others die before they have flushed it to their databases.
         cluster.stop("n1")

@@ -14,6 +14,7 @@ NOT_RECIPES = {"README", "production", "troubleshooting", "tuning"}
 )
 def test_a_recipe_is_complete_listed_and_tested(page):
     text = page.read_text()
+    # backup.md serves as the template for the headings.
     headings = re.findall(r"\n## .*\n", (RECIPES / "backup.md").read_text())
     assert headings, "found no headings in backup.md"
     for heading in headings:

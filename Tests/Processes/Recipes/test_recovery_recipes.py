@@ -25,6 +25,7 @@ def test_backup(cluster):
     cluster.follow("backup", "Roll back")
     cluster.run("admin", "systemctl start ssh; rm ~etcd-backup/*; touch ~etcd-backup/tested-2001-{1..200}.db")
     cluster.run("n1", f"echo '@reboot {job}' > /etc/cron.d/etcd-backup; rm /run/crond.reboot; systemctl restart cron")
+    # The job prunes the 200 remote files to a week of hourly backups.
     cluster.run("admin", "until [ $(ls ~etcd-backup | wc -l) = 168 ]; do sleep 0.5; done")
     cluster.follow("backup")
 
@@ -85,6 +86,7 @@ def test_restore(cluster):
 
 
 def test_lost_majority(cluster):
+    # With etcd's binary, the recipe makes the reader either borrow ours or accept data loss. The variants try both.
     edits = {}
     if cluster.binaries != BUILT:
         cluster.refuses("quorum-loss", 1, saying="ALLOW_LOSS")
@@ -101,6 +103,7 @@ def test_lost_majority(cluster):
     cluster.refuses("quorum-loss", 1, edits=edits, saying="still be running")
     cluster.run("n1", "! require_down no-such-host")
 
+    # Lose quorum twice. Each time, the price written just before the outage must survive.
     for price in 11, 12:
         cluster.stop_client()
         cluster.run(MEMBERS, "ls $DATA > earlier")
@@ -125,6 +128,7 @@ def test_lost_majority(cluster):
         cluster.follow("quorum-loss", "Check")
         cluster.check_data(price)
 
+    # Roll back to the first copy of the data that the last round set aside. That discards the price of 99.
     cluster.run("n1", "etcdctl put /shop/price 99")
     cluster.run(MEMBERS, "first=$(ls $DATA | grep -vxFf ~/earlier | grep -om1 'before-force.*')")
     first_copy = {"before-force-TIME": "$first"}

@@ -11,6 +11,7 @@ post() { curl -sS --fail-with-body --cacert ca.crt --cert my-app/member.crt \
 --key my-app/member.key https://10.0.0.11:2379/v3/"$@"; }
 post auth/authenticate -d '{"name": "root", "password": "se$cr:et"}' | tee login
 post kv/range -H "Authorization: $(grep -oP '"token": ?"\\K[^"]+' login)" -d '{"key": "L3Nob3AvcHJpY2U="}')"""
+#: Gives every member a certificate that expired in 2021.
 EXPIRE = """(set -e; cd ~/etcd-ca
 for name in ${!ADDRESS[@]}; do
     openssl x509 -in $name/member.crt -CA ca.crt \
@@ -38,6 +39,7 @@ def test_http_to_https(machines):
     # Only etcd's gateway rejects a common name, and CI runs this server, so also look at the certificate itself.
     assert "CN" not in cluster.run("admin", "openssl x509 -noout -subject -in ~/etcd-ca/my-app/member.crt")
     if cluster.variant.auth:
+        # The price, 10, in base64.
         assert '"MTA="' in cluster.run("admin", GATEWAY_CLIENT)
 
 
@@ -47,6 +49,8 @@ def test_renew_certificates(machines):
 
     machines.variant.tls = True
     cluster = machines.install()
+
+    # Renew certificates that have already expired. Rolling back to those must be refused.
     cluster.run("admin", EXPIRE)
     cluster.stop("n2")
     cluster.run("n2", "systemctl start --no-block etcd; until ss -ltn | grep :2380; do sleep 0.2; done")
@@ -55,6 +59,7 @@ def test_renew_certificates(machines):
     cluster.refuses("renew-certificates", 0, "Roll back")
     cluster.check_data()
 
+    # Renew valid certificates, which can be rolled back.
     before = served_serial()
     cluster.follow("renew-certificates")
     assert served_serial() != before
@@ -75,6 +80,7 @@ def test_root_password(machines):
     for _ in range(2):
         cluster.run("n1", "echo wrong > ~/etcd-password; source ~/etcd-env; ! etcdctl user list")
         cluster.follow("root-password")
+        # The recipe must close its temporary port again.
         assert ":2399" not in cluster.run("n1", "ss -ltn")
     cluster.run("n1", "etcdctl user passwd root --interactive=false <<< 'se$cr:et'")
     cluster.run(EVERY_MACHINE, "echo 'se$cr:et' > ~/etcd-password; source ~/etcd-env")

@@ -23,6 +23,7 @@ WORK_ANYWHERE = {
     "slow-disk": [1],
     "upgrade": [0],
 }
+#: Configures a member the way Debian's package expects, with environment variables.
 ENVIRONMENT = """cat >> /etc/default/etcd <<END
 ETCD_INITIAL_CLUSTER=$CLUSTER
 ETCD_INITIAL_ADVERTISE_PEER_URLS=$PEER_URL
@@ -95,6 +96,7 @@ def check_that_every_recipe_refuses(cluster, member):
 
 
 def write_configuration(cluster, roles):
+    """Writes the README's example configuration on these members, each with its own name and address."""
     example = (RECIPES / "README.md").read_text().split("```yaml\n")[1].partition("```")[0]
     for role in roles.split(","):
         text = example.replace("n1", role).replace("10.0.0.11", f"10.0.0.1{role[1]}")
@@ -121,6 +123,8 @@ def test_debians_package_is_refused_until_it_reads_a_configuration_file(debian):
 
     switch_to_configuration_file(debian, "n1,n3")
     debian.follow("replace-member", "Roll back")
+
+    # Break a working configuration in one way at a time. Each must be refused, with the reason.
     debian.run("n1", "systemctl start etcd; cp $CONFIG good.yml")
     debian.follow("README", "Set up your shell", blocks=2, on="n1,n3")
     before = debian.run("n1", STATE)

@@ -62,6 +62,7 @@ class GitHub:
 
     def release(self, *arguments):
         """Runs a step of release.sh."""
+        # Our `gh` skips the options and copies the remaining arguments, the files, to the download directory.
         gh = f"""case "$1 $2 $3" in
             "release view {self.tag}") test -d {self.released} ;;
             "release create {self.tag}") ! test -d {self.released} && mkdir -p {self.released} && \
@@ -76,6 +77,7 @@ class GitHub:
 
     def architectures(self, tag):
         """The architectures that the registry has under a tag."""
+        # In an OCI layout, index.json maps each tag to a digest, and blobs/ALGORITHM/HASH lists that tag's images.
         tags = {
             image["annotations"]["org.opencontainers.image.ref.name"]: image["digest"].replace(":", "/")
             for image in json.loads((self.registry / "index.json").read_text())["manifests"]
@@ -90,6 +92,8 @@ def github(tmp_path_factory):
     """A published release for this machine's architecture."""
     directory = tmp_path_factory.mktemp("release")
     github = GitHub(directory)
+
+    # Bootstrap a stand-in for the base image, under the name that the build expects.
     output(f"{CHECKOUT}/Tutorials/scripts/bootstrap-debian.sh", "bookworm", directory / "base.tar", "apt")
     base = output(*github.buildah, "from", "scratch")
     output(*github.buildah, "add", base, directory / "base.tar", "/")
@@ -167,6 +171,7 @@ def shell(github):
         command, cwd=github.registry, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as host:
         assert host.stdout.readline() == b"ready\n"
+        # The child of `unshare` is the process inside all the new namespaces.
         target = output("pgrep", "-P", str(host.pid))
 
         def run(script, with_internet=False):
@@ -230,6 +235,7 @@ def test_a_non_root_container_stores_data_that_other_users_cannot_read(shell, us
     shell(f"docker rm --force etcd; {run}" if volume else "docker restart etcd")
     assert shell("retry etcdctl get color") == "color\nblue"
 
+    # The owner can find the value in the WAL. Another user in the same group can neither read nor move the data.
     search = "etcd sh -c 'grep -rl blue /var/lib/etcd; true'"
     assert ".wal" in shell(f"docker exec {search}")
     stranger = f"docker exec --user 2000:{shell('docker exec etcd id -g')}"
@@ -241,6 +247,8 @@ def test_the_compose_containers_find_each_other_by_name_after_their_addresses_ch
     up, status = re.findall(r"(?m)^#     (.*)", Path(CHECKOUT, "Tutorials/deploy/compose.yaml").read_text())
     compose = up.removesuffix(" up --detach")
     shell(f"retry {compose} ps; {up}; retry {status}")
+
+    # Recreate each container, and write through the next member while it's gone. It must catch up at its new address.
     for number in 1, 2, 3:
         address = f"docker exec etcd-n{number}-1 hostname -i"
         before = shell(address)
@@ -252,6 +260,7 @@ def test_the_compose_containers_find_each_other_by_name_after_their_addresses_ch
         assert shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get key{number} --print-value-only") == "value"
         shell(f"retry podman healthcheck run etcd-n{number}-1")
 
+    # The data must also survive recreating all containers at once.
     shell(f"{compose} kill; {compose} down; {up}")
     for number in 1, 2, 3:
         keys = shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get --prefix key --keys-only")
@@ -264,6 +273,7 @@ def test_a_release_is_complete_with_one_architecture_and_can_gain_another(github
     notes = (github.released / "notes.md").read_text()
     assert notes.strip() and "](../" not in notes
 
+    # Publish again, with an empty archive and image for the other architecture.
     other = "arm64" if MACHINE == "amd64" else "amd64"
     (github.files / f"etcd-swift-{github.tag}-linux-{other}.tar.gz").touch()
     empty = output(*github.buildah, "from", "scratch")

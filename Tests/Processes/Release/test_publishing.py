@@ -85,6 +85,7 @@ def set_repository(tmp_path):
 
 def test_one_command_fills_in_every_link_and_can_change_them_again(set_repository):
     first = set_repository("Ann-Lee/Etcd.Swift")
+    # No pair of link markers may be left empty.
     assert "--><!-- /links" not in first
     for link in (
         "(https://ann-lee.github.io/Etcd.Swift/)",

@@ -1,4 +1,4 @@
-"""test_command_line.py: the programs find their arguments, whatever a preloaded library does to the environment."""
+"""test_command_line.py: the binaries find their arguments, whatever a preloaded library does to the environment."""
 
 import os
 import subprocess

@@ -33,5 +33,6 @@ def test_a_crash_does_not_start_a_countdown():
     with open(screen, "rb", buffering=0) as file, contextlib.suppress(OSError):
         while select.select([file], [], [], PATIENCE)[0] and (part := file.read(4096)):
             output += part
+            # Swift's interactive crash handler would count down from 30 seconds.
             assert b"(29s)" not in output
     assert server.process.wait(PATIENCE) == -signal.SIGILL

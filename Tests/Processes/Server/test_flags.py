@@ -196,6 +196,7 @@ def pair():
     for server in (with_flags, plain):
         server.under = ["env", f"LD_PRELOAD={directory}/counter.so"]
         server.start()
+        # Write enough entries to exceed --snapshot-count.
         for number in range(12):
             put(server, str(number))
     return with_flags, plain
@@ -203,6 +204,7 @@ def pair():
 
 def watch_frames(port, pings=0, patience=0.0):
     """Starts a watch over HTTP/2, sends PING frames, and returns the frames that arrive within `patience` seconds."""
+    # Encode each header as an HPACK literal: a zero byte, then the name and the value, each after its length.
     head = b"".join(
         b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value
         for name, value in (
@@ -225,7 +227,7 @@ def watch_frames(port, pings=0, patience=0.0):
 
 
 def sends_progress(server):
-    """Whether an idle watcher gets a second response within some seconds."""
+    """Whether an idle watcher gets a second response within three seconds."""
     body = json.dumps({"create_request": {"key": "YQ==", "progress_notify": True}})
     done = subprocess.run(
         ["curl", "-sN", "-m", "3", "-d", body, f"http://127.0.0.1:{server.port}/v3/watch"], capture_output=True
@@ -246,6 +248,7 @@ def locked_kilobytes(server):
 
 
 def stored_hash_prefix(server):
+    """Adds a user and returns the start of its bcrypt hash in the database file, which is $2a$COST$."""
     request(server.port, "/v3/auth/user/add", {"name": "somebody", "password": "p"})
 
     def find():
@@ -271,9 +274,11 @@ EFFECTS = {
         request(server.port, "/v3/kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 2})[0] != 200
     ),
     "max-request-bytes": lambda server: "too large" in put(server, "x" * 30_000)[1],
+    # HTTP/2 setting 3 (the maximum number of streams) has the value 7.
     "max-concurrent-streams": lambda server: any(
         kind == SETTINGS_TYPE and b"\0\3\0\0\0\7" in body for kind, _, body in watch_frames(server.port, patience=1)
     ),
+    # A frame is (type, flags, payload), and None means that the server closed the connection.
     "grpc-keepalive-min-time": lambda server: (
         not any(each and each[0] == GOAWAY for each in watch_frames(server.port, pings=6, patience=0.9))
     ),
@@ -291,7 +296,9 @@ EFFECTS = {
     "cors": lambda server: (
         request(server.port, "/health", Origin="http://b.example:80")[2]["access-control-allow-origin"] is None
     ),
+    # 421 is Misdirected Request.
     "host-whitelist": lambda server: request(server.port, "/health", Host="b.example")[0] == 421,
+    # The default interval gives 10 ticks per second, and ours gives 50.
     "heartbeat-interval": lambda server: idle_turns(server) > 15,
     "snapshot-count": lambda server: any(
         name.endswith(".snap") for name in os.listdir(f"{server.directory}/member/snap")
@@ -316,7 +323,7 @@ def test_only_the_server_with_the_flag_shows_its_effect(pair, flag):
 
 
 def flags_in_help(program):
-    """The flags in the output of --help, by the title of their group."""
+    """Maps each flag in --help to the first word of its group's title and its default value."""
     result = subprocess.run([program, "--help"], capture_output=True, text=True, timeout=60)
     flags = {}
     title = ""
@@ -346,6 +353,7 @@ def table():
 
 
 def is_treated_as_promised(flag, title, default):
+    """Whether the server reacts to a flag that has no effect in the way that its group in --help says."""
     value = non_default_value(default)
     # An invalid value for another flag makes the server exit before it opens any file.
     done = subprocess.run(
@@ -356,6 +364,7 @@ def is_treated_as_promised(flag, title, default):
         timeout=60,
     )
     warns = f"--{flag}={value} has no effect" in done.stderr
+    # Exit code 1 means that it got as far as the invalid logger, and 2 that it couldn't parse the flags.
     return {
         "Accepted": warns,
         "Obsolete": done.returncode == 1 and not warns,
@@ -365,6 +374,7 @@ def is_treated_as_promised(flag, title, default):
 
 
 def flags_in_docstrings():
+    """The flags that the tests in the neighboring files say they cover."""
     tests = [
         node
         for path in Path(__file__).parent.glob("test_flags_of_*.py")

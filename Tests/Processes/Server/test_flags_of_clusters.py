@@ -53,6 +53,7 @@ def test_without_pre_vote_each_election_timeout_raises_the_term():
         ["--pre-vote=false", "--election-timeout=20000"],
         ["--election-timeout=500"],
     )
+    # Only the first member starts real elections, about one every 0.5 to 1 seconds. The others stay at a low term.
     assert short_timeout > 3 >= max(long_timeout, with_pre_vote)
 
 
@@ -61,7 +62,10 @@ WHOLE_TIMEOUT = 7.7
 
 
 def observe_cluster(*flags):
-    """Starts three members, adds a learner, kills the leader, and pauses the last follower."""
+    """Starts three members, adds a learner, kills the leader, and pauses the last follower.
+
+    Returns how many seconds each election took, whether the learner was accepted, and the last leader's log.
+    """
     cluster = Cluster(["ours"] * 3, flags=["--election-timeout=8000", *flags])
     observed = SimpleNamespace(adds_member=False)
     begin = time.monotonic()
@@ -85,6 +89,7 @@ def observe_cluster(*flags):
     with ThreadPoolExecutor(12) as pool:
         for number in range(12):
             pool.submit(leader.ask, "Put", pb.PutRequest(key=b"%d" % number, value=bytes(1_400_000)), timeout=1)
+    # Wait until both the read timeout (9 s) and the write timeout (6 s) have passed.
     time.sleep(13)
     observed.log = leader.tail(1000)
     cluster.close()
@@ -161,6 +166,8 @@ def start_with_tls(folder, *flags):
         "--peer-skip-client-san-verification",
         *flags,
     ]
+
+    # Listen as member b, and see which certificate the member presents when it dials us.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*cert_and_key(folder, "server"))
     context.load_verify_locations(f"{folder}/ca.pem")
@@ -182,6 +189,7 @@ def test_a_member_can_call_others_with_a_second_certificate(folder):
     _, name = start_with_tls(
         folder, f"--peer-client-cert-file={folder}/elsewhere.pem", f"--peer-client-key-file={folder}/elsewhere.key"
     )
+    # That's the common name in elsewhere.pem.
     assert name == "db"
 
 
@@ -242,6 +250,8 @@ def test_a_member_finds_its_cluster_through_a_service_that_requires_tls_a_certif
     context = ssl._create_unverified_context()
     context.load_cert_chain(*cert_and_key(folder, "alice"))
     wait_for(lambda: is_accepted(service.port, *cert_and_key(folder, "alice")), "the discovery service")
+
+    # Register a cluster of size 1 ("MQ==" in base64) under the token t, and enable auth.
     size = {"key": base64.b64encode(b"/_etcd/registry/t/_config/size").decode(), "value": "MQ=="}
     for path, body in (
         ("kv/put", size),
@@ -250,6 +260,8 @@ def test_a_member_finds_its_cluster_through_a_service_that_requires_tls_a_certif
         ("auth/enable", {}),
     ):
         request(service.port, "/v3/" + path, body, context=context)
+
+    # `start` waits until the member is ready, which requires discovery to succeed.
     Server(
         "ours",
         name="found",
@@ -295,6 +307,7 @@ def observe_discovery(scheme, seconds, *flags):
 
 @pytest.fixture(scope="module")
 def silent_service():
+    """The result of `observe_discovery` for each case. A case is a scheme, the seconds to observe, and flags."""
     cases = {
         "usual": ("https", 6),
         "dialing": ("https", 6, "--discovery-dial-timeout=20s"),
@@ -312,6 +325,7 @@ def silent_service():
 
 def test_a_member_can_wait_longer_for_the_handshake_of_the_service(silent_service):
     """--discovery-dial-timeout"""
+    # We observe for 6 seconds. Only the member with the longer timeout is still connected by the end.
     assert silent_service["dialing"][1] > 5.5 >= silent_service["usual"][1]
 
 
@@ -338,6 +352,7 @@ def test_a_follower_that_missed_more_than_the_leader_may_keep_gets_a_snapshot(li
     cluster = Cluster(["ours"] * 3, [f"--snapshot-catchup-bytes={limit}", *STEADY]).start()
     follower = cluster.followers()[0]
     follower.kill()
+    # The follower misses 1 MB, which is between the two limits.
     for _ in range(10):
         cluster.ask("Put", pb.PutRequest(key=b"key", value=bytes(100_000)))
     cluster.ask("Hash")  # This waits until the entries are in the database file.

@@ -123,6 +123,7 @@ def test_former_names_of_flags_have_the_same_effect():
 
 def logged_requests(kind):
     """Makes some calls, and returns what a server at the level `debug` logs about them."""
+    # Keys and values are base64. "c2VjcmV0" is "secret", and "ayL/" has a quote and a byte that needs escaping.
     compare = {"key": "aw==", "target": "VALUE", "result": "NOT_EQUAL", "value": "c2VjcmV0"}
     calls = [
         ("kv/put", {"key": "ayL/", "value": "c2VjcmV0"}),
@@ -142,6 +143,7 @@ def logged_requests(kind):
 
 
 def comparable(line):
+    """The parts of a logged request that must be the same in both servers."""
     # etcd logs no sizes for the last call, and counts only one branch of a transaction.
     sizes = (line["request size"], line["response size"]) if re.search("Put|Range", line["response type"]) else ()
     # In a transaction, etcd also writes an empty branch, and fewer spaces.
@@ -184,10 +186,13 @@ def test_a_start_returns_free_pages_to_the_file_system():
     # Free more than two megabytes.
     for number in range(40):
         put(server, "x" * 100_000, f"large{number}")
+    # The range from "large" to "m", in base64.
     request(server.port, "/v3/kv/deleterange", {"key": "bGFyZ2U=", "range_end": "bQ=="})
     revision = json.loads(put(server)[1])["header"]["revision"]
     request(server.port, "/v3/kv/compaction", {"revision": revision, "physical": True})
     server.stop()
+
+    # Restart with the flag, and start a copy of the data without it for comparison.
     plain = Server("ours", shutil.copytree(server.directory, f"{work_directory()}/copy")).start()
     server.flags = ["--bootstrap-defrag-threshold-megabytes=1"]
     server.start()

@@ -64,6 +64,7 @@ REQUESTS = [
     *(("Put", pb.PutRequest(key=b"a", value=b"%d" % number)) for number in range(5)),
     ("LeaseGrant", pb.LeaseGrantRequest(TTL=100, ID=7)),
     ("Txn", pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"b"))])),
+    # Some requests fail on purpose: this lease doesn't exist, and two of the compactions are out of range.
     ("Put", pb.PutRequest(key=b"a", lease=99)),
     ("Compact", pb.CompactionRequest(revision=99)),
     ("DeleteRange", pb.DeleteRangeRequest(key=b"a")),
@@ -75,6 +76,7 @@ REQUESTS = [
 
 
 def page_after_requests(kind):
+    """Sends REQUESTS, a snapshot request and health checks to a new server, and returns its metrics page."""
     server = Server(kind).start()
     assert parse_samples(scrape(server.port))["etcd_debugging_mvcc_db_compaction_last"] == 0
     with contextlib.closing(Side(server)) as side:
@@ -134,12 +136,15 @@ def pages_after_snapshot(kind):
     network = Network()
     cluster = SlowToJoin([kind], ["--snapshot-count=20", "--experimental-snapshot-catchup-entries=5"], network).start()
     leader = cluster.members[0]
+
+    # Write 5 MB, so the snapshot stays in flight on the throttled link long enough to interrupt it.
     put_all(leader, lambda number: (b"%d" % number, bytes(50_000)), 100, batch=1)
     wait_for(lambda: metric(leader, "etcd_snap_fsync_duration_seconds_count"), "the leader to save a snapshot")
     learner = cluster.add(kind, learner=True)
     wait_for(lambda: network.link(leader, learner).bytes > 50_000, "the transfer to start")
     assert metric(leader, "etcd_network_snapshot_send_inflights_total") == 1
 
+    # Interrupt the first transfer, then let the retry succeed.
     network.close_links([leader], [learner])
     wait_for(lambda: metric(leader, "etcd_network_snapshot_send_failures"), "the transfer to fail")
     network.heal()
@@ -148,6 +153,7 @@ def pages_after_snapshot(kind):
     assert metric(leader, "etcd_network_peer_sent_bytes_total") > 4_000_000
     assert metric(learner, "etcd_network_peer_received_bytes_total") > 4_000_000
 
+    # Finally, partition the two members.
     wait_for(
         lambda: all(metric(member, "etcd_network_active_peers") for member in cluster.members), "the streams to open"
     )
@@ -172,6 +178,7 @@ def test_snapshot_transfers_and_lost_peers_have_the_same_metrics_as_in_etcd():
             name for name in theirs - ours if not name.startswith((*ABSENT_METRICS, "etcd_network_peer_round_trip"))
         }
 
+        # The snapshot and disconnection metrics must also have the same labels.
         ours, theirs = (
             {name for name in parse_samples(text) if re.match("etcd_network_(snapshot|disconnected)", name)}
             for text in texts
@@ -237,6 +244,7 @@ def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_c
     at_end(prometheus.kill)
 
     def call_api(path, **words):
+        """Returns the data from Prometheus's HTTP API, or None if the call fails, as it does during startup."""
         try:
             with urllib.request.urlopen(
                 f"http://127.0.0.1:{port}/api/v1/{path}?{urllib.parse.urlencode(words)}", timeout=60
@@ -254,6 +262,7 @@ def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_c
     expressions = {target["expr"] for panel in panels for target in panel["targets"]}
     assert expressions
     for expression in expressions:
+        # Substitute the variables that Grafana would.
         expression = expression.replace("$cluster", "etcd").replace("$__rate_interval", "30s")
         wait_for(lambda: query(expression), f"data for {expression}")
 

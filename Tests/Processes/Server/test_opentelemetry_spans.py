@@ -37,6 +37,8 @@ INVALID_ARGUMENT = 3
 
 @dataclasses.dataclass
 class Span:
+    """An exported span. IDs are in hex, times are Unix seconds, and `process` holds the resource attributes."""
+
     trace: str
     id: str
     parent: str
@@ -138,6 +140,7 @@ def ask(server, name, request, *headers):
 
 
 def sampled_header(trace=TRACE_ID):
+    """A W3C `traceparent` header: the version, the trace ID, the parent span ID and the flags (01 means sampled)."""
     return f"00-{trace}-{CLIENT_SPAN_ID}-01"
 
 
@@ -155,6 +158,7 @@ def traced():
 
 def check_put_spans(spans, leader, followers, slow, start, end):
     """Checks the spans of a put that `leader` served between `start` and `end`. `slow` has the slow disk."""
+    # First the shape of the tree, as a (name, member, parent's name) tuple for each span.
     names = {span.id: span.name for span in spans} | {CLIENT_SPAN_ID: "the client"}
     tree = sorted((span.name, span.member, names.get(span.parent)) for span in spans)
     expected = sorted(
@@ -169,6 +173,8 @@ def check_put_spans(spans, leader, followers, slow, start, end):
     assert tree == expected, f"the spans are {tree} instead of {expected}"
     assert {span.trace for span in spans} == {TRACE_ID}, "not all spans have the ID of the client's trace"
     assert len({span.id for span in spans}) == len(spans), "two spans have the same ID"
+
+    # Then the times. The leader and the fast follower form a quorum, so the put must not wait for the slow one.
     by_name = {span.name: span for span in spans if span.member != slow}
     put = by_name[PUT]
     commit = by_name["raft.commit"]
@@ -277,6 +283,8 @@ def test_only_a_valid_header_of_a_sampled_trace_has_an_effect(traced):
     cluster, collector = traced
     leader = cluster.leader()
     valid_trace_id = "f" * 32
+    # None of these may start a trace. They're truncated, unsampled, have an all-zero ID, use the forbidden version ff
+    # or uppercase hex, or have the wrong length.
     for header in [
         "",
         "00",
@@ -292,6 +300,7 @@ def test_only_a_valid_header_of_a_sampled_trace_has_an_effect(traced):
     ]:
         ask(leader, "Put", pb.PutRequest(key=b"a"), header)
     ask(leader, "Put", pb.PutRequest(key=b"a"))
+    # This one is valid, because a later version of the format may add flags and fields.
     ask(leader, "Put", pb.PutRequest(key=b"a"), f"01-{valid_trace_id}-{CLIENT_SPAN_ID}-03-later")
     assert {span.trace for span in collector.take(PUT)} == {valid_trace_id}, (
         "a request was traced without a valid field"
@@ -344,6 +353,7 @@ def test_the_span_of_a_request_is_the_same_as_in_etcd(collector):
                 if span.name == PUT
             ]
         )
+    # Index 4 is the span's error.
     assert [span[4] for span in summaries[0]] == ["", "", "etcdserver: corrupt cluster"], (
         f"the errors of etcd are {summaries[0]}"
     )
@@ -387,6 +397,8 @@ def test_a_silent_collector_delays_no_request_and_fills_no_memory(collector):
         return longest
 
     baseline = load(10)
+
+    # Silence the collector. Spans back up during the first load, and the second must need little extra memory.
     collector.replies.clear()
     load(15)
     before = resident_mb()

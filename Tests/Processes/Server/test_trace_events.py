@@ -49,10 +49,12 @@ def read_at(server, key, revision):
 
 
 def draw(name, trace, *words):
+    """Returns one of the visualizer's diagrams of the trace, as text."""
     return visualizer(name, "--details", "--from", str(trace), "--format", "txt", "--width", "200", *words).stdout
 
 
 def nanoseconds(text):
+    """Parses a printed duration, such as "1.5 ms"."""
     number, unit = text.split()
     return float(number) * {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}[unit]
 
@@ -75,7 +77,10 @@ def write_keys(server):
 
 
 def run_commands(server):
-    """Runs typical commands with etcdctl. Returns what it reads for each key at each revision."""
+    """Runs typical commands with etcdctl.
+
+    Returns the revisions before and after them, and what etcdctl reads for each key at each new revision.
+    """
     first = json.loads(etcdctl(server, "get", "x", "-w", "json").stdout)["header"]["revision"]
     for words in (["put", "x", "1"], ["put", "y", "1"], ["put", "x", "2"]):
         assert etcdctl(server, *words).stdout == "OK\n"
@@ -99,6 +104,7 @@ def recorded():
     first, last, reads = run_commands(server)
     wait_for(lambda: "compaction-done" in text_of(trace), "the end of the compaction")
     writes = write_keys(server)
+    # -15 means that it exited on SIGTERM.
     assert server.stop() in (0, -15)
     events = [json.loads(line) for line in text_of(trace).splitlines()]
     return SimpleNamespace(trace=trace, events=events, writes=writes, first=first, last=last, reads=reads)
@@ -117,13 +123,18 @@ def events_of_write(events, revision):
         return next(event for event in candidates if event["event"] == name and matches(event))
 
     def since(event):
+        # Sequence numbers start at 1 and have no gaps, so they double as indexes.
         return events[event["seq"] - 1 :]
 
+    # Work backward from the revision to its log index, and from there to the request. A request's ID is the sequence
+    # number of the event that received it.
     applied = first("entry-applied", reversed(events), lambda e: e["method"] == "put" and e["revision"] == revision)
     index = applied["index"]
     proposed = first("request-proposed", reversed(events[: applied["seq"]]), lambda e: e["index"] == index)
     request = proposed["request"]
     received = events[request - 1]
+
+    # Then search forward for the remaining steps.
     replied = first("request-completed", since(applied), lambda e: e["request"] == request)
     flushed = first("responses-sent", since(replied))
     synced = first("log-synced", since(proposed), lambda e: e["index"] >= index)
@@ -159,6 +170,8 @@ def test_the_phases_in_the_diagram_of_the_slowest_write_add_up(recorded):
     path = events_of_write(recorded.events, revision)
     elapsed = path[-1]["mono"] - path[0]["mono"]
     lines = draw("write", recorded.trace, "--request", str(path[0]["seq"])).split("to scale")[-1].splitlines()
+
+    # Each row of the table has a phase's name, two or more spaces, and its duration.
     phases = {}
     for line in lines:
         match = re.match(r"(.{16,34}?)\s{2,}([0-9.]+ (?:ns|µs|ms|s))\s", line + " ")
@@ -183,6 +196,9 @@ def test_a_rejection_is_sent_before_the_next_request_is_received(recorded):
 
 def test_the_diagram_of_the_keys_shows_what_etcdctl_reads_at_each_revision(recorded):
     text = draw("mvcc", recorded.trace, "--keys", "x,y,z")
+
+    # Parse the diagram into {(key, revision): cell}, where a cell is a version such as v2 or a tombstone (×). Each
+    # block starts with a row of revisions, whose positions give us the columns.
     shown = {}
     revisions = []
     for block in re.findall(r"(?ms)^revision .*?^in the file", text):
@@ -196,6 +212,8 @@ def test_the_diagram_of_the_keys_shows_what_etcdctl_reads_at_each_revision(recor
                 if line[:1] in ("x", "y", "z") and (cell := re.match(r"\(?×", line[column:]) or version):
                     shown[line[0], revision] = cell[0]
     assert revisions == list(range(recorded.first + 1, recorded.last + 1))
+
+    # Compare the cells with what etcdctl read.
     for (key, revision), read in recorded.reads.items():
         where = f"{key} at {revision}: etcdctl reads {read}\n{text}"
         if read == "compacted":

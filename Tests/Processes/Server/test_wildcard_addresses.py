@@ -30,6 +30,7 @@ int socket(int family, int type, int protocol) {
 
 
 def responds(host, port):
+    """Returns the HTTP status of /version, or None if the connection fails."""
     with (
         contextlib.suppress(ConnectionError),
         contextlib.closing(http.client.HTTPConnection(host, port, timeout=PATIENCE)) as client,
@@ -72,6 +73,7 @@ def test_both_wildcards_work_on_hosts_without_ipv6():
     Path("/proc/sys/net/ipv6/conf/all/disable_ipv6").write_text("1")
     library = f"{work_directory()}/without-ipv6.so"
     subprocess.run(["clang", "-shared", "-fPIC", "-o", library, "-xc", "-"], input=WITHOUT_IPV6, text=True, check=True)
+    # First IPv6 is only disabled on the interfaces. With the library, even creating an IPv6 socket fails.
     for preloaded in "", library:
         server = Server("ours")
         server.under = ["env", f"LD_PRELOAD={preloaded}"]

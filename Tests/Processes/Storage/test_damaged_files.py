@@ -43,6 +43,7 @@ def ask(server, name, request):
 
 
 def put(number, size=100):
+    """A put request whose value starts with a marker such as <007>, so we can find it in the files."""
     return pb.PutRequest(key=b"key%03d" % number, value=b"<%03d>" % number + b"v" * size)
 
 
@@ -76,6 +77,7 @@ def record_offsets(path):
     """Yields the offset of each record in a WAL segment."""
     data = path.read_bytes()
     offset = 0
+    # A record starts with an 8-byte word whose low 7 bytes are its length, and is padded to a multiple of 8 bytes.
     while length := int.from_bytes(data[offset : offset + 7], "little"):
         yield offset
         offset += 8 + (length + 7) // 8 * 8
@@ -87,6 +89,7 @@ def offset_of(server, number):
 
 
 def check_refuses_to_start(server, *reasons):
+    """Checks that the server exits with all these reasons at the end of its log, and changes no file."""
     before = file_digests(server)
     assert server.spawn().process.wait(PATIENCE) == 1, f"the exit code is not 1:\n{server.tail()}"
     assert all(reason in server.tail(3) for reason in reasons), f"not {reasons}:\n{server.tail()}"
@@ -105,6 +108,7 @@ def killed_after_puts(kind, count, flags=()):
         ask(server, "Put", put(number))
     server.kill()
     database_of(server).write_bytes(old_database)
+    # Whichever server wrote the directory, ours is the one that starts from it next.
     server.kind = "ours"
     server.program = PROGRAMS["ours"]
     return server
@@ -122,6 +126,8 @@ def test_a_hole_among_acknowledged_writes_is_refused(kind):
     assert code == 1 and 'put "key050"' in text and "(hole-in-synced-part)" in text, f"wal dump: {text[-600:]}"
     code, text = etcdutl("recover", server.directory)
     assert code == 1 and "is corrupt" in text and "Start " not in text, f"recover: {text}"
+
+    # The last line of the advice is a salvage command. Run it, and expect to lose only the puts in the zeroed sector.
     code, report = etcdutl(*shlex.split(text.splitlines()[-1])[1:])
     assert code == POSSIBLE_DATA_LOSS and "Lost: entr" in report, f"the advice does not work: {report}"
     survivor = Server("ours", os.path.join(work_directory(), "salvaged.etcd")).start()
@@ -162,6 +168,7 @@ def test_a_hole_is_refused_where_etcd_took_over_our_log():
     database_of(server).write_bytes(old_database)
     intact = wal_of(server).read_bytes()
     offsets = list(record_offsets(wal_of(server)))
+    # Try a hole at our last record, and at each of etcd's first two.
     for offset in offsets[our_record_count - 1 : our_record_count + 2]:
         wal_of(server).write_bytes(intact)
         zero(wal_of(server), offset)
@@ -193,6 +200,7 @@ def test_a_hole_in_the_last_write_is_copied_repaired_and_logged():
     start = offset_of(server, 5)
     offsets = list(record_offsets(log))
     # Simulate a power failure before the fsync: there's no later write and no database commit.
+    # First erase whatever follows the 5,000-byte put, then a sector at the start of its own record.
     zero(log, next(offset for offset in offsets + [start + 5100] if offset > start), PAGE_BYTES)
     zero(log, max(offset for offset in offsets if offset < start))
     database_of(server).unlink()
@@ -238,6 +246,7 @@ def test_recover_replaces_a_database_that_has_lost_a_page():
     code, text = etcdutl("recover", server.directory)
     assert code == 1 and "its database cannot be read" in text and "Start " not in text, f"recover: {text}"
     check_refuses_to_start(server, "member/snap/db")
+    # The last line of the advice is a command.
     subprocess.run(shlex.split(text.splitlines()[-1]), check=True)
     assert "Start them as usual" in etcdutl("recover", server.directory)[1], "the advice has not helped"
     assert key_count(server.start()) == 100, "the new database lacks keys"
@@ -247,6 +256,7 @@ def test_recover_replaces_a_database_that_has_lost_a_page():
 def test_recover_and_explain_find_the_corrupt_lease_that_stops_a_start(server, run):
     lease = ask(server, "LeaseGrant", pb.LeaseGrantRequest(ID=0x0123456789ABCDEF, TTL=1000)).ID.to_bytes(8, "big")
     server.stop()
+    # The lease's protobuf value follows its 8-byte key. Give the first field's tag the invalid wire type 7.
     database_of(server).write_bytes(database_of(server).read_bytes().replace(lease + b"\x08", lease + b"\x0f"))
     reason = "contains something else than leases"
     code, text = etcdutl("recover", server.directory)

@@ -31,7 +31,7 @@ CALLS_PER_ROUND = 300 if IS_LONG else 200
 
 
 class AlternatingRun(Run):
-    """A differential run with restarts, in which the second server alternates between two programs."""
+    """A differential run with restarts, in which the second server alternates between two implementations."""
 
     def switch(self, kind, kill):
         """Stops or kills both members and starts them again. The guest's directory is now used by `kind`.
@@ -71,7 +71,7 @@ class AlternatingRun(Run):
 @pytest.mark.parametrize("guests", [("ours", "real"), ("real", "ours")], ids=" then ".join)
 def test_each_server_continues_with_the_directory_and_the_snapshots_of_the_other(guests):
     count, first = wanted_seeds(2, 20)
-    # Each program creates the directory for every second seed.
+    # Each implementation creates the directory for every second seed.
     for seed in range(first, first + max(count, 2)):
         if seed % 2 == (guests[0] == "ours"):
             print(f"seed {seed}")
@@ -85,9 +85,11 @@ def take_turns(guests, seed):
     call_kinds = ("put", "delete", "range", "txn", "compact", "hash_kv")
     run.work.kinds = [(weight, kind) for weight, kind in run.work.kinds if kind.__name__ in call_kinds]
     for turn in range(ROUNDS):
+        # The loop variable is the run's own step counter.
         for run.step in range(turn * CALLS_PER_ROUND, (turn + 1) * CALLS_PER_ROUND):
             run.take(run.work.next())
         run.compare_state()
+        # Every third switch, starting with the second, is a crash instead of a clean stop.
         run.switch(guests[(turn + 1) % 2], kill=turn % 3 == 1)
         run.compare_state()
     for kind in guests:
@@ -97,7 +99,7 @@ def take_turns(guests, seed):
 
 
 def check_snapshot(run):
-    """Checks a snapshot of the guest with etcd's tools, and starts both programs from it."""
+    """Checks a snapshot of the guest with etcd's tools, and starts both implementations from it."""
     directory = tempfile.mkdtemp(dir=work_directory())
     saved = os.path.join(directory, "snapshot.db")
     guest = run.servers[1]
@@ -105,6 +107,8 @@ def check_snapshot(run):
     status = json.loads(tool(ETCDUTL, "snapshot", "status", saved, "-w", "json"))
     assert status["revision"] == run.work.revision, guest.kind
     before = run.sides[1].ask("HashKV", pb.HashKVRequest())
+
+    # Restore it with the identity that the servers will start with.
     flags = [
         flag
         for flag in IDENTITY
@@ -129,6 +133,7 @@ def check_snapshot(run):
 
 def test_each_server_knows_the_alarms_that_the_other_has_raised():
     directory = None
+    # Each server raises one more alarm in the same directory, and must list all the earlier ones too.
     for number, kind in enumerate(["real", "ours", "real", "ours"], 1):
         server = Server(kind, directory=directory, name=f"alarm-{kind}").start()
         directory = server.directory

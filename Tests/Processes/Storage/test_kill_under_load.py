@@ -32,6 +32,7 @@ from harness.servers import IS_LONG, Server, at_end, wanted_seeds
 pytestmark = pytest.mark.etcd
 
 WRITERS = 8
+#: The number of keys per writer.
 KEYS = 12
 FLAGS = ["--snapshot-count=1000"]
 #: How many revisions the compactor stays behind the slowest watcher.
@@ -59,11 +60,13 @@ class Writer(threading.Thread):
         calls = {name: channel.unary_unary(METHODS[name].path) for name in ("Put", "DeleteRange", "Txn")}
         while not self.stopping:
             self.sequence += 1
+            # Every value is unique, which lets K3 detect a write that was applied twice.
             value = b"%d.%d." % (self.number, self.sequence) + b"x" * self.random.choice((0, 10, 100, 3000))
             name, request, changes = self.request(value)
             try:
                 raw = calls[name](request.SerializeToString(), timeout=10, wait_for_ready=True)
             except grpc.RpcError as error:
+                # A kill causes these three errors. The write may or may not have happened, so we don't record it.
                 if error.code() not in (
                     grpc.StatusCode.UNAVAILABLE,
                     grpc.StatusCode.UNKNOWN,
@@ -73,12 +76,14 @@ class Writer(threading.Thread):
                     break
                 continue
             reply = METHODS[name].response.FromString(raw)
+            # Deleting a missing key creates no revision.
             if name == "DeleteRange" and reply.deleted == 0:
                 continue
             self.acknowledged.append((reply.header.revision, changes))
         channel.close()
 
     def request(self, value):
+        """Returns a method, a request and the changes it makes: 70% puts, 10% deletes and 20% transactions."""
         roll = self.random.random()
         key = self.key()
         if roll < 0.7:
@@ -107,6 +112,7 @@ class Compactor(threading.Thread):
         self.server = server
         self.watchers = watchers
         self.stopping = False
+        #: The last compacted revision.
         self.done = 0
         #: Set while the server defragments the database.
         self.defragmenting = threading.Event()
@@ -133,7 +139,7 @@ class Compactor(threading.Thread):
 
 
 class Trial:
-    """A complete test, from an empty directory to the final checks."""
+    """A complete test, from an empty directory to the final checks. `plant` names a deliberate fault, if any."""
 
     def __init__(self, kind, plant=None):
         self.random = random.Random(wanted_seeds(1, most=1)[1])
@@ -146,6 +152,8 @@ class Trial:
         self.kills = self.killed_while_starting = self.killed_while_defragmenting = self.stops = 0
 
     def go(self, rounds, seconds=0):
+        """Restarts the server under load for at least `rounds` rounds and `seconds` seconds, then checks K1 to K6."""
+        # A watcher that resumes one revision early repeats events, and one that resumes late skips some.
         slip = {"repeated events": -1, "skipped events": 1}.get(self.plant, 0)
         self.server.start()
         self.writers = [Writer(number, self.server, self.random.random()) for number in range(WRITERS)]
@@ -168,11 +176,13 @@ class Trial:
         self.finish()
 
     def round(self):
+        """Waits for a random moment, kills or stops the server, and starts it again."""
         if self.random.random() < 0.2:
             # Kill the server while it is starting.
             time.sleep(self.random.random() * 0.08)
             self.killed_while_starting += 1
         else:
+            # Let it serve for a while. Half of the time, aim for the middle of a defragmentation.
             self.server.wait_until_ready()
             time.sleep(0.05 + self.random.random() * 0.6)
             if self.random.random() < 0.5 and self.compactor.defragmenting.wait(1):
@@ -186,6 +196,8 @@ class Trial:
             self.server.spawn()
             self.server.wait_until_ready()
             time.sleep(0.3)
+
+        # One round in ten is a clean shutdown.
         if self.random.random() < 0.1 and self.server.process.poll() is None:
             self.server.stop()
             self.stops += 1
@@ -228,8 +240,11 @@ class Trial:
         return METHODS[name].response.FromString(raw)
 
     def check(self, last):
+        """Checks K1 to K6, given the last revision."""
         for watcher in self.watchers:
             assert not watcher.error, f"K4: {watcher.error}"
+
+        # K1 to K3. An empty store is at revision 1, so the first write has revision 2.
         all_keys_watcher = self.watchers[0]
         changes = changes_by_revision(all_keys_watcher.events, 2, last)
         check_acknowledged(changes, [change for writer in self.writers for change in writer.acknowledged])
@@ -240,6 +255,7 @@ class Trial:
             )
         check_single_writes(changes)
 
+        # K4 and K5. Replay the events to get each one's previous value and the final state.
         state = {}
         expected = []
         for revision, key, value, _ in all_keys_watcher.events:

@@ -23,6 +23,7 @@ def files(member, pattern):
 def purged_cluster(size, *flags):
     """A cluster whose members have deleted their first WAL segment, and won't save any more snapshots."""
     cluster = Cluster(["ours"] * size, [*SMALL_WAL, *flags]).start()
+    # Write until the first segment is gone everywhere. The assertion keeps this from looping forever.
     while any(files(member, "wal/0000000000000000-*") for member in cluster.members):
         assert cluster.ask("Put", pb.PutRequest(key=b"key", value=bytes(8000))).header.revision < 1000
     for member in cluster.members:
@@ -101,11 +102,13 @@ def test_a_missing_or_foreign_database_is_still_refused():
 
 
 def varint(number):
+    """Encodes a protobuf varint: 7 bits per byte, lowest first, with the top bit set if more bytes follow."""
     return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
 def message(*fields):
     """Encodes (field number, integer or bytes) pairs as a protobuf message."""
+    # A field's tag is its number followed by a 3-bit wire type: 0 for a varint and 2 for length-prefixed bytes.
     return b"".join(
         varint(number << 3) + varint(value)
         if isinstance(value, int)
@@ -116,7 +119,9 @@ def message(*fields):
 
 def post_empty_snapshot(follower, target, status, voters, database):
     """Sends a snapshot without data in the name of the member whose `status` this is, and returns the HTTP status."""
+    # raftpb.SnapshotMetadata: the configuration with its voters (1), the index (2) and the term (3).
     metadata = message((1, message(*((1, voter) for voter in voters))), (2, status.raftIndex), (3, status.raftTerm))
+    # raftpb.Message: the type (1, where 7 is MsgSnap), to (2), from (3), the term (4) and the snapshot (9).
     head = message((1, 7), (2, target), (3, status.header.member_id), (4, status.raftTerm), (9, message((2, metadata))))
     headers = {
         "X-Etcd-Cluster-ID": f"{status.header.cluster_id:x}",
@@ -124,6 +129,7 @@ def post_empty_snapshot(follower, target, status, voters, database):
         "X-Server-Version": status.version,
         "X-Min-Cluster-Version": "3.0.0",
     }
+    # The body is the message's 8-byte length, the message and the database file.
     request = urllib.request.Request(
         f"http://127.0.0.1:{follower.peer_port}/raft/snapshot", struct.pack(">Q", len(head)) + head + database, headers
     )
@@ -140,6 +146,8 @@ def test_a_leaders_snapshot_without_data_needs_a_matching_database_from_3_6_on(v
     cluster = Cluster(["ours"] * 3, [f"--cluster-version={version}"], network=Network()).start()
     sender, other, follower = cluster.members
     voters = [cluster.identity(member) for member in cluster.members]
+
+    # Get a database with a put that the follower has missed.
     cluster.network.isolate(follower, [sender, other])
     retry(lambda: sender.ask("Put", pb.PutRequest(key=b"missed"), timeout=2), "a put")
     other.kill()
@@ -147,6 +155,7 @@ def test_a_leaders_snapshot_without_data_needs_a_matching_database_from_3_6_on(v
     sender.stop()
     database = files(sender, "snap/db")[0].read_bytes()
 
+    # A voter list that doesn't match the database is always rejected. The right one is accepted, except at 3.5.
     assert post_empty_snapshot(follower, voters[2], status, voters[1:], database) == 500
     assert post_empty_snapshot(follower, voters[2], status, voters, database) == (500 if version == "3.5" else 204)
     if version == "3.7":

@@ -28,7 +28,7 @@ BATCH_SIZE = 50
 
 
 def llvm(name, *arguments):
-    """Only the tools that come with Swift can read its counters."""
+    """Runs an LLVM tool from Swift's toolchain, since other versions can't read its counters."""
     program = os.path.join(os.path.dirname(os.path.realpath(shutil.which("swiftc"))), name)
     return subprocess.run([program, *arguments], check=True, stdout=subprocess.PIPE).stdout
 
@@ -45,6 +45,8 @@ def measure(count):
         for failure in seeds.failures(program, batch, LLVM_PROFILE_FILE=os.path.join(counters, "%p.profraw")):
             print(failure)
         llvm("llvm-profdata", "merge", "-o", profile, counters, *([profile] if first > 1 else []))
+
+    # llvm-cov describes a file as segments, one for each point where a region starts or ends. Keep the starts.
     exported = json.loads(
         llvm("llvm-cov", "export", "-skip-functions", "-skip-expansions", f"-instr-profile={profile}", program)
     )
@@ -59,6 +61,7 @@ def measure(count):
 
 
 def report(regions):
+    """Prints each layer's coverage, and writes the lines with unreached regions to unreached.txt."""
     reached = collections.Counter()
     total = collections.Counter()
     with open(os.path.join(FOLDER, "unreached.txt"), "w", encoding="utf-8") as listing:

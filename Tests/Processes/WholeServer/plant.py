@@ -63,6 +63,7 @@ def area(mutant):
 
 
 def matches(mutant, target):
+    """Whether a command-line target (an area, FILE, FILE:LINE or `rest`) includes this mutant."""
     if target == "rest":
         return area(mutant) not in SAFETY_CRITICAL
     file, _, line = target.partition(":")
@@ -70,6 +71,7 @@ def matches(mutant, target):
 
 
 def select(mutants, options):
+    """Returns the mutants that the targets and --count select, in source order. Exits if a target matches none."""
     for target in options.targets:
         if not any(matches(mutant, target) for mutant in mutants):
             sys.exit(

@@ -23,9 +23,10 @@ def build(folder, *flags):
 
 
 def failures(program, seeds, **environment):
-    """Runs both simulators with each seed, and yields a line for each run that fails. Stops when the caller does."""
+    """Runs both simulators with each seed, and yields a line for each run that fails. Runs them in parallel."""
 
     def run(words):
+        """Describes how one run failed, or returns None if it passed."""
         try:
             done = subprocess.run(
                 [program, *words],

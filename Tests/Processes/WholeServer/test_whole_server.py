@@ -22,7 +22,9 @@ from harness.servers import CHECKOUT, IS_DEBUG_BUILD, IS_LONG, program, wanted_s
 # A search can take hours, so each run has its own timeout instead.
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(0)]
 
+#: How many seeds to search, and the first one.
 COUNT, FIRST = wanted_seeds(300 if IS_LONG else 100, most=10_000)
+#: Workloads named after those in etcd's robustness tests.
 TRAFFICS = ["EtcdHighTraffic", "EtcdTrafficDeleteLeases", "KubernetesHighTraffic", "KubernetesLowTraffic"]
 
 
@@ -53,6 +55,7 @@ def first_run():
 @pytest.mark.both_builds
 def test_the_first_seeds_differ_and_violate_no_rule(first_run):
     count = 2 if IS_DEBUG_BUILD else 20
+    # The last line of a result is its digest.
     assert len({first_run(seed)[-1] for seed in range(1, count + 1)}) == count
 
 
@@ -79,6 +82,7 @@ def search(first_run):
     violations = []
 
     def attempt(seed):
+        """Returns a seed's "COUNT EVENT" lines. After ten violations, the remaining seeds are skipped."""
         try:
             return first_run(seed)[:-1] if len(violations) < 10 else []
         except AssertionError as error:
@@ -107,13 +111,16 @@ def test_the_seeds_reach_each_point_of_etcds_list(search):
         for name in ("Failpoints.swift", "InjectedFaults.swift")
     )
     assert failpoints and failpoints == set(re.findall(r'\(\s*"([A-Z][a-z]+[A-Z]\w+)",', source))
+    # Once per ten runs in a long search, once in a short one, and no requirement below 100 seeds.
     minimum = COUNT // 10 if COUNT >= 10_000 else int(COUNT >= 100)
     assert not {point: counts[point] for point in failpoints if counts[point] < minimum}
 
 
 @pytest.mark.prerelease
 def test_the_seeds_make_the_thresholds_of_the_source_small(search):
+    """Every `threshold` call in the source must have been lowered in some run (SmallThresholds.swift)."""
     counts, _ = search
+    # Identify a threshold by its file name and its minimum. The source may write that as a shift, such as 1 << 10.
     lowered = {match.groups() for name in counts if (match := re.match(r"threshold \w+/(\S+) (\d+)\.\.\.", name))}
     thresholds = {
         (path.name, str(int(least) << int(shift or 0)))

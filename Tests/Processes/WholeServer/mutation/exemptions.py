@@ -16,6 +16,7 @@ REASONS = ("saves work: ", "implied: ", "can't be produced: ")
 
 
 def key(mutant):
+    """Identifies a mutant's exemption: (module, file name, clause name)."""
     return mutant.module, Path(mutant.path).name, mutant.name
 
 
@@ -28,11 +29,13 @@ def read():
 
 
 def parse(module, text):
+    """Parses one module's file into {key: reason}. Raises ValueError if a reason isn't an accepted one."""
     lines_by_key = {}
     file = name = None
     for line in text.splitlines():
         if not line.strip() or line.startswith("#"):
             continue
+        # The indentation says what a line is: part of a reason, a clause or a file name.
         if line.startswith(" " * 8):
             lines_by_key.setdefault((module, file, name), []).append(line.strip())
         elif line.startswith(" "):

@@ -28,13 +28,17 @@ CORE_LAYERS = ["Consensus", "Storage", "StateMachine", "Member"]
 IGNORED_FILES = re.compile(r"Invariants|Trac|Flaws|Generated")
 IGNORED_CODE = re.compile(r"\btrace\.|[Ff]law|\bhas\(\[?\.|Poison|precondition|fatalError")
 
+#: A line comment, a multiline string, or a one-line string whose interpolations may contain quotes and parentheses.
 COMMENT_OR_STRING = re.compile(r'//.*|"""[\s\S]*?"""|"(?:\\\((?:[^()\n]|\([^()\n]*\))*\)|\\.|[^"\\\n])*"')
+#: Captures the indentation, and then a function's name, a keyword such as `init`, or a computed property's name.
 DECLARATION = re.compile(r"^( *)(?:[\w@()]+ )*?(?:func ([^\s(<]+)|(init|subscript|deinit)\b|var (\w+): [^=]*\{)")
+#: Captures a call or an assignment that fills a line and is indented by at least two levels.
 STATEMENT = re.compile(r"(?m)^ {8,}((?:try )?[a-z][\w.?\[\]]*(?:\(.*\)| [-+]?= .*[\w)\]]))$")
 
 
 @dataclass(frozen=True)
 class Mutant:
+    #: "drop", "force" or "delete".
     kind: str
     path: str
     line: int
@@ -50,10 +54,12 @@ class Mutant:
 
     @property
     def module(self):
+        # Paths have the form Sources/LAYER/MODULE/...
         return Path(self.path).parts[2]
 
     @property
     def switch(self):
+        """The value of the MUTANT environment variable that activates this mutant."""
         return f"{self.module}:{self.number}"
 
     def __str__(self):
@@ -75,6 +81,7 @@ def core_mutants(find):
 
 
 def mutants_in(path, source, find, first_number=0):
+    """Lists the mutants that `find` yields for one file, and gives each a name and a number."""
     code = COMMENT_OR_STRING.sub(blank, source)
     occurrences = Counter()
     mutants = []
@@ -91,6 +98,7 @@ def mutants_in(path, source, find, first_number=0):
 
 
 def with_switches(source, mutants):
+    """Returns the source with each mutant's code wrapped in its probe."""
     # Going backward keeps the remaining offsets valid. If a clause has two mutants, one probe wraps the other.
     for start, end in sorted({mutant.span for mutant in mutants}, reverse=True):
         code = source[start:end]
@@ -109,6 +117,7 @@ def blank(match):
 def clauses(code):
     """Yields the kind, span and template of the mutants for each Boolean clause of an `if` or `guard`."""
     end_of_previous = 0
+    # The lookarounds exclude `#if`, member names and argument labels such as `end(if isLast: Bool)`.
     for keyword in re.finditer(r"(?<![#.\w])(if|guard)\s(?!\w+:)", code):
         # Skip an `if` in a closure inside another condition, because replacements can't overlap.
         if keyword.start() < end_of_previous:
@@ -119,6 +128,7 @@ def clauses(code):
             continue
 
         for start, end in spans:
+            # Bindings, patterns and `#available` aren't Boolean expressions, so a probe can't wrap them.
             if re.match(r"(let|var|case)\b|#", code[start:end]):
                 continue
             if keyword[1] == "if" and len(spans) == 1:
@@ -130,6 +140,7 @@ def clauses(code):
 
 def split_condition(code, start):
     """Yields the spans of the comma-separated clauses that begin at `start`, without the whitespace around them."""
+    # Outside brackets, a comma ends a clause, and `{` or `else` ends the whole condition.
     depth = 0
     for token in re.compile(r"[][(){},]|\belse\b").finditer(code, start):
         if depth == 0 and token[0] in (",", "{", "else"):
@@ -149,6 +160,9 @@ def statements(code):
     for match in STATEMENT.finditer(code):
         before = code[: match.start()].rstrip()
         after = code[match.end() :].lstrip()
+
+        # Skip what's unlikely to compile inside an `if`: a block's only expression, which may be its implicit result,
+        # part of a longer expression, and anything in an initializer, which must set every property.
         may_be_result = before.endswith("{") and after.startswith("}")
         is_fragment = before.endswith(("(", ",", "=")) or match[1].count("(") != match[1].count(")")
         if not (

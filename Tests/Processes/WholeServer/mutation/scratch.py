@@ -68,6 +68,7 @@ def build(mutants, binaries):
 
     # CI would turn the warnings about mutated code into errors.
     environment = os.environ | {"CI": "", "ETCD_TEST_PROGRAMS": "1"}
+    # If the build fails, drop the mutants that caused the errors and try again.
     while True:
         copy_checkout(mutated_files(mutants, binaries))
         done = subprocess.run(
@@ -121,15 +122,18 @@ def mutated_files(mutants, binaries):
 
 
 def copy_checkout(mutated):
+    """Brings the copy up to date with the checkout. `mutated` maps paths to the text that replaces them."""
     listed = subprocess.check_output(
         ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=CHECKOUT, text=True
     )
     paths = {path for path in listed.split("\0") if path and (CHECKOUT / path).exists()} | set(mutated)
 
+    # Delete files that are no longer in the checkout.
     for old in [*COPY.glob("Sources/**/*"), *COPY.glob("Tests/**/*"), *COPY.glob("Visualizer/**/*")]:
         if old.is_file() and str(old.relative_to(COPY)) not in paths:
             old.unlink()
 
+    # Leave unchanged files alone, so their timestamps don't trigger a rebuild.
     for path in paths:
         original = CHECKOUT / path
         copy = COPY / path

@@ -40,6 +40,8 @@ OWN_MODULE_ADVANTAGE = 10
 
 @dataclass
 class Baseline:
+    """What a test does when no mutant is active."""
+
     test: str
     cpu_seconds: float
     #: The switches of the mutants that matter in this test.
@@ -52,6 +54,7 @@ def record_baselines(pattern, pool):
     tests = [test for test in listed if re.search(pattern, test)]
     print(f"Recording which mutants matter in each of {len(tests)} tests ...", flush=True)
 
+    # A baseline's file name is a hash of the test's ID and its inputs, so any change to them misses the cache.
     shared = "".join(digest(COPY / directory) for directory in SHARED_INPUTS)
     versions = {
         module: shared + digest(COPY / directory.relative_to(CHECKOUT)) for module, directory in TEST_MODULES.items()
@@ -70,6 +73,7 @@ def record_baselines(pattern, pool):
 def record_baseline(test):
     with tempfile.TemporaryDirectory() as directory:
         failure, cpu_seconds = run_swift_tests([test], TIMEOUT_SECONDS, MUTANT_RECORD=directory)
+        # The probes wrote a file per module, in which byte N is set if mutant N mattered.
         switches = [
             f"{file.name}:{number}"
             for file in Path(directory).iterdir()
@@ -98,6 +102,7 @@ def tests_for(mutant, baselines):
 
 
 def within_budget(baselines, seconds):
+    """Picks tests in order, skipping those that don't fit in what's left of `seconds` of CPU time."""
     chosen = []
     for baseline in baselines:
         if baseline.cpu_seconds <= seconds:
@@ -150,6 +155,7 @@ def run_swift_tests(tests, cpu_limit, **variables):
         timer.cancel()
         if issue:
             os.kill(process.pid, signal.SIGKILL)
+        # Unlike `process.wait`, this also reports the CPU time.
         _, status, usage = os.wait4(process.pid, 0)
 
     cpu_seconds = usage.ru_utime + usage.ru_stime
@@ -165,6 +171,7 @@ def read_until_issue(lines):
     """Returns the title of the last test that started, and the location and text of its first failure, if any."""
     title = "the test binary"
     for line in lines:
+        # Look for the start of a test, the start of a parameterized case, and a failed expectation or a trap.
         if started := re.search(r'Test ("(?:.*)"|\S+\)) started', line):
             title = started[1]
         elif started := re.search(r'Test case passing .*? → (.{,80}).* to (".*") started', line):
@@ -198,6 +205,7 @@ def module_of(test):
 
 
 def digest(directory):
+    """Hashes the contents of all files under a directory."""
     hasher = hashlib.sha256()
     for file in sorted(directory.rglob("*")):
         if file.is_file():
