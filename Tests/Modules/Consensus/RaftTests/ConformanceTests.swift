@@ -38,7 +38,8 @@ struct ConformanceTests {
         }
         let agreeing = outcomes.count { $0.difference == nil }
         print(
-            "conformance: \(agreeing) of \(outcomes.count) public scripts agree after every command (\(comparedLines) facts)"
+            "conformance: \(agreeing) of \(outcomes.count) public scripts agree after every command "
+                + "(\(comparedLines) facts)"
         )
         for outcome in outcomes {
             if let difference = outcome.difference { print("  not \(outcome.name): \(difference)") }
