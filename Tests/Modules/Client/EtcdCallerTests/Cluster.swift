@@ -49,10 +49,10 @@ final class Cluster {
     }
 
     /// A client of all members that waits long enough for them to start.
-    func client(_ change: (inout ClientSettings) -> Void = { _ in }) throws -> EtcdCaller {
+    func client(_ configure: (inout ClientSettings) -> Void = { _ in }) throws -> EtcdCaller {
         var settings = ClientSettings(endpoints: endpoints)
         settings.requestTimeout = 20_000_000_000
-        change(&settings)
+        configure(&settings)
         return try EtcdCaller(settings)
     }
 }

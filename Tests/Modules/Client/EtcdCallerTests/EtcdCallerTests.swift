@@ -22,10 +22,10 @@ extension RealProcesses {
             defer { client.close() }
             try client.call(PutRequest(key: "color", value: "blue"))
             #expect(try client.call(RangeRequest(key: "color")).kvs.first?.value == "blue")
-            var later: Result<DeleteRangeResponse, GRPCStatus>?
-            client.call(DeleteRangeRequest(key: "color")) { later = $0 }
-            #expect(client.loop.run { later != nil })
-            #expect(try later?.get().deleted == 1)
+            var callbackResult: Result<DeleteRangeResponse, GRPCStatus>?
+            client.call(DeleteRangeRequest(key: "color")) { callbackResult = $0 }
+            #expect(client.loop.run { callbackResult != nil })
+            #expect(try callbackResult?.get().deleted == 1)
 
             let members = try client.call(MemberListRequest()).members
             #expect(members.map(\.name) == ["m0"])
@@ -40,23 +40,23 @@ extension RealProcesses {
             defer { client.close() }
             try client.call(PutRequest(key: "before", value: "1"))
             let leader = try client.call(StatusRequest()).leader
-            // The order in the list is that of the IDs.
-            let names = try client.call(MemberListRequest()).members.filter { $0.id != leader }.map(\.name)
-            let follower = try #require(names.first.flatMap { Int($0.dropFirst()) })
+            // The list is sorted by ID, so take the follower's number from its name. Kill it partway through the calls.
+            let followerNames = try client.call(MemberListRequest()).members.filter { $0.id != leader }.map(\.name)
+            let follower = try #require(followerNames.first.flatMap { Int($0.dropFirst()) })
             for number in 0..<30 {
                 if number == 10 { cluster.kill(follower) }
                 try client.call(PutRequest(key: ByteSlice(utf8: "key\(number)"), value: "1"))
                 #expect(try client.call(RangeRequest(key: ByteSlice(utf8: "key\(number)"))).count == 1)
             }
-            let alone = try client.only(cluster.endpoints[follower])
-            let begun = EventLoop.preciseNow
-            #expect { try alone.call(StatusRequest()) } throws: { "\($0)".contains("connection refused") }
-            #expect(EventLoop.preciseNow - begun < 2_000_000_000, "a call to a single member must not wait for it")
+            let followerClient = try client.only(cluster.endpoints[follower])
+            let startTime = EventLoop.preciseNow
+            #expect { try followerClient.call(StatusRequest()) } throws: { "\($0)".contains("connection refused") }
+            #expect(EventLoop.preciseNow - startTime < 2_000_000_000, "a call to a single member must not wait for it")
 
             // Reads continue after an election.
             try cluster.start(follower)
             _ = try client.wait { done in client.watch(WatchCreateRequest(key: "x")) { done($0) } }.get()
-            cluster.kill(try #require((0..<3).first { !names.contains("m\($0)") }))
+            cluster.kill(try #require((0..<3).first { !followerNames.contains("m\($0)") }))
             #expect(try client.call(RangeRequest(key: "before")).count == 1)
 
             for number in 0..<3 { cluster.kill(number) }
@@ -72,16 +72,16 @@ extension RealProcesses {
             arguments: [(Cluster.ours, SIGKILL), (Cluster.ours, SIGTERM), (Cluster.real, SIGKILL)])
         func watch(program: String, signal: Int32) throws {
             let cluster = try Cluster(of: program)
-            let watching = try cluster.client()
-            let writing = try cluster.client()
+            let watchClient = try cluster.client()
+            let writeClient = try cluster.client()
             defer {
-                watching.close()
-                writing.close()
+                watchClient.close()
+                writeClient.close()
             }
             var values: [String] = []
             var created: Int = 0
             var failure: GRPCStatus? = nil
-            watching.watch(WatchCreateRequest(key: "key")) { result in
+            watchClient.watch(WatchCreateRequest(key: "key")) { result in
                 switch result {
                 case .success(let response):
                     if response.created { created += 1 }
@@ -89,15 +89,15 @@ extension RealProcesses {
                 case .failure(let status): failure = status
                 }
             }
-            #expect(watching.loop.run { created == 1 })
+            #expect(watchClient.loop.run { created == 1 })
             // The watcher misses events at each restart, because its client's loop does not run during the writes. The
             // first restart follows its creation, and the second one follows events.
             for round in 0..<2 {
                 try cluster.restart(0, by: signal)
                 for number in 0..<3 {
-                    try writing.call(PutRequest(key: "key", value: ByteSlice(utf8: "\(round).\(number)")))
+                    try writeClient.call(PutRequest(key: "key", value: ByteSlice(utf8: "\(round).\(number)")))
                 }
-                #expect(watching.loop.run { values.count == 3 * (round + 1) })
+                #expect(watchClient.loop.run { values.count == 3 * (round + 1) })
             }
             #expect(values == (0..<2).flatMap { round in (0..<3).map { "\(round).\($0)" } })
             #expect(created == 3 && failure == nil)
@@ -105,9 +105,9 @@ extension RealProcesses {
             // A compaction deletes events that the client has not received.
             try cluster.restart(0, by: signal)
             var revision = Revision.zero
-            for _ in 0..<3 { revision = try writing.call(PutRequest(key: "key")).header?.revision ?? .zero }
-            try writing.call(CompactionRequest(revision: revision))
-            #expect(watching.loop.run { failure != nil })
+            for _ in 0..<3 { revision = try writeClient.call(PutRequest(key: "key")).header?.revision ?? .zero }
+            try writeClient.call(CompactionRequest(revision: revision))
+            #expect(watchClient.loop.run { failure != nil })
             #expect(failure?.apiError == .compacted)
             #expect(values.count == 6)
         }
@@ -121,20 +121,20 @@ extension RealProcesses {
                 certificate: certificate, key: key, hosts: ["127.0.0.1"], now: Int(EventLoop.calendarSeconds))
             let cluster = try Cluster(
                 tls: ["--cert-file", certificate, "--key-file", key, "--trusted-ca-file", certificate])
-            let own = TLSFiles(certificate: certificate, key: key)
+            let clientFiles = TLSFiles(certificate: certificate, key: key)
             for skipsVerification in [false, true] {
                 let client = try cluster.client {
-                    $0.tls = own
+                    $0.tls = clientFiles
                     if !skipsVerification { $0.tls.trustedCA = certificate }
                     $0.skipsVerification = skipsVerification
                 }
                 defer { client.close() }
                 try client.call(PutRequest(key: "a"))
             }
-            let distrustful = try cluster.client { $0.tls = own }
-            defer { distrustful.close() }
+            let clientWithoutCA = try cluster.client { $0.tls = clientFiles }
+            defer { clientWithoutCA.close() }
             #expect {
-                try distrustful.call(PutRequest(key: "a"), timeout: 500_000_000)
+                try clientWithoutCA.call(PutRequest(key: "a"), timeout: 500_000_000)
             } throws: {
                 "\($0)".contains("certificate")
             }
@@ -143,26 +143,26 @@ extension RealProcesses {
         @Test("a user logs in to a real etcd, and again after the members have forgotten the token")
         func user() throws {
             let cluster = try Cluster(of: Cluster.real)
-            let anybody = try cluster.client()
-            defer { anybody.close() }
-            try anybody.call(AuthUserAddRequest(name: "root", password: "secret"))
-            try anybody.call(AuthUserGrantRoleRequest(user: "root", role: "root"))
+            let anonymous = try cluster.client()
+            defer { anonymous.close() }
+            try anonymous.call(AuthUserAddRequest(name: "root", password: "secret"))
+            try anonymous.call(AuthUserGrantRoleRequest(user: "root", role: "root"))
             let root = try cluster.client { $0.user = ("root", "secret") }
             defer { root.close() }
             // A user can be given before the cluster requires one.
             try root.call(PutRequest(key: "a"))
-            try anybody.call(AuthEnableRequest())
+            try anonymous.call(AuthEnableRequest())
             for _ in 0..<2 {
                 try root.call(PutRequest(key: "a"))
                 #expect(throws: GRPCStatus(.invalidArgument, APIError.userEmpty.text)) {
-                    try anybody.call(PutRequest(key: "a"))
+                    try anonymous.call(PutRequest(key: "a"))
                 }
                 try cluster.restart(0)
             }
-            let stranger = try cluster.client { $0.user = ("root", "guess") }
-            defer { stranger.close() }
+            let wrongPassword = try cluster.client { $0.user = ("root", "guess") }
+            defer { wrongPassword.close() }
             #expect(throws: GRPCStatus(.invalidArgument, APIError.authenticationFailed.text)) {
-                try stranger.call(PutRequest(key: "a"))
+                try wrongPassword.call(PutRequest(key: "a"))
             }
         }
     }

@@ -14,15 +14,17 @@ import Testing
 /// Sends the changes of a, b and c at revision 5, each in a fragment of its own. The first stream ends before c.
 private final class FragmentingService: GRPCCallHandler {
     /// The start revision of each stream.
-    private(set) var starts: [Revision] = []
+    private(set) var startRevisions: [Revision] = []
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
         let request = try? WatchRequest(decoding: ByteSlice(copying: message))
         guard case .createRequest(let create)? = request?.requestUnion else { return }
-        starts.append(create.startRevision)
+        startRevisions.append(create.startRevision)
         call.send(WatchResponse(created: true))
         for key in ["a", "b", "c"] {
-            if key == "c", starts.count == 1 { return call.finish(GRPCStatus(.unavailable, APIError.noLeader.text)) }
+            if key == "c", startRevisions.count == 1 {
+                return call.finish(GRPCStatus(.unavailable, APIError.noLeader.text))
+            }
             let event = Event(kv: KeyValue(key: ByteSlice(utf8: key), modRevision: 5))
             call.send(WatchResponse(fragment: key != "c", events: [event]))
         }
@@ -52,6 +54,6 @@ private final class FragmentingService: GRPCCallHandler {
         #expect(loop.run(forAtMost: 60) { reports.count >= 3 })
         // Each of the two streams begins with a response without events.
         #expect(reports == ["", "", "abc"])
-        #expect(service.starts == [3, 3] && watcher.next == 6)
+        #expect(service.startRevisions == [3, 3] && watcher.next == 6)
     }
 }

@@ -67,9 +67,9 @@ private final class FailingServer {
     func retriesTimeOut() throws {
         let status = GRPCStatus(.unavailable, APIError.noLeader.text)
         let server = try FailingServer(failing: status, times: .max)
-        let begun = EventLoop.preciseNow
+        let startTime = EventLoop.preciseNow
         #expect(throws: status) { try server.client.call(RangeRequest(key: "a"), timeout: 400_000_000) }
-        #expect(EventLoop.preciseNow - begun < 1_000_000_000)
+        #expect(EventLoop.preciseNow - startTime < 1_000_000_000)
         #expect(server.ranges > 2 && server.ranges < 10)
     }
 

@@ -83,14 +83,14 @@ private final class SessionServer: GRPCCallHandler {
     @Test("a watch that is canceled during the login is not created")
     func canceled() throws {
         let server = try SessionServer()
-        var waiting: GRPCServerCall?
+        var pendingLogin: GRPCServerCall?
         server.logIn = { call, number in
-            if number == 1 { waiting = call } else { call.reply(AuthenticateResponse(token: "2")) }
+            if number == 1 { pendingLogin = call } else { call.reply(AuthenticateResponse(token: "2")) }
         }
         let watcher = server.client.watch(WatchCreateRequest(key: "a")) { _ in Issue.record("the watch was canceled") }
-        #expect(server.loop.run { waiting != nil })
+        #expect(server.loop.run { pendingLogin != nil })
         watcher.cancel()
-        waiting?.reply(AuthenticateResponse(token: "1"))
+        pendingLogin?.reply(AuthenticateResponse(token: "1"))
         // Another call shows that the client has its token.
         var hasToken = false
         server.client.watch(WatchCreateRequest(key: "b")) { _ in hasToken = true }
@@ -131,6 +131,7 @@ private final class SessionServer: GRPCCallHandler {
     func progress() throws {
         let server = try SessionServer()
         let text = "rpc error: code = Unauthenticated desc = \(APIError.invalidAuthToken.text)"
+
         server.watch = { number in
             switch number {
             case 2: WatchResponse(header: ResponseHeader(revision: 9), watchID: -1)
@@ -154,9 +155,10 @@ private final class SessionServer: GRPCCallHandler {
         let server = try SessionServer()
         var results: [Result<LeaseKeepAliveResponse, GRPCStatus>] = []
         server.client.keepAlive(7) { results.append($0) }
-        let begun = EventLoop.preciseNow
+        let startTime = EventLoop.preciseNow
         #expect(server.loop.run { server.renewals == 4 })
-        #expect(EventLoop.preciseNow - begun >= 990_000_000)
+        // Four renewals span three intervals, which add up to the TTL of one second.
+        #expect(EventLoop.preciseNow - startTime >= 990_000_000)
         server.ttl = 0
         #expect(server.loop.run { results.last == .failure(GRPCStatus(.notFound, APIError.leaseNotFound.text)) })
         #expect(results.count == 5)
@@ -190,11 +192,11 @@ private final class SessionServer: GRPCCallHandler {
         server.silentRenewal = 1
         server.staysSilent = true
         var results: [Result<LeaseKeepAliveResponse, GRPCStatus>] = []
-        let begun = EventLoop.preciseNow
+        let startTime = EventLoop.preciseNow
         server.client.keepAlive(7, until: server.loop.now + 1_500_000_000) { results.append($0) }
         #expect(server.loop.run { !results.isEmpty })
         #expect(results == [.failure(GRPCStatus.leaseNotRenewed)])
-        #expect(1_490_000_000..<4_000_000_000 ~= EventLoop.preciseNow - begun)
+        #expect(1_490_000_000..<4_000_000_000 ~= EventLoop.preciseNow - startTime)
     }
 
     @Test("the lifetime begins when the renewal is sent, and not when its reply arrives")
@@ -204,10 +206,11 @@ private final class SessionServer: GRPCCallHandler {
         server.silentRenewal = 2
         server.staysSilent = true
         var results: [Result<LeaseKeepAliveResponse, GRPCStatus>] = []
-        let begun = EventLoop.preciseNow
+        let startTime = EventLoop.preciseNow
         server.client.keepAlive(7) { results.append($0) }
         #expect(server.loop.run { results.count == 2 })
-        #expect(EventLoop.preciseNow - begun < 1_600_000_000)
+        // Counting the one-second TTL from the reply would have taken 1.7 seconds.
+        #expect(EventLoop.preciseNow - startTime < 1_600_000_000)
     }
 
     @Test("new endpoints must use TLS if the old ones do")

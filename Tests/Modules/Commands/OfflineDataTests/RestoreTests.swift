@@ -17,7 +17,7 @@ extension TemporaryDirectory {
     var names: [String] { (FileManager.default.subpaths(atPath: path) ?? []).sorted() }
 }
 
-private let here = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
+private let testDirectory = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
 
 private func golden(_ name: String) -> String {
     checkout.appending(path: "Tests/Modules/Storage/Golden/Bolt/\(name).db").path
@@ -42,9 +42,11 @@ private func golden(_ name: String) -> String {
     @Test("a changed byte anywhere in a saved snapshot is found")
     func corruption() throws {
         let scratch = try TemporaryDirectory()
-        let whole = try FileSystem().contents(of: golden("etcd-3.5.1-saved"), limit: 1 << 20)
-        for offset in stride(from: 5000, to: whole.count, by: 23_456) + [whole.count - 1] {
-            var bytes = whole.view.array
+        let original = try FileSystem().contents(of: golden("etcd-3.5.1-saved"), limit: 1 << 20)
+
+        // Flip one bit at a time, at a sample of offsets and in the last byte, which is part of the checksum.
+        for offset in stride(from: 5000, to: original.count, by: 23_456) + [original.count - 1] {
+            var bytes = original.view.array
             bytes[offset] ^= 1
             let slice = ByteSlice(bytes)
             try FileSystem().replace(scratch["bad.db"], with: slice.view)
@@ -74,6 +76,7 @@ private func golden(_ name: String) -> String {
                 "a/b/member/snap/0000000000000001-0000000000000002.snap", "a/b/member/snap/db", "a/b/member/wal",
                 "a/b/member/wal/0000000000000000-0000000000000000.wal",
             ])
+
         restore.name = "it's"
         restore.directory = scratch["c"]
         #expect(try restore.run().report.contains("etcd --name 'it'\\''s' --data-dir "))
@@ -84,9 +87,10 @@ private func golden(_ name: String) -> String {
     @Test("snapshots of etcd 3.6 and 3.7 keep their version", arguments: ["3.6.14", "3.7.1"])
     func newer(version: String) throws {
         let scratch = try TemporaryDirectory()
-        let source = here.appendingPathComponent("Golden/etcd-\(version)-saved.db").path
+        let source = testDirectory.appendingPathComponent("Golden/etcd-\(version)-saved.db").path
         #expect(try Restore(source, to: scratch["new"]).run().revision == 25)
         let database = try FileSystem().contents(of: scratch["new/member/snap/db"], limit: 1 << 20).array
+
         let text = String(decoding: database.filter { $0 < 128 }, as: UTF8.self)
         #expect(text.contains("clusterVersion\(version.prefix(3)).0"))
         let saved = try SavedDatabase(scratch["new/member/snap/db"])

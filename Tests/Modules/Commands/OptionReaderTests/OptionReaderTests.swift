@@ -11,18 +11,18 @@ struct OptionReaderTests {
     private func read(_ line: String, allowsDashInArguments: Bool = false) -> String {
         let words = line.split(separator: " ").map(String.init)
         var reader = OptionReader(words, allowsDashInArguments: allowsDashInArguments, failure: OptionFailure.init)
-        var found: [String] = []
+        var options: [String] = []
         do throws(OptionFailure) {
             while let option = try reader.nextOption() {
                 switch option {
-                case "--title", "-o": found.append("\(option)(\(try reader.value()))")
-                case "--seed": found.append("\(option)(\(try reader.number(UInt8.self)))")
-                case "--from": found.append("\(option)(\(reader.values().joined(separator: ",")))")
-                default: found.append(option)
+                case "--title", "-o": options.append("\(option)(\(try reader.value()))")
+                case "--seed": options.append("\(option)(\(try reader.number(UInt8.self)))")
+                case "--from": options.append("\(option)(\(reader.values().joined(separator: ",")))")
+                default: options.append(option)
                 }
             }
         } catch { return error.text }
-        return (found + ["|"] + reader.arguments).joined(separator: " ")
+        return (options + ["|"] + reader.arguments).joined(separator: " ")
     }
 
     @Test(

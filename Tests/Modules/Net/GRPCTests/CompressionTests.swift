@@ -20,6 +20,7 @@ internal import Testing
             head += (index % 2 == 0 ? [0] : []) + [UInt8(text.count)] + text.utf8
         }
         let client = RawClient(to: test.address, on: test.loop)
+
         let data = (0..<frames).flatMap { _ in Frame.frame(0, 0, 1, body.view.array) }
         client.send(Frame.preface + Frame.settings + Frame.frame(1, 4, 1, head) + data)
         return client
@@ -28,14 +29,16 @@ internal import Testing
     @Test("messages count with their decompressed size, so one read can take several turns")
     func manyFrames() throws {
         let test = try TestServer()
-        var before = 0
-        var most = 0
+        var receivedSoFar = 0
+        var maxPerTurn = 0
         test.loop.reportTurns(every: 0) { _ in
-            most = max(most, test.recorder.messages.count - exchange(&before, with: test.recorder.messages.count))
+            maxPerTurn = max(maxPerTurn, test.recorder.messages.count - receivedSoFar)
+            receivedSoFar = test.recorder.messages.count
         }
         let client = try send(frames: 100, messages: 1, to: test)
-        #expect(test.loop.run { before == 100 })
-        #expect(most <= 6)
+        #expect(test.loop.run { receivedSoFar == 100 })
+        // The compressed messages are tiny, but a turn only handles about half a megabyte of decompressed data.
+        #expect(maxPerTurn <= 6)
         test.loop.reportTurns(every: .max) { _ in }
         client.close()
     }
@@ -50,9 +53,10 @@ internal import Testing
     }
 
     @Test("a large response is sent uncompressed", arguments: [(1_000, 1), (200_000, 0)])
-    func largeResponse(bytes: Int, flag: Int) throws {
+    func largeResponse(bytes: Int, compressedFlag: Int) throws {
         var body = ByteBuffer()
         try GRPCFramer.write(into: &body, encoding: .gzip) { $0.append(zeros: bytes) }
-        #expect(Int(body.view[0]) == flag && (body.count == bytes + 5) == (flag == 0))
+        // A message has a five-byte prefix: the compressed flag, and then the length.
+        #expect(Int(body.view[0]) == compressedFlag && (body.count == bytes + 5) == (compressedFlag == 0))
     }
 }

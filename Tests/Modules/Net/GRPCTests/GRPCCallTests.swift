@@ -39,10 +39,10 @@ final class Caller: GRPCClientHandler {
     var trailers: HeaderList?
     /// The value of `reachedServer` when the call ended. That is when callers decide whether to repeat a call.
     var reachedServer: Bool?
-    var drained = 0
+    var drainCount = 0
     func call(_ call: GRPCClientCall, receivedHead metadata: HeaderList) { head = metadata }
     func call(_ call: GRPCClientCall, received message: ByteView) { messages.append(message.array) }
-    func callDrained(_ call: GRPCClientCall) { drained += 1 }
+    func callDrained(_ call: GRPCClientCall) { drainCount += 1 }
     func callEnded(_ call: GRPCClientCall, _ status: GRPCStatus, trailers: HeaderList?) {
         #expect(self.status == nil)
         self.status = status
@@ -62,15 +62,15 @@ final class TestServer {
     var events: [HTTPEvent] = []
 
     init(
-        _ change: (inout GRPCServer.Options) -> Void = { _ in }, limits: (inout HTTPLimits) -> Void = { _ in },
+        _ configure: (inout GRPCServer.Options) -> Void = { _ in }, limits: (inout HTTPLimits) -> Void = { _ in },
         client: (inout GRPCChannelOptions) -> Void = { _ in }, memory: Int = 1 << 30
     ) throws {
         var options = GRPCServer.Options()
-        change(&options)
-        var bounds = HTTPLimits()
-        limits(&bounds)
+        configure(&options)
+        var httpLimits = HTTPLimits()
+        limits(&httpLimits)
         grpc = GRPCServer(options)
-        server = HTTPServer(on: loop, limits: bounds, memory: ClientMemory(limit: memory, on: loop), service: grpc)
+        server = HTTPServer(on: loop, limits: httpLimits, memory: ClientMemory(limit: memory, on: loop), service: grpc)
         address = try server.listen(at: Endpoint("127.0.0.1:0")!.resolve()[0])
         var clientOptions = GRPCChannelOptions()
         clientOptions.backoff = Backoff(base: 20_000_000, limit: 100_000_000)
@@ -158,6 +158,7 @@ final class SilentServer: SocketHandler {
     @Test("messages with sizes around the limits of frames and windows")
     func sizes() throws {
         let test = try TestServer()
+
         for size in [0, 1, 16_379, 16_384, 65_530, 65_536, 300_000, 4 * 1024 * 1024] {
             let text = String(repeating: "m", count: size)
             #expect(try test.unary("/t.T/Echo", text).0.get().count == size)
@@ -266,20 +267,21 @@ final class SilentServer: SocketHandler {
 
         test.recorder.onMessage = { call, message in call.send(message) }
         test.recorder.onEnd = { $0.finish(.ok) }
-        let (talk, talker) = test.begin("/t.T/Stream")
+        let (echoCall, echoCaller) = test.begin("/t.T/Stream")
         for round in 1...5 {
-            talk.send { $0.append("ping \(round)") }
-            #expect(test.loop.run { talker.messages.count == round })
+            echoCall.send { $0.append("ping \(round)") }
+            #expect(test.loop.run { echoCaller.messages.count == round })
         }
-        talk.finishSending()
-        #expect(test.loop.run { talker.status == .ok })
-        #expect(talker.messages.last == Array("ping 5".utf8))
+        echoCall.finishSending()
+        #expect(test.loop.run { echoCaller.status == .ok })
+        #expect(echoCaller.messages.last == Array("ping 5".utf8))
     }
 
     @Test("if the client does not read, the service stops producing, and continues when it reads again")
     func backpressure() throws {
         let test = try TestServer()
         var sent = 0
+
         func produce(_ call: GRPCServerCall) {
             while call.outgoingBytes < 100_000, sent < 1000, !call.isEnded {
                 call.send { $0.append(zeros: 10_000) }
@@ -293,14 +295,18 @@ final class SilentServer: SocketHandler {
         call.holdsMessages = true
         call.send { $0.append(literal: "x") }
         call.finishSending()
-        var waits = 0
+
+        // Let the loop run for a while. It polls the condition every millisecond.
+        var polls = 0
         #expect(
             test.loop.run {
-                waits += 1; return waits > 100
+                polls += 1
+                return polls > 100
             })
         // One flow-control window of the client (1 MiB) and the service's own limit, out of ten million bytes.
         #expect(sent < 150, "\(sent)")
         #expect(test.server.counters.sentBytes < 1_200_000)
+
         call.holdsMessages = false
         call.consume(2_000_000_000)
         call.consume(1024 * 1024)
@@ -316,6 +322,7 @@ final class SilentServer: SocketHandler {
             call.holdsMessages = true
             return recorder
         }
+
         for _ in 0..<3 {
             recorder.ended = nil
             let (call, _) = test.begin("/t.T/Held")
@@ -326,6 +333,7 @@ final class SilentServer: SocketHandler {
             #expect(test.loop.run { recorder.ended != nil })
             #expect(recorder.ended?.code == .cancelled)
         }
+
         let calls = (0..<3).map { _ in test.begin("/t.T/Held").0 }
         recorder.ended = nil
         for call in calls { call.send { $0.append(zeros: 90_000) } }
@@ -354,11 +362,12 @@ final class SilentServer: SocketHandler {
         _ = test.channel.call("/t.T/Stream", metadata: HeaderList([("grpc-timeout", "soon")]), handler: caller)
         #expect(test.loop.run { caller.status != nil })
         #expect(caller.status == GRPCStatus(.internal, "malformed grpc-timeout: \"soon\""))
-        let odd = Caller()
-        _ = test.channel.call("/t.T/Stream", metadata: HeaderList([("grpc-encoding", "snappy")]), handler: odd)
-        #expect(test.loop.run { odd.status != nil })
+        let snappyCaller = Caller()
+        _ = test.channel.call("/t.T/Stream", metadata: HeaderList([("grpc-encoding", "snappy")]), handler: snappyCaller)
+        #expect(test.loop.run { snappyCaller.status != nil })
         #expect(
-            odd.status == GRPCStatus(.unimplemented, "grpc: Decompressor is not installed for grpc-encoding \"snappy\"")
+            snappyCaller.status
+                == GRPCStatus(.unimplemented, "grpc: Decompressor is not installed for grpc-encoding \"snappy\"")
         )
         let raw = RawClient(to: test.address, on: test.loop)
         raw.send("GET /version HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -387,10 +396,10 @@ final class SilentServer: SocketHandler {
         let caller = Caller()
         let call = test.channel.call("/t.T/Stream", waitsForReady: true, handler: caller)
         call.send { $0.append(literal: "patient") }
-        let impatient = Caller()
-        _ = test.channel.call("/t.T/Stream", timeout: 50_000_000, waitsForReady: true, handler: impatient)
-        #expect(test.loop.run { impatient.status != nil })
-        #expect(impatient.status?.code == .deadlineExceeded && impatient.reachedServer == false)
+        let callerWithDeadline = Caller()
+        _ = test.channel.call("/t.T/Stream", timeout: 50_000_000, waitsForReady: true, handler: callerWithDeadline)
+        #expect(test.loop.run { callerWithDeadline.status != nil })
+        #expect(callerWithDeadline.status?.code == .deadlineExceeded && callerWithDeadline.reachedServer == false)
         test.server = HTTPServer(on: test.loop, service: test.grpc)
         try test.server.listen(at: test.address)
         #expect(test.loop.run { test.recorder.messages == [Array("patient".utf8)] })
@@ -413,6 +422,7 @@ final class SilentServer: SocketHandler {
         arguments: [(1, false, true), (1, true, false), (100_000, false, false)])
     func refusedStream(firstBytes: Int, sendsOnStream: Bool, isSentAgain: Bool) throws {
         let test = try TestServer()
+
         var isRejected = false
         test.recorder.onMessage = { [recorder = test.recorder] call, message in
             guard !isRejected, message.equals("last") else { return }
@@ -464,10 +474,13 @@ final class SilentServer: SocketHandler {
         #expect(test.loop.run { !test.recorder.messages.isEmpty })
         var ended = false
         test.server.shutdown(within: 5_000_000_000) { ended = true }
-        var waits = 0
+
+        // Let the loop run for a while. It polls the condition every millisecond.
+        var polls = 0
         #expect(
             test.loop.run {
-                waits += 1; return waits > 50
+                polls += 1
+                return polls > 50
             })
         #expect(!ended && caller.status == nil)
         call.finishSending()
@@ -499,7 +512,7 @@ final class SilentServer: SocketHandler {
         let calls = (0..<5).map { _ in test.begin("/t.T/Stream") }
         #expect(test.loop.run { test.server.counters.requests == 3 })
         for (call, _) in calls { call.finishSending() }
-        #expect(test.loop.run { calls.allSatisfy { $0.1.status == .ok || $0.1.status?.code == .ok } })
+        #expect(test.loop.run { calls.allSatisfy { $0.1.status?.code == .ok } })
         #expect(test.server.counters.requests == 6)
     }
 

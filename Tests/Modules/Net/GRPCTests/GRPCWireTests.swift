@@ -54,10 +54,12 @@ internal import Zlib
     func format(nanoseconds: UInt64) throws {
         let field = ByteSlice(utf8: GRPCTimeout.format(nanoseconds))
         #expect(field.count <= 9)
-        let back = try #require(GRPCTimeout.parse(field.view))
+
+        // Rounding up may add 0.1%, unless the parser clamps the value to its maximum.
+        let parsed = try #require(GRPCTimeout.parse(field.view))
         #expect(
-            back >= nanoseconds
-                && (nanoseconds < 1000 || back - nanoseconds <= nanoseconds / 1000 || back == UInt64.max >> 1))
+            parsed >= nanoseconds
+                && (nanoseconds < 1000 || parsed - nanoseconds <= nanoseconds / 1000 || parsed == UInt64.max >> 1))
     }
 }
 
@@ -72,17 +74,17 @@ internal import Zlib
     func everyCut(encoding: GRPCEncoding) throws {
         let messages: [[UInt8]] = [[1, 2, 3], [], Array(repeating: 9, count: 40), [7]]
         let stream = try framed(messages, encoding)
-        for first in 0...stream.count {
-            for second in stride(from: first, through: stream.count, by: 7) {
+        for firstCut in 0...stream.count {
+            for secondCut in stride(from: firstCut, through: stream.count, by: 7) {
                 var deframer = GRPCDeframer(limit: 100, encoding: encoding)
-                var out: [[UInt8]] = []
-                for part in [stream[0..<first], stream[first..<second], stream[second..<stream.count]] {
+                var received: [[UInt8]] = []
+                for part in [stream[0..<firstCut], stream[firstCut..<secondCut], stream[secondCut..<stream.count]] {
                     try deframer.take(part.view) {
-                        out.append($0.array)
+                        received.append($0.array)
                         return true
                     }
                 }
-                #expect(out == messages)
+                #expect(received == messages)
                 let isMidMessage = deframer.isMidMessage
                 #expect(!isMidMessage)
             }
@@ -92,6 +94,7 @@ internal import Zlib
     @Test("a message that is too large is rejected as soon as its length arrives")
     func tooLarge() throws {
         let stream = try framed([Array(repeating: 1, count: 11)])
+
         for end in [5, 16] {
             var deframer = GRPCDeframer(limit: 10, encoding: .identity)
             let error = #expect(throws: GRPCStatus.self) {

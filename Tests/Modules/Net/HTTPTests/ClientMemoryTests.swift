@@ -11,9 +11,11 @@ extension TestServer {
     /// Opens a connection that reads no body. Returns it, and its requests at the server.
     fileprivate func open(streams: Int) throws -> (client: RawClient, exchanges: [HTTPExchange]) {
         let client = RawClient(to: address, on: loop)
-        let withoutWindow = Frame.frame(4, 0, 0, [0, 4, 0, 0, 0, 0])
+
+        // SETTINGS_INITIAL_WINDOW_SIZE (4) is zero, so response bodies pile up in the server.
+        let zeroWindow = Frame.frame(FrameType.settings, 0, 0, [0, 4, 0, 0, 0, 0])
         let requests = (0..<streams).flatMap { Frame.request(UInt32(2 * $0 + 1), path: "/endless") }
-        client.send(Frame.preface + withoutWindow + requests)
+        client.send(Frame.preface + zeroWindow + requests)
         try #require(loop.run(forAtMost: 60) { self.service.open.count == streams })
         return (client, exchange(&service.open, with: []))
     }
@@ -27,17 +29,19 @@ extension TestServer {
         let test = try TestServer(memory: 128 * megabyte)
         let greedy = try test.open(streams: 10)
         let other = try test.open(streams: 1)
-        var begun: [Int] = []
+        var granted: [Int] = []
         for (number, exchange) in (greedy.exchanges + other.exchanges).enumerated() {
-            exchange.reserve(megabyte, for: .responses) { begun.append(number) }
+            exchange.reserve(megabyte, for: .responses) { granted.append(number) }
         }
-        #expect(begun == [0, 1, 2, 10])
+        // Three reservations use up the greedy connection's share. Number 10 belongs to the other connection.
+        #expect(granted == [0, 1, 2, 10])
         // One call is cancelled while it waits.
         greedy.exchanges[3].reset(.cancel)
         #expect(test.loop.run(forAtMost: 60) { greedy.exchanges[3].isEnded })
+
         for exchange in greedy.exchanges[0...1] { exchange.hold(0, for: .responses) }
-        #expect(test.loop.run(forAtMost: 60) { begun.count > 5 })
-        #expect(begun == [0, 1, 2, 10, 4, 5])
+        #expect(test.loop.run(forAtMost: 60) { granted.count > 5 })
+        #expect(granted == [0, 1, 2, 10, 4, 5])
     }
 
     @Test("when the budget is full, large work waits and short work continues; what never fits is refused")
@@ -46,16 +50,17 @@ extension TestServer {
         let first = try test.open(streams: 1)
         let second = try test.open(streams: 1)
         let third = try test.open(streams: 1)
-        var begun: [String] = []
-        #expect(!first.exchanges[0].reserve(3 * megabyte + 1, for: .conversions) { begun.append("too large") })
-        first.exchanges[0].reserve(2_900_000, for: .conversions) { begun.append("first") }
-        second.exchanges[0].reserve(megabyte, for: .responses) { begun.append("second") }
-        third.exchanges[0].reserve(100_000, for: .responses) { begun.append("short") }
-        #expect(begun == ["first", "short"])
+        var granted: [String] = []
+        // Large reservations may only use 3 of the 4 MB.
+        #expect(!first.exchanges[0].reserve(3 * megabyte + 1, for: .conversions) { granted.append("too large") })
+        first.exchanges[0].reserve(2_900_000, for: .conversions) { granted.append("first") }
+        second.exchanges[0].reserve(megabyte, for: .responses) { granted.append("second") }
+        third.exchanges[0].reserve(100_000, for: .responses) { granted.append("short") }
+        #expect(granted == ["first", "short"])
         #expect(first.exchanges[0].isRefusedMemory() && !third.exchanges[0].isRefusedMemory())
         #expect(test.talk("GET /now HTTP/1.1\r\nHost: x\r\n\r\n", until: "now\n").hasPrefix("HTTP/1.1 200"))
         first.exchanges[0].hold(0, for: .conversions)
-        #expect(test.loop.run(forAtMost: 60) { begun.last == "second" })
+        #expect(test.loop.run(forAtMost: 60) { granted.last == "second" })
     }
 
     @Test("above the limit, the largest connection is closed, and not the one that has added the last byte")
@@ -85,9 +90,9 @@ extension TestServer {
         let other = try test.open(streams: 1)
         converting.exchanges[0].hold(6 * megabyte, for: .conversions)
         for exchange in slow.exchanges { exchange.send { $0.append(zeros: megabyte) } }
-        var hasBegun = false
-        other.exchanges[0].reserve(5 * megabyte, for: .responses) { hasBegun = true }
-        #expect(!hasBegun)
+        var isGranted = false
+        other.exchanges[0].reserve(5 * megabyte, for: .responses) { isGranted = true }
+        #expect(!isGranted)
         #expect(test.loop.run(forAtMost: 60) { slow.exchanges.allSatisfy(\.isEnded) })
         #expect(test.server.clientMemory.counts[.closed] == 1)
         #expect(!idle.exchanges[0].isEnded && !converting.exchanges[0].isEnded)
@@ -98,16 +103,18 @@ extension TestServer {
         let test = try TestServer(memory: 16 * megabyte)
         let readers = try (0..<24).map { _ in try test.open(streams: 1) }
         let other = try test.open(streams: 1)
+
         var ready: [HTTPExchange] = []
         for exchange in readers.flatMap(\.exchanges) {
             exchange.reserve(490_000, for: .responses) { ready.append(exchange) }
         }
-        var hasBegun = false
-        other.exchanges[0].reserve(2 * megabyte, for: .responses) { hasBegun = true }
-        #expect(!hasBegun && ready.count == 24)
+        var isGranted = false
+        other.exchanges[0].reserve(2 * megabyte, for: .responses) { isGranted = true }
+        #expect(!isGranted && ready.count == 24)
+
         let isServed = test.loop.run(forAtMost: 60) {
             if !ready.isEmpty, case let next = ready.removeFirst() { next.yieldReservation { ready.append(next) } }
-            return hasBegun
+            return isGranted
         }
         #expect(isServed && test.server.clientMemory.counts[.closed] == nil)
         other.exchanges[0].hold(0, for: .responses)
@@ -120,10 +127,10 @@ extension TestServer {
         let (client, exchanges) = try test.open(streams: 1)
         exchanges[0].send { $0.append(zeros: 60_000) }
         // WINDOW_UPDATE by 59,999 bytes, and then by one.
-        client.send(Frame.frame(8, 0, 1, [0, 0, 0xEA, 0x5F]))
+        client.send(Frame.frame(FrameType.windowUpdate, 0, 1, [0, 0, 0xEA, 0x5F]))
         #expect(test.loop.run(forAtMost: 60) { exchanges[0].outgoingBytes == 1 })
         #expect(test.server.clientMemory.held[.responses] >= 60_000)
-        client.send(Frame.frame(8, 0, 1, [0, 0, 0, 1]))
+        client.send(Frame.frame(FrameType.windowUpdate, 0, 1, [0, 0, 0, 1]))
         #expect(test.loop.run(forAtMost: 60) { test.server.clientMemory.held[.responses] == 0 })
     }
 }

@@ -9,17 +9,17 @@ internal import TLS
 internal import Testing
 
 /// Records the response to a request.
-private final class Reader: HTTP1ResponseHandler {
+private final class ResponseRecorder: HTTP1ResponseHandler {
     var status = 0
     var body: [UInt8] = []
     var ended = false
     var failure: String?
-    var drained = 0
+    var drainCount = 0
     func response(_ connection: HTTP1ClientConnection, head: HeaderList) { status = head[":status"]?.decimal ?? 0 }
     func response(_ connection: HTTP1ClientConnection, body bytes: ByteView) { body += bytes.array }
     func responseEnded(_ connection: HTTP1ClientConnection) { ended = true }
     func responseFailed(_ connection: HTTP1ClientConnection, reason: String) { failure = reason }
-    func requestDrained(_ connection: HTTP1ClientConnection) { drained += 1 }
+    func requestDrained(_ connection: HTTP1ClientConnection) { drainCount += 1 }
 }
 
 @Suite struct HTTP1ClientTests {
@@ -54,6 +54,7 @@ private final class Reader: HTTP1ResponseHandler {
     @Test("a client connects from its source address, and fails if the machine does not have it")
     func source() throws {
         let test = try TestServer()
+
         for (host, status) in [("127.0.0.1", 200), ("192.0.2.1", 0)] {
             let client = HTTPClient(to: Endpoint("\(test.address)")!, on: test.loop)
             client.source = Endpoint.tcp(host: host, port: 0).numericAddress
@@ -85,7 +86,7 @@ private final class Reader: HTTP1ResponseHandler {
         let test = try TestServer()
         let connection = HTTP1ClientConnection(
             to: [test.address], host: "x", tls: nil, within: 50_000_000_000, on: test.loop, scratch: TransportScratch())
-        let reader = Reader()
+        let reader = ResponseRecorder()
         connection.request("GET", "/endless", handler: reader)
         #expect(test.loop.run { reader.status == 200 })
         let limit: UInt64 = 200_000_000
@@ -112,10 +113,10 @@ private final class Reader: HTTP1ResponseHandler {
             to: Endpoint("\(test.address)")!, tls: try certificates.client { $0.applicationProtocols = ["http/1.1"] },
             on: test.loop)
         #expect(fetch(client, test, "GET", "/now").body == "now\n")
-        let wrong = HTTPClient(
+        let wrongName = HTTPClient(
             to: Endpoint("\(test.address)")!, tls: try certificates.client(), serverName: "other.example",
             on: test.loop)
-        #expect(fetch(wrong, test, "GET", "/now").failure?.contains("other.example") == true)
+        #expect(fetch(wrongName, test, "GET", "/now").failure?.contains("other.example") == true)
     }
 
     @Test("a body is sent in parts, and an endless response is received in parts")
@@ -124,18 +125,18 @@ private final class Reader: HTTP1ResponseHandler {
         let scratch = TransportScratch()
         let connection = HTTP1ClientConnection(
             to: [test.address], host: "x", tls: nil, within: 50_000_000_000, on: test.loop, scratch: scratch)
-        let reader = Reader()
+        let reader = ResponseRecorder()
         connection.request("POST", "/echo", body: .parts(length: nil), handler: reader)
         for _ in 0..<10 {
             connection.write(ByteView(literal: "0123456789"))
-            let before = reader.drained
-            #expect(test.loop.run { reader.drained > before })
+            let before = reader.drainCount
+            #expect(test.loop.run { reader.drainCount > before })
         }
         connection.finishBody()
         #expect(test.loop.run { reader.ended })
         #expect(reader.body.count == 100)
 
-        let endless = Reader()
+        let endless = ResponseRecorder()
         connection.request("GET", "/endless", handler: endless)
         #expect(test.loop.run { test.service.open.count == 1 && endless.status == 200 })
         test.service.open[0].send { $0.append(literal: "first") }
@@ -155,7 +156,7 @@ private final class Reader: HTTP1ResponseHandler {
         for first in kinds {
             for second in kinds {
                 for kind in [first, second] {
-                    let reader = Reader()
+                    let reader = ResponseRecorder()
                     connection.request("POST", "/echo", body: kind, handler: reader)
                     if case .parts = kind {
                         for part in ["12", "345"] as [ByteSlice] { connection.write(part.view) }
@@ -174,23 +175,23 @@ private final class Reader: HTTP1ResponseHandler {
     @Test("errors have reasons: no server, no response in time, an incomplete or malformed response")
     func failures() throws {
         let test = try TestServer()
-        let gone = HTTPClient(to: Endpoint("127.0.0.1:1")!, on: test.loop)
-        #expect(fetch(gone, test, "GET", "/").failure?.contains("connection refused") == true)
+        let unreachable = HTTPClient(to: Endpoint("127.0.0.1:1")!, on: test.loop)
+        #expect(fetch(unreachable, test, "GET", "/").failure?.contains("connection refused") == true)
         let slow = HTTPClient(to: Endpoint("\(test.address)")!, on: test.loop)
         #expect(fetch(slow, test, "GET", "/held", timeout: 50_000_000).failure?.contains("within 50 ms") == true)
-        for (bytes, words) in [
+        for (bytes, expectedError) in [
             ("HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc", "closed the connection"),
             ("HTTP/1.1 2000 OK\r\n\r\n", "malformed"), ("SSH-2.0-x\r\n\r\n", "malformed"),
             ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", "malformed"),
         ] {
-            let liar = CannedResponseServer(bytes)
+            let faultyServer = CannedResponseServer(bytes)
             let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: test.loop) { socket in
-                socket.handler = liar
+                socket.handler = faultyServer
                 socket.startReading()
             }
             let client = HTTPClient(to: Endpoint("\(listener.address)")!, on: test.loop)
             let failure = fetch(client, test, "GET", "/").failure
-            #expect(failure?.contains(words) == true, "\(String(describing: failure))")
+            #expect(failure?.contains(expectedError) == true, "\(String(describing: failure))")
         }
     }
 }

@@ -62,10 +62,10 @@ final class TestServer {
 
     init(
         tls: TLSContext? = nil, acceptsPlain: Bool = false, memory: Int = 1 << 30,
-        _ change: (inout HTTPLimits) -> Void = { _ in }
+        _ configure: (inout HTTPLimits) -> Void = { _ in }
     ) throws {
         var limits = HTTPLimits()
-        change(&limits)
+        configure(&limits)
         server = HTTPServer(on: loop, limits: limits, memory: ClientMemory(limit: memory, on: loop), service: service)
         address = try server.listen(
             at: Endpoint("127.0.0.1:0")!.resolve()[0], tls: tls, acceptsPlain: acceptsPlain)
@@ -154,11 +154,11 @@ final class TestServer {
     @Test("a body that the server does not read is not parsed as the next request")
     func refusedBody() throws {
         let test = try TestServer()
-        let hidden = "GET /now HTTP/1.1\r\nHost: x\r\n\r\n"
+        let smuggled = "GET /now HTTP/1.1\r\nHost: x\r\n\r\n"
         let client = RawClient(to: test.address, on: test.loop)
         client.send(
-            "POST /now HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: \(hidden.utf8.count)\r\n\r\n"
-                + hidden)
+            "POST /now HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: \(smuggled.utf8.count)\r\n\r\n"
+                + smuggled)
         #expect(test.loop.run { client.hasEnded })
         #expect(client.text.components("HTTP/1.1 200").count == 1)
         #expect(test.server.counters.requests == 1)
@@ -170,13 +170,15 @@ final class TestServer {
         let client = RawClient(to: test.address, on: test.loop)
         client.send("GET /held HTTP/1.1\r\nHost: x\r\n\r\n")
         #expect(test.loop.run { test.service.open.count == 1 })
-        let ahead = String(repeating: "GET /now HTTP/1.1\r\nHost: x\r\n\r\n", count: 100_000)
-        client.send(ahead)
-        var waits = 0
+        let pipelined = String(repeating: "GET /now HTTP/1.1\r\nHost: x\r\n\r\n", count: 100_000)
+        client.send(pipelined)
+
+        // Run for 100 polls of a millisecond. The server must leave most of the 3 MB unread.
+        var polls = 0
         #expect(
             test.loop.run {
-                waits += 1
-                return waits > 100
+                polls += 1
+                return polls > 100
             })
         #expect(test.server.counters.receivedBytes < 1_000_000)
         test.service.open[0].respond(204)
@@ -187,8 +189,8 @@ final class TestServer {
     func http10() throws {
         let test = try TestServer()
         #expect(test.talk("GET /now HTTP/1.0\r\n\r\n").contains("Connection: close"))
-        let kept = test.talk("GET /now HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", until: "now\n")
-        #expect(kept.contains("Connection: keep-alive"))
+        let keptAlive = test.talk("GET /now HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", until: "now\n")
+        #expect(keptAlive.contains("Connection: keep-alive"))
         let parts = test.talk("GET /parts HTTP/1.0\r\n\r\n")
         #expect(parts.hasSuffix("\r\n\r\nonetwo") && !parts.contains("chunked"))
     }
@@ -257,10 +259,10 @@ final class TestServer {
         }
         let client = RawClient(to: test.address, on: test.loop)
         client.send("GET /now HTTP/1.1\r\nHost: a\r\n\r\nGET /now HTTP/1.1\r\nX: ")
-        var times = [test.loop.now]
+        var sendTimes = [test.loop.now]
         let timer = Timer(on: test.loop) {
             client.send("x")
-            times.append(test.loop.now)
+            sendTimes.append(test.loop.now)
         }
         timer.start(after: 50_000_000, repeating: 50_000_000)
         #expect(test.loop.run { client.hasEnded })
@@ -268,9 +270,9 @@ final class TestServer {
         #expect(test.server.counters[.headTime] == 1)
 
         // The bytes kept the connection open until `wholeHeadTime`, unless a busy machine held some of them up.
-        times.append(test.loop.now)
-        let wasPaused = zip(times, times.dropFirst()).contains { $1 - $0 > 90_000_000 }
-        #expect(test.loop.now - times[0] >= 600_000_000 || wasPaused)
+        sendTimes.append(test.loop.now)
+        let wasPaused = zip(sendTimes, sendTimes.dropFirst()).contains { $1 - $0 > 90_000_000 }
+        #expect(test.loop.now - sendTimes[0] >= 600_000_000 || wasPaused)
     }
 
     @Test("after status 101, both sides exchange any bytes, without a time limit for silence")
@@ -295,6 +297,7 @@ final class TestServer {
     func tlsOnPlain() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
+
         client.send([0x16, 3, 1, 0, 5, 1, 0, 0, 1, 0])
         #expect(test.loop.run { client.hasEnded })
         #expect(test.events.first?.limit == .tlsOnPlainPort)

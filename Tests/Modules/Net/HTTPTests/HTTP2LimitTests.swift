@@ -10,6 +10,31 @@ internal import HTTP2Session
 internal import RawClient
 internal import Testing
 
+/// Frame types (RFC 9113, section 6).
+enum FrameType {
+    static let data: UInt8 = 0
+    static let headers: UInt8 = 1
+    static let priority: UInt8 = 2
+    static let resetStream: UInt8 = 3
+    static let settings: UInt8 = 4
+    static let pushPromise: UInt8 = 5
+    static let ping: UInt8 = 6
+    static let goAway: UInt8 = 7
+    static let windowUpdate: UInt8 = 8
+    static let continuation: UInt8 = 9
+}
+
+/// Error codes (RFC 9113, section 7).
+private enum GoAwayCode {
+    static let noError = 0
+    static let protocolError = 1
+    static let flowControlError = 3
+    static let settingsTimeout = 4
+    static let frameSizeError = 6
+    static let compressionError = 9
+    static let enhanceYourCalm = 11
+}
+
 /// A frame sent by the server.
 struct ReceivedFrame: CustomStringConvertible {
     let type: UInt8
@@ -20,23 +45,23 @@ struct ReceivedFrame: CustomStringConvertible {
 
     static func parse(_ bytes: [UInt8]) -> [ReceivedFrame] {
         var frames: [ReceivedFrame] = []
-        var at = 0
-        while bytes.count - at >= 9 {
-            let length = Int(bytes[at]) << 16 | Int(bytes[at + 1]) << 8 | Int(bytes[at + 2])
-            guard bytes.count - at >= 9 + length else { break }
-            let stream = bytes[(at + 5)..<(at + 9)].reduce(0) { $0 << 8 | Int($1) }
+        var offset = 0
+        while bytes.count - offset >= 9 {
+            let length = Int(bytes[offset]) << 16 | Int(bytes[offset + 1]) << 8 | Int(bytes[offset + 2])
+            guard bytes.count - offset >= 9 + length else { break }
+            let stream = bytes[(offset + 5)..<(offset + 9)].reduce(0) { $0 << 8 | Int($1) }
             frames.append(
                 ReceivedFrame(
-                    type: bytes[at + 3], flags: bytes[at + 4], stream: stream,
-                    payload: Array(bytes[(at + 9)..<(at + 9 + length)])))
-            at += 9 + length
+                    type: bytes[offset + 3], flags: bytes[offset + 4], stream: stream,
+                    payload: Array(bytes[(offset + 9)..<(offset + 9 + length)])))
+            offset += 9 + length
         }
         return frames
     }
 
     /// The error code and the debug data of a GOAWAY.
     var goAway: (code: Int, debug: String)? {
-        guard type == 7, payload.count >= 8 else { return nil }
+        guard type == FrameType.goAway, payload.count >= 8 else { return nil }
         return (payload[4..<8].reduce(0) { $0 << 8 | Int($1) }, String(decoding: payload[8...], as: UTF8.self))
     }
 }
@@ -58,16 +83,16 @@ struct ReceivedFrame: CustomStringConvertible {
         Attack(name: "pings", limit: .pingFlood, debug: "too_many_pings") { _ in Frame.ping },
         Attack(name: "settings", limit: .settingsFlood, debug: "too_many_settings") { _ in Frame.settings },
         Attack(name: "empty DATA", limit: .uselessFrames, debug: "too_many_empty_frames") { stream in
-            stream == 1 ? Frame.request(1, path: "/held", flags: 4) : Frame.frame(0, 0, 1)
+            stream == 1 ? Frame.request(1, path: "/held", flags: 4) : Frame.frame(FrameType.data, 0, 1)
         },
         Attack(name: "PRIORITY", limit: .uselessFrames, debug: "too_many_empty_frames") {
-            Frame.frame(2, 0, $0, [0, 0, 0, 0, 1])
+            Frame.frame(FrameType.priority, 0, $0, [0, 0, 0, 0, 1])
         },
         Attack(name: "unknown frames", limit: .uselessFrames, debug: "too_many_empty_frames") { _ in
             Frame.frame(0x77, 0, 0, [1, 2, 3])
         },
         Attack(name: "WINDOW_UPDATE", limit: .windowUpdateFlood, debug: "too_many_window_updates") { _ in
-            Frame.frame(8, 0, 0, [0, 0, 0, 1])
+            Frame.frame(FrameType.windowUpdate, 0, 0, [0, 0, 0, 1])
         },
     ]
 
@@ -82,8 +107,10 @@ struct ReceivedFrame: CustomStringConvertible {
         let attacker = RawClient(to: test.address, on: test.loop)
         attacker.send(Frame.preface + Frame.settings)
         var stream: UInt32 = 1
-        var asked = 0
-        let fire = Timer(on: test.loop) {
+        var healthyRequests = 0
+
+        // Every 5 ms, the attacker sends a burst and the healthy client sends one request.
+        let attackTimer = Timer(on: test.loop) {
             var burst: [UInt8] = []
             for _ in 0..<1500 {
                 burst += attack.round(stream)
@@ -91,17 +118,21 @@ struct ReceivedFrame: CustomStringConvertible {
             }
             attacker.send(burst)
             healthy.send("GET /now HTTP/1.1\r\nHost: x\r\n\r\n")
-            asked += 1
+            healthyRequests += 1
         }
-        fire.start(after: 0, repeating: 5_000_000)
+        attackTimer.start(after: 0, repeating: 5_000_000)
         #expect(test.loop.run { attacker.hasEnded })
-        fire.stop()
-        let goodbye = ReceivedFrame.parse(attacker.received).compactMap(\.goAway).last
-        #expect(goodbye?.code == 11 && goodbye?.debug == attack.debug, "\(String(describing: goodbye))")
+        attackTimer.stop()
+        let goAway = ReceivedFrame.parse(attacker.received).compactMap(\.goAway).last
+        #expect(
+            goAway?.code == GoAwayCode.enhanceYourCalm && goAway?.debug == attack.debug, "\(String(describing: goAway))"
+        )
         #expect(test.server.counters[attack.limit] == 1)
         #expect(test.events.count { $0.limit == attack.limit } == 1)
         #expect(
-            test.loop.run { healthy.text.components("HTTP/1.1 ").count == asked && healthy.text.hasSuffix("now\n") })
+            test.loop.run {
+                healthy.text.components("HTTP/1.1 ").count == healthyRequests && healthy.text.hasSuffix("now\n")
+            })
         // Nothing of the attacker is left.
         #expect(test.loop.run { test.server.counters.open == 1 })
         #expect(test.service.ended.count <= 1500)
@@ -114,17 +145,20 @@ struct ReceivedFrame: CustomStringConvertible {
         client.send(Frame.preface + Frame.settings + Frame.request(1, path: "/endless"))
         #expect(test.loop.run { test.service.open.count == 1 })
         client.send(Frame.ping + Frame.ping + Frame.ping)
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == 6 } == 3 })
+        #expect(test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == FrameType.ping } == 3 })
         // The server has sent a response in between, so the strikes are reset.
         client.send(Frame.request(3))
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.stream == 3 && $0.type == 0 } })
+        #expect(
+            test.loop.run {
+                ReceivedFrame.parse(client.received).contains { $0.stream == 3 && $0.type == FrameType.data }
+            })
         client.send(Frame.ping + Frame.ping + Frame.ping)
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == 6 } == 6 })
+        #expect(test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == FrameType.ping } == 6 })
         #expect(!client.hasEnded)
         client.send(Frame.ping)
         #expect(test.loop.run { client.hasEnded })
-        let goodbye = ReceivedFrame.parse(client.received).compactMap(\.goAway).last
-        #expect(goodbye?.code == 11 && goodbye?.debug == "too_many_pings")
+        let goAway = ReceivedFrame.parse(client.received).compactMap(\.goAway).last
+        #expect(goAway?.code == GoAwayCode.enhanceYourCalm && goAway?.debug == "too_many_pings")
         #expect(test.server.counters[.tooManyPings] == 1)
     }
 
@@ -139,7 +173,7 @@ struct ReceivedFrame: CustomStringConvertible {
             try #require(test.loop.run { test.service.open.count == round })
             test.service.open[round - 1].send { $0.append(literal: "created") }
             let isServed = test.loop.run {
-                ReceivedFrame.parse(client.received).contains { $0.stream == stream && $0.type == 0 }
+                ReceivedFrame.parse(client.received).contains { $0.stream == stream && $0.type == FrameType.data }
             }
             try #require(isServed)
             client.send(Frame.reset(UInt32(stream)))
@@ -158,12 +192,14 @@ struct ReceivedFrame: CustomStringConvertible {
         for round in 1...rounds {
             client.send(Frame.request(UInt32(2 * round - 1)))
             let isServed = test.loop.run {
-                ReceivedFrame.parse(client.received).contains { $0.stream == 2 * round - 1 && $0.type == 0 }
+                ReceivedFrame.parse(client.received).contains {
+                    $0.stream == 2 * round - 1 && $0.type == FrameType.data
+                }
             }
             try #require(isServed, "the response \(round) did not arrive")
             client.send(Frame.ping)
         }
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == 6 } == rounds })
+        #expect(test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == FrameType.ping } == rounds })
         #expect(test.server.counters[.pingFlood] == 0)
     }
 
@@ -171,31 +207,46 @@ struct ReceivedFrame: CustomStringConvertible {
     func measuringPings() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
-        let measuring: [UInt8] = [2, 4, 16, 16, 9, 14, 7, 7]
-        func answered() -> [[UInt8]] { ReceivedFrame.parse(client.received).filter { $0.type == 6 }.map(\.payload) }
-        client.send(Frame.preface + Frame.settings + Frame.frame(6, 0, 0, measuring) + Frame.ping + Frame.request(1))
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.stream == 1 && $0.type == 0 } })
-        #expect(answered() == [[1, 2, 3, 4, 5, 6, 7, 8]])
+
+        // grpc-go uses this payload for the PINGs that estimate the bandwidth-delay product.
+        let bandwidthProbe: [UInt8] = [2, 4, 16, 16, 9, 14, 7, 7]
+        func pingAcks() -> [[UInt8]] {
+            ReceivedFrame.parse(client.received).filter { $0.type == FrameType.ping }.map(\.payload)
+        }
+        client.send(
+            Frame.preface + Frame.settings + Frame.frame(FrameType.ping, 0, 0, bandwidthProbe) + Frame.ping
+                + Frame.request(1))
+        #expect(
+            test.loop.run {
+                ReceivedFrame.parse(client.received).contains { $0.stream == 1 && $0.type == FrameType.data }
+            })
+        #expect(pingAcks() == [[1, 2, 3, 4, 5, 6, 7, 8]])
         client.send(Frame.request(3, path: "/endless"))
         #expect(test.loop.run { test.service.open.count == 1 })
+
         test.service.open[0].send { $0.append(zeros: 40_000) }
-        #expect(test.loop.run(forAtMost: 1) { answered().last == measuring })
+        #expect(test.loop.run(forAtMost: 1) { pingAcks().last == bandwidthProbe })
     }
 
     @Test("on a quiet connection, that PING is answered at the next check")
     func measuringPingWithoutResponses() throws {
         let test = try TestServer { $0.writeTime = 200_000_000 }
         let client = RawClient(to: test.address, on: test.loop)
-        client.send(Frame.preface + Frame.settings + Frame.frame(6, 0, 0, [2, 4, 16, 16, 9, 14, 7, 7]))
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.type == 6 && $0.flags == 1 } })
+
+        // This is grpc-go's bandwidth probe again.
+        client.send(Frame.preface + Frame.settings + Frame.frame(FrameType.ping, 0, 0, [2, 4, 16, 16, 9, 14, 7, 7]))
+        #expect(
+            test.loop.run {
+                ReceivedFrame.parse(client.received).contains { $0.type == FrameType.ping && $0.flags == 1 }
+            })
     }
 
     @Test("a header block that never ends closes the connection")
     func continuations() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
-        client.send(Frame.preface + Frame.settings + Frame.frame(1, 0, 1, [0x82, 0x86, 0x84]))
-        for _ in 0..<50 { client.send(Frame.frame(9, 0, 1, [0x82])) }
+        client.send(Frame.preface + Frame.settings + Frame.frame(FrameType.headers, 0, 1, [0x82, 0x86, 0x84]))
+        for _ in 0..<50 { client.send(Frame.frame(FrameType.continuation, 0, 1, [0x82])) }
         #expect(test.loop.run { client.hasEnded })
         #expect(ReceivedFrame.parse(client.received).contains { ($0.goAway?.code ?? 0) != 0 })
         #expect(test.server.counters[.malformed] == 1)
@@ -209,8 +260,11 @@ struct ReceivedFrame: CustomStringConvertible {
         // KB.
         let entry: [UInt8] = [0x40, 1, 0x61, 0x7F, 0xB9, 0x16] + [UInt8](repeating: 0x62, count: 3000)
         let block: [UInt8] = [0x82, 0x86, 0x84, 0x01, 1, 0x78] + entry + [UInt8](repeating: 0xBE, count: 40)
-        client.send(Frame.preface + Frame.settings + Frame.frame(1, 5, 1, block) + Frame.request(3))
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.stream == 3 && $0.type == 0 } })
+        client.send(Frame.preface + Frame.settings + Frame.frame(FrameType.headers, 5, 1, block) + Frame.request(3))
+        #expect(
+            test.loop.run {
+                ReceivedFrame.parse(client.received).contains { $0.stream == 3 && $0.type == FrameType.data }
+            })
         #expect(test.server.counters[.headerList] == 1)
         #expect(!client.hasEnded)
     }
@@ -219,15 +273,15 @@ struct ReceivedFrame: CustomStringConvertible {
     func slowHeaders() throws {
         let test = try TestServer { $0.headTime = 150_000_000 }
         let block = RawClient(to: test.address, on: test.loop)
-        block.send(Frame.preface + Frame.settings + Frame.frame(1, 0, 1, [0x82]))
+        block.send(Frame.preface + Frame.settings + Frame.frame(FrameType.headers, 0, 1, [0x82]))
         let preface = RawClient(to: test.address, on: test.loop)
         preface.send(Array(Frame.preface.prefix(10)))
         let silent = RawClient(to: test.address, on: test.loop)
         let noSettings = RawClient(to: test.address, on: test.loop)
         noSettings.send(Frame.preface)
         #expect(test.loop.run { block.hasEnded && preface.hasEnded && silent.hasEnded && noSettings.hasEnded })
-        #expect(ReceivedFrame.parse(block.received).compactMap(\.goAway).last?.code == 11)
-        #expect(ReceivedFrame.parse(noSettings.received).compactMap(\.goAway).last?.code == 4)
+        #expect(ReceivedFrame.parse(block.received).compactMap(\.goAway).last?.code == GoAwayCode.enhanceYourCalm)
+        #expect(ReceivedFrame.parse(noSettings.received).compactMap(\.goAway).last?.code == GoAwayCode.settingsTimeout)
         #expect(test.server.counters[.headTime] == 4)
     }
 
@@ -238,7 +292,10 @@ struct ReceivedFrame: CustomStringConvertible {
         var rest = (Frame.preface + Frame.settings + Frame.request(1))[...]
         let timer = Timer(on: test.loop) { if let byte = rest.popFirst() { client.send([byte]) } }
         timer.start(after: 0, repeating: 1_000_000)
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.stream == 1 && $0.type == 0 } })
+        #expect(
+            test.loop.run {
+                ReceivedFrame.parse(client.received).contains { $0.stream == 1 && $0.type == FrameType.data }
+            })
         #expect(test.server.counters.requests == 1)
     }
 
@@ -248,7 +305,7 @@ struct ReceivedFrame: CustomStringConvertible {
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings + Frame.request(1))
         #expect(test.loop.run { client.hasEnded })
-        #expect(ReceivedFrame.parse(client.received).compactMap(\.goAway).last?.code == 0)
+        #expect(ReceivedFrame.parse(client.received).compactMap(\.goAway).last?.code == GoAwayCode.noError)
         #expect(test.server.counters[.idleTime] == 1)
     }
 
@@ -261,7 +318,7 @@ struct ReceivedFrame: CustomStringConvertible {
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings + Frame.request(1, path: "/endless"))
         #expect(test.loop.run { client.isClosed || client.hasEnded })
-        #expect(ReceivedFrame.parse(client.received).contains { $0.type == 6 && $0.flags == 0 })
+        #expect(ReceivedFrame.parse(client.received).contains { $0.type == FrameType.ping && $0.flags == 0 })
         #expect(test.server.counters[.pingTimeout] == 1)
         #expect(test.service.ended == [.cancel])
     }
@@ -275,7 +332,10 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.loop.run { test.service.open.count == 100 })
         for exchange in test.service.open { exchange.send { $0.append(zeros: 100_000) } }
         client.send(Frame.request(201))
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.type == 1 && $0.stream == 201 } })
+        #expect(
+            test.loop.run {
+                ReceivedFrame.parse(client.received).contains { $0.type == FrameType.headers && $0.stream == 201 }
+            })
         #expect(test.server.clientMemory.counts == [.refused: 1])
         #expect(test.loop.run { client.hasEnded })
         #expect(test.server.counters[.writeTime] == 1)
@@ -288,17 +348,21 @@ struct ReceivedFrame: CustomStringConvertible {
         let early = RawClient(to: test.address, on: test.loop)
         var burst = Frame.preface + Frame.settings
         for stream in stride(from: UInt32(1), to: 17, by: 2) { burst += Frame.request(stream, path: "/endless") }
+
         early.send(burst)
-        #expect(test.loop.run { ReceivedFrame.parse(early.received).count { $0.type == 3 } == 3 })
-        #expect(ReceivedFrame.parse(early.received).filter { $0.type == 3 }.allSatisfy { $0.payload == [0, 0, 0, 7] })
+        #expect(test.loop.run { ReceivedFrame.parse(early.received).count { $0.type == FrameType.resetStream } == 3 })
+        #expect(
+            ReceivedFrame.parse(early.received).filter { $0.type == FrameType.resetStream }.allSatisfy {
+                $0.payload == [0, 0, 0, 7]
+            })
         #expect(test.service.open.count == 5)
         early.send(Frame.settingsAck + Frame.request(17))
         #expect(test.loop.run { early.hasEnded })
-        #expect(ReceivedFrame.parse(early.received).compactMap(\.goAway).last?.code == 1)
+        #expect(ReceivedFrame.parse(early.received).compactMap(\.goAway).last?.code == GoAwayCode.protocolError)
     }
 
     /// A client with 20,000 open streams.
-    private func crowd(_ test: TestServer) -> RawClient {
+    private func clientWithManyStreams(_ test: TestServer) -> RawClient {
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings + (0..<20_000).flatMap { Frame.request(2 * $0 + 1, path: "/held") })
         #expect(test.loop.run { test.server.counters.requests == 20_000 })
@@ -308,34 +372,36 @@ struct ReceivedFrame: CustomStringConvertible {
     @Test("the streams of a closed connection end in slices")
     func manyStreamsEnd() throws {
         let test = try TestServer()
-        let client = crowd(test)
+        let client = clientWithManyStreams(test)
         var ended = 0
-        var most = 0
+        var maxPerTurn = 0
         test.loop.reportTurns(every: 0) { _ in
-            most = max(most, test.service.ended.count - ended)
+            maxPerTurn = max(maxPerTurn, test.service.ended.count - ended)
             ended = test.service.ended.count
         }
         client.close()
         #expect(test.loop.run { ended == 20_000 && test.server.counters.open == 0 })
-        #expect(most < 3_000)
+        #expect(maxPerTurn < 3_000)
         test.loop.reportTurns(every: .max) { _ in }
     }
 
     @Test("a read with thousands of tiny requests is processed in several turns")
     func tinyRequests() throws {
         let test = try TestServer()
-        var before: UInt64 = 0
-        var most: UInt64 = 0
+        var requestsSoFar: UInt64 = 0
+        var maxPerTurn: UInt64 = 0
         test.loop.reportTurns(every: 0) { _ in
-            most = max(most, test.server.counters.requests - exchange(&before, with: test.server.counters.requests))
+            maxPerTurn = max(maxPerTurn, test.server.counters.requests - requestsSoFar)
+            requestsSoFar = test.server.counters.requests
         }
         // The first head adds its path and authority to the table of HPACK, and the others repeat them.
-        let first = Frame.frame(1, 5, 1, [0x82, 0x86, 0x44, 5] + Array("/held".utf8) + [0x41, 1, 0x78])
-        let others = (1..<15_000).flatMap { Frame.frame(1, 5, 2 * $0 + 1, [0x82, 0x86, 0xBF, 0xBE]) }
+        let first = Frame.frame(
+            FrameType.headers, 5, 1, [0x82, 0x86, 0x44, 5] + Array("/held".utf8) + [0x41, 1, 0x78])
+        let others = (1..<15_000).flatMap { Frame.frame(FrameType.headers, 5, 2 * $0 + 1, [0x82, 0x86, 0xBF, 0xBE]) }
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings + first + others)
-        #expect(test.loop.run { before == 15_000 })
-        #expect(most < 2_500)
+        #expect(test.loop.run { requestsSoFar == 15_000 })
+        #expect(maxPerTurn < 2_500)
         test.loop.reportTurns(every: .max) { _ in }
         client.close()
     }
@@ -343,11 +409,15 @@ struct ReceivedFrame: CustomStringConvertible {
     @Test("with many streams, a few SETTINGS frames in one write are a flood, but not one at a time")
     func settingsForManyStreams() throws {
         let test = try TestServer()
-        let client = crowd(test)
+        let client = clientWithManyStreams(test)
+
         for count in 2...6 {
             client.send(Frame.settings)
             #expect(
-                test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == 4 && $0.flags == 1 } == count })
+                test.loop.run {
+                    ReceivedFrame.parse(client.received).count { $0.type == FrameType.settings && $0.flags == 1 }
+                        == count
+                })
         }
         client.send((0..<5).flatMap { _ in Frame.settings })
         #expect(test.loop.run { client.hasEnded })
@@ -367,27 +437,55 @@ struct ReceivedFrame: CustomStringConvertible {
     @Test(
         "frames that violate the protocol close the connection with the error code of the RFC",
         arguments: [
-            ("DATA on stream 0", Frame.frame(0, 0, 0, [1]), 1), ("HEADERS on an even stream", Frame.request(2), 1),
-            ("a PING of 7 bytes", Frame.frame(6, 0, 0, [1, 2, 3, 4, 5, 6, 7]), 6),
-            ("SETTINGS of 5 bytes", Frame.frame(4, 0, 0, [1, 2, 3, 4, 5]), 6),
-            ("an acknowledgement with bytes", Frame.frame(4, 1, 0, [0, 1, 0, 0, 0, 1]), 6),
-            ("a window of 2^31", Frame.frame(4, 0, 0, [0, 4, 0x80, 0, 0, 0]), 3),
-            ("a frame of 16385 bytes", Frame.frame(0, 0, 1, [UInt8](repeating: 0, count: 16_385)), 6),
-            ("WINDOW_UPDATE of nothing", Frame.frame(8, 0, 0, [0, 0, 0, 0]), 1),
-            ("a window beyond 2^31", Frame.frame(8, 0, 0, [0x7F, 0xFF, 0xFF, 0xFF]), 3),
-            ("PUSH_PROMISE of a client", Frame.frame(5, 4, 1, [0, 0, 0, 2, 0x82]), 1),
-            ("CONTINUATION without HEADERS", Frame.frame(9, 4, 1, [0x82]), 1),
-            ("HPACK that refers to nothing", Frame.frame(1, 5, 1, [0xFF, 0xFF, 0xFF, 0x7F]), 9),
-            ("DATA for a stream that never was", Frame.frame(0, 1, 5, [1]), 1),
-            ("a frame inside a header block", Frame.frame(1, 0, 1, [0x82]) + Frame.ping, 1),
+            ("DATA on stream 0", Frame.frame(FrameType.data, 0, 0, [1]), GoAwayCode.protocolError),
+            ("HEADERS on an even stream", Frame.request(2), GoAwayCode.protocolError),
+            ("a PING of 7 bytes", Frame.frame(FrameType.ping, 0, 0, [1, 2, 3, 4, 5, 6, 7]), GoAwayCode.frameSizeError),
+            ("SETTINGS of 5 bytes", Frame.frame(FrameType.settings, 0, 0, [1, 2, 3, 4, 5]), GoAwayCode.frameSizeError),
+            (
+                "an acknowledgement with bytes", Frame.frame(FrameType.settings, 1, 0, [0, 1, 0, 0, 0, 1]),
+                GoAwayCode.frameSizeError
+            ),
+            (
+                "a window of 2^31", Frame.frame(FrameType.settings, 0, 0, [0, 4, 0x80, 0, 0, 0]),
+                GoAwayCode.flowControlError
+            ),
+            (
+                "a frame of 16385 bytes", Frame.frame(FrameType.data, 0, 1, [UInt8](repeating: 0, count: 16_385)),
+                GoAwayCode.frameSizeError
+            ),
+            (
+                "WINDOW_UPDATE of nothing", Frame.frame(FrameType.windowUpdate, 0, 0, [0, 0, 0, 0]),
+                GoAwayCode.protocolError
+            ),
+            (
+                "a window beyond 2^31", Frame.frame(FrameType.windowUpdate, 0, 0, [0x7F, 0xFF, 0xFF, 0xFF]),
+                GoAwayCode.flowControlError
+            ),
+            (
+                "PUSH_PROMISE of a client", Frame.frame(FrameType.pushPromise, 4, 1, [0, 0, 0, 2, 0x82]),
+                GoAwayCode.protocolError
+            ),
+            (
+                "CONTINUATION without HEADERS", Frame.frame(FrameType.continuation, 4, 1, [0x82]),
+                GoAwayCode.protocolError
+            ),
+            (
+                "HPACK that refers to nothing", Frame.frame(FrameType.headers, 5, 1, [0xFF, 0xFF, 0xFF, 0x7F]),
+                GoAwayCode.compressionError
+            ),
+            ("DATA for a stream that never was", Frame.frame(FrameType.data, 1, 5, [1]), GoAwayCode.protocolError),
+            (
+                "a frame inside a header block", Frame.frame(FrameType.headers, 0, 1, [0x82]) + Frame.ping,
+                GoAwayCode.protocolError
+            ),
         ] as [(String, [UInt8], Int)])
     func protocolErrors(name: String, bytes: [UInt8], code: Int) throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings + bytes)
         #expect(test.loop.run { client.hasEnded })
-        let goodbye = ReceivedFrame.parse(client.received).compactMap(\.goAway).last
-        #expect(goodbye?.code == code, "\(ReceivedFrame.parse(client.received))")
+        let goAway = ReceivedFrame.parse(client.received).compactMap(\.goAway).last
+        #expect(goAway?.code == code, "\(ReceivedFrame.parse(client.received))")
     }
 
     @Test(
@@ -402,11 +500,16 @@ struct ReceivedFrame: CustomStringConvertible {
     func malformedRequests(name: String, block: [UInt8]) throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
-        client.send(Frame.preface + Frame.settings + Frame.frame(1, 5, 1, block) + Frame.request(3))
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.stream == 3 && $0.type == 0 } })
+
+        // Stream 1 must be reset with PROTOCOL_ERROR (1), while stream 3 is served.
+        client.send(Frame.preface + Frame.settings + Frame.frame(FrameType.headers, 5, 1, block) + Frame.request(3))
+        #expect(
+            test.loop.run {
+                ReceivedFrame.parse(client.received).contains { $0.stream == 3 && $0.type == FrameType.data }
+            })
         #expect(
             ReceivedFrame.parse(client.received).contains {
-                $0.stream == 1 && $0.type == 3 && $0.payload == [0, 0, 0, 1]
+                $0.stream == 1 && $0.type == FrameType.resetStream && $0.payload == [0, 0, 0, 1]
             })
     }
 
@@ -418,18 +521,25 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.loop.run { test.service.open.count == 1 })
         var ended = false
         test.server.shutdown(within: 5_000_000_000) { ended = true }
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.type == 6 } })
+        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.type == FrameType.ping } })
         // A request that the client sent before it received the first GOAWAY is still served.
         client.send(Frame.request(3))
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.stream == 3 && $0.type == 0 } })
-        let ping = ReceivedFrame.parse(client.received).first { $0.type == 6 }!
-        client.send(Frame.frame(6, 1, 0, ping.payload))
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == 7 } == 2 })
+        #expect(
+            test.loop.run {
+                ReceivedFrame.parse(client.received).contains { $0.stream == 3 && $0.type == FrameType.data }
+            })
+        let ping = ReceivedFrame.parse(client.received).first { $0.type == FrameType.ping }!
+        client.send(Frame.frame(FrameType.ping, 1, 0, ping.payload))
+        #expect(test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == FrameType.goAway } == 2 })
         #expect(!ended)
         test.service.open[0].finish()
         #expect(test.loop.run { ended && client.hasEnded })
-        let last = ReceivedFrame.parse(client.received).filter { $0.type == 7 }.map { Array($0.payload[0..<4]) }
-        #expect(last == [[0x7F, 0xFF, 0xFF, 0xFF], [0, 0, 0, 3]])
+
+        // The first GOAWAY allows every stream ID, and the second names the last stream that was served.
+        let lastStreamIDs = ReceivedFrame.parse(client.received).filter { $0.type == FrameType.goAway }.map {
+            Array($0.payload[0..<4])
+        }
+        #expect(lastStreamIDs == [[0x7F, 0xFF, 0xFF, 0xFF], [0, 0, 0, 3]])
     }
 
     @Test("an idle client that does not respond delays a shutdown by two seconds at most")

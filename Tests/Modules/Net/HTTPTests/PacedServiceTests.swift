@@ -26,9 +26,9 @@ private final class PacedServer {
     /// The paths of the requests that have begun.
     var paths: [String] { service.paths }
 
-    init(isPaced: Bool = true, _ change: (inout HTTPLimits) -> Void = { _ in }) throws {
+    init(isPaced: Bool = true, _ configure: (inout HTTPLimits) -> Void = { _ in }) throws {
         var limits = HTTPLimits()
-        change(&limits)
+        configure(&limits)
         server = HTTPServer(
             on: loop, limits: limits, service: isPaced ? PacedService(service) : service)
         address = try server.listen(at: Endpoint("127.0.0.1:0")!.resolve()[0])
@@ -44,15 +44,15 @@ private final class PacedServer {
 
     /// Runs turns until `count` requests have begun. Returns the most that began in one turn.
     func busiestTurn(until count: Int) -> Int {
-        var most = 0
+        var maxPerTurn = 0
         let end = EventLoop.preciseNow + 60_000_000_000
         while paths.count < count, EventLoop.preciseNow < end {
             let before = paths.count
             loop.runTurn()
-            most = max(most, paths.count - before)
+            maxPerTurn = max(maxPerTurn, paths.count - before)
         }
         #expect(paths.count == count)
-        return most
+        return maxPerTurn
     }
 }
 
@@ -71,10 +71,10 @@ private final class PacedServer {
     @Test(
         "a turn begins only some of many requests, but all without pacing", arguments: BurstKind.allCases,
         [true, false])
-    func crowd(crowd: BurstKind, isPaced: Bool) throws {
+    func crowd(burst: BurstKind, isPaced: Bool) throws {
         let test = try PacedServer(isPaced: isPaced)
         var clients: [RawClient] = []
-        switch crowd {
+        switch burst {
         case .pipelined: clients = [test.connect(sending: Self.get(times: 60))]
         case .streams: clients = [test.connect(sending: Self.streams(60))]
         case .connections:
@@ -86,6 +86,7 @@ private final class PacedServer {
             }
         }
         #expect((test.busiestTurn(until: test.paths.count + 60) <= 20) == isPaced)
+
         let responses = { clients.map { ("." + $0.text + ".").split(separator: "now\n").count - 1 }.reduce(0, +) }
         #expect(test.loop.run(forAtMost: 60) { responses() == 60 })
     }
@@ -109,6 +110,7 @@ private final class PacedServer {
         let post =
             "POST /echo HTTP/1.1\r\nHost: x\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n"
             + "\(String(count, radix: 16))\r\n\(body)\r\n0\r\nsum: 7\r\n\r\n"
+
         let client = test.connect(sending: Self.get(times: 10) + post.utf8)
         #expect(test.loop.run(forAtMost: 60) { client.hasEnded })
         #expect(client.text.contains("X-Trailer: 7") && client.received.reversed().starts(with: body.utf8.reversed()))
@@ -118,6 +120,7 @@ private final class PacedServer {
     func switching() throws {
         let test = try PacedServer()
         let upgrade = "GET /switch HTTP/1.1\r\nHost: x\r\nUpgrade: x\r\n\r\n"
+
         let client = test.connect(sending: Self.get(times: 10) + upgrade.utf8)
         #expect(test.loop.run(forAtMost: 60) { client.text.contains("HTTP/1.1 101") })
         client.send("again")

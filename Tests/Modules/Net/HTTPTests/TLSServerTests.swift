@@ -9,24 +9,28 @@ internal import RawClient
 internal import TLS
 internal import Testing
 
+/// A TLS handshake record (type 0x16) that announces 512 bytes but contains only one.
+private let partialClientHello: [UInt8] = [0x16, 3, 1, 2, 0, 1]
+
 /// A temporary directory with a certificate for localhost.
 final class Certificates {
     let directory: String
     init() throws {
         directory = "/tmp/tls-server-tests-\(UInt64.random(in: 0...(.max)))"
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-        try make()
+        try generate()
     }
     deinit { try? FileManager.default.removeItem(atPath: directory) }
-    func make() throws {
+    /// Writes a new self-signed certificate and key, replacing any earlier ones.
+    func generate() throws {
         try SelfSigned.write(
             certificate: directory + "/cert.pem", key: directory + "/key.pem", hosts: ["127.0.0.1", "localhost"],
             now: Int(EventLoop.calendarSeconds))
     }
     var files: TLSFiles { TLSFiles(certificate: directory + "/cert.pem", key: directory + "/key.pem") }
-    func client(trusting: Bool = true, _ change: (inout TLSPolicy) -> Void = { _ in }) throws -> TLSContext {
+    func client(trusting: Bool = true, _ configure: (inout TLSPolicy) -> Void = { _ in }) throws -> TLSContext {
         var rules = TLSPolicy()
-        change(&rules)
+        configure(&rules)
         return try TLSContext(
             .client, files: TLSFiles(trustedCA: trusting ? directory + "/cert.pem" : ""), rules: rules)
     }
@@ -37,14 +41,15 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     var connection: HTTP2ClientConnection!
     var ready = false
     var closed: String?
-    var body = 0
+    /// The total size of all response bodies so far.
+    var bodyBytes = 0
     var ended = false
     init(_ test: TestServer, _ tls: TLSContext, host: String = "127.0.0.1") throws {
         connection = HTTP2ClientConnection(
             to: test.address, tls: try tls.makeSession(host: host), within: 5_000_000_000, keepalive: nil,
             windowBytes: 1 << 20, on: test.loop, scratch: TransportScratch(), delegate: self)
     }
-    func ask(_ path: String, body: ByteSlice = ByteSlice()) throws {
+    func request(_ path: String, body: ByteSlice = ByteSlice()) throws {
         let head = HeaderList([
             (":method", body.isEmpty ? "GET" : "POST"), (":scheme", "https"), (":authority", "x"), (":path", path),
         ])
@@ -59,7 +64,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     func clientHasCapacity(_ client: HTTP2ClientConnection) {}
     func clientClosed(_ client: HTTP2ClientConnection, reason: String) { closed = reason }
     func stream(_ stream: HTTP2Stream, receivedHead headers: HeaderList, isEnd: Bool) {}
-    func stream(_ stream: HTTP2Stream, receivedBody bytes: ByteView) { body += bytes.count }
+    func stream(_ stream: HTTP2Stream, receivedBody bytes: ByteView) { bodyBytes += bytes.count }
     func stream(_ stream: HTTP2Stream, receivedEnd trailers: HeaderList?) { ended = true }
     func streamDrained(_ stream: HTTP2Stream) {}
     func stream(_ stream: HTTP2Stream, closed code: HTTP2ErrorCode) {}
@@ -70,16 +75,16 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     func wholeExchange() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
-        let visitor = try RecordingTLSClient(test, certificates.client())
-        #expect(test.loop.run { visitor.ready })
-        try visitor.ask("/now")
-        #expect(test.loop.run { visitor.ended })
-        #expect(visitor.body == 4)
-        visitor.ended = false
-        try visitor.ask("/echo", body: ByteSlice([UInt8](repeating: 5, count: 2_000_000)))
-        #expect(test.loop.run { visitor.ended })
-        #expect(visitor.body == 2_000_004)
-        visitor.connection.close()
+        let tlsClient = try RecordingTLSClient(test, certificates.client())
+        #expect(test.loop.run { tlsClient.ready })
+        try tlsClient.request("/now")
+        #expect(test.loop.run { tlsClient.ended })
+        #expect(tlsClient.bodyBytes == 4)
+        tlsClient.ended = false
+        try tlsClient.request("/echo", body: ByteSlice([UInt8](repeating: 5, count: 2_000_000)))
+        #expect(test.loop.run { tlsClient.ended })
+        #expect(tlsClient.bodyBytes == 2_000_004)
+        tlsClient.connection.close()
         #expect(test.loop.run { test.server.counters.open == 0 })
     }
 
@@ -87,7 +92,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     func probes() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
-        for bytes in [[], [0x16, 3, 1, 2, 0, 1]] as [[UInt8]] {
+        for bytes in [[], partialClientHello] as [[UInt8]] {
             let client = RawClient(to: test.address, on: test.loop)
             client.send(bytes)
             #expect(test.loop.run { test.server.counters.open == 1 })
@@ -101,12 +106,12 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     func untrusted() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
-        let visitor = try RecordingTLSClient(test, certificates.client(trusting: false))
-        #expect(test.loop.run { visitor.closed != nil && test.server.counters[.handshakeFailed] == 1 })
-        #expect(visitor.closed!.contains("certificate"))
-        let misled = try RecordingTLSClient(test, certificates.client(), host: "elsewhere.example")
-        #expect(test.loop.run { misled.closed != nil })
-        #expect(misled.closed!.contains("elsewhere.example"))
+        let tlsClient = try RecordingTLSClient(test, certificates.client(trusting: false))
+        #expect(test.loop.run { tlsClient.closed != nil && test.server.counters[.handshakeFailed] == 1 })
+        #expect(tlsClient.closed!.contains("certificate"))
+        let wrongHost = try RecordingTLSClient(test, certificates.client(), host: "elsewhere.example")
+        #expect(test.loop.run { wrongHost.closed != nil })
+        #expect(wrongHost.closed!.contains("elsewhere.example"))
         let trusting = try RecordingTLSClient(
             test, certificates.client(trusting: false) { $0.skipsVerification = true })
         #expect(test.loop.run { trusting.ready })
@@ -128,10 +133,10 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     func mixed() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files), acceptsPlain: true)
-        let visitor = try RecordingTLSClient(test, certificates.client())
-        #expect(test.loop.run { visitor.ready })
-        try visitor.ask("/now")
-        #expect(test.loop.run { visitor.ended })
+        let tlsClient = try RecordingTLSClient(test, certificates.client())
+        #expect(test.loop.run { tlsClient.ready })
+        try tlsClient.request("/now")
+        #expect(test.loop.run { tlsClient.ended })
         let reply = test.talk("GET /now HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
         #expect(reply.hasPrefix("HTTP/1.1 200 OK\r\n") && reply.hasSuffix("now\n"))
         #expect(test.events.isEmpty)
@@ -144,36 +149,36 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
             $0.handshakeTime = 300_000_000
         }
         let silent = (0..<20).map { _ in RawClient(to: test.address, on: test.loop) }
-        for (index, client) in silent.enumerated() where index % 2 == 0 { client.send([0x16, 3, 1, 2, 0, 1]) }
-        let visitor = try RecordingTLSClient(test, certificates.client())
-        #expect(test.loop.run { visitor.ready })
+        for (index, client) in silent.enumerated() where index % 2 == 0 { client.send(partialClientHello) }
+        let tlsClient = try RecordingTLSClient(test, certificates.client())
+        #expect(test.loop.run { tlsClient.ready })
         #expect(!silent[0].hasEnded)
         #expect(test.loop.run { silent.allSatisfy(\.hasEnded) })
         #expect(test.server.counters[.handshakeTime] == 20)
-        try visitor.ask("/now")
-        #expect(test.loop.run { visitor.ended })
+        try tlsClient.request("/now")
+        #expect(test.loop.run { tlsClient.ended })
     }
 
     @Test("new certificate files apply to new connections, unusable ones are ignored, and both are reported")
     func reload() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
-        var notes: [String] = []
-        test.server.reportFiles = { notes.append("\($0)") }
-        let before = try certificates.client()
-        let first = try RecordingTLSClient(test, before)
+        var fileReports: [String] = []
+        test.server.reportFiles = { fileReports.append("\($0)") }
+        let originalContext = try certificates.client()
+        let first = try RecordingTLSClient(test, originalContext)
         #expect(test.loop.run { first.ready })
-        try certificates.make()
+        try certificates.generate()
         let second = try RecordingTLSClient(test, certificates.client())
         #expect(test.loop.run { second.ready })
-        #expect(notes == ["reloaded"])
+        #expect(fileReports == ["reloaded"])
         // The existing connection continues to work.
-        try first.ask("/now")
+        try first.request("/now")
         #expect(test.loop.run { first.ended })
         try Data("not a key".utf8).write(to: URL(fileURLWithPath: certificates.directory + "/key.pem"))
         let third = try RecordingTLSClient(test, certificates.client())
         #expect(test.loop.run { third.ready })
-        #expect(notes.count == 2 && notes[1].contains("key.pem"))
+        #expect(fileReports.count == 2 && fileReports[1].contains("key.pem"))
     }
 
     @Test("a certificate that clients will reject causes a warning")
@@ -194,11 +199,12 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
         for round in 0..<50 {
             let client = RawClient(to: test.address, on: test.loop)
+
             client.send((round % 2 == 0 ? [0x16, 3, 1] : []) + (0..<600).map { _ in UInt8.random(in: 0...255) })
             _ = test.loop.run(forAtMost: 0.02) { client.hasEnded }
             client.close()
         }
-        let visitor = try RecordingTLSClient(test, certificates.client())
-        #expect(test.loop.run { visitor.ready })
+        let tlsClient = try RecordingTLSClient(test, certificates.client())
+        #expect(test.loop.run { tlsClient.ready })
     }
 }

@@ -4,11 +4,30 @@ import Bytes
 import HTTP
 import Testing
 
+/// Frame opcodes (RFC 6455, section 5.2).
+private enum Opcode {
+    static let continuation: UInt8 = 0
+    static let text: UInt8 = 1
+    static let binary: UInt8 = 2
+    static let close: UInt8 = 8
+    static let ping: UInt8 = 9
+    static let pong: UInt8 = 10
+}
+
+/// Close codes (RFC 6455, section 7.4.1).
+private enum CloseCode {
+    static let protocolError: UInt16 = 1002
+    static let invalidPayload: UInt16 = 1007
+    static let messageTooBig: UInt16 = 1009
+}
+
 /// A frame of a client. The mask is part of the test, so that its bytes can be compared with the RFC.
 private func frame(
-    _ kind: UInt8, _ payload: [UInt8], isLast: Bool = true, mask: [UInt8] = [0x37, 0xFA, 0x21, 0x3D]
+    _ opcode: UInt8, _ payload: [UInt8], isLast: Bool = true, mask: [UInt8] = [0x37, 0xFA, 0x21, 0x3D]
 ) -> [UInt8] {
-    var bytes = [(isLast ? 0x80 : 0) | kind]
+    // The first byte holds the FIN bit and the opcode, and the second holds the mask bit and the length. The lengths
+    // 126 and 127 mean that the real one follows in two or eight bytes.
+    var bytes = [(isLast ? 0x80 : 0) | opcode]
     switch payload.count {
     case ..<126: bytes.append(0x80 | UInt8(payload.count))
     case ..<65536: bytes += [0x80 | 126, UInt8(payload.count >> 8), UInt8(payload.count & 255)]
@@ -19,8 +38,8 @@ private func frame(
     return bytes + mask + payload.enumerated().map { $1 ^ mask[$0 % 4] }
 }
 
-private func frame(_ kind: UInt8, _ text: String, isLast: Bool = true) -> [UInt8] {
-    frame(kind, Array(text.utf8), isLast: isLast)
+private func frame(_ opcode: UInt8, _ text: String, isLast: Bool = true) -> [UInt8] {
+    frame(opcode, Array(text.utf8), isLast: isLast)
 }
 
 /// Everything that a reader returns for these bytes, if they arrive in parts of this size, and its error.
@@ -45,7 +64,7 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
     @Test("the examples of RFC 6455, section 5.7")
     func examples() throws {
         let masked = try #require(ByteSlice(hex: "818537fa213d7f9f4d5158"))
-        #expect(frame(1, "Hello") == masked.array)
+        #expect(frame(Opcode.text, "Hello") == masked.array)
         #expect(read(masked.array).0 == [.message("Hello")])
         var output = ByteBuffer()
         WebSocketFrame.text.write(ByteView(literal: "Hello"), into: &output)
@@ -62,8 +81,10 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
     @Test("messages of several frames, with control frames in between, in parts of any size", arguments: 1...40)
     func parts(size: Int) {
         let bytes =
-            frame(1, "{\"a\"", isLast: false) + frame(9, "beat") + frame(0, "", isLast: false) + frame(10, "")
-            + frame(0, ":1}") + frame(2, [255, 0]) + frame(1, "") + frame(8, [3, 232])
+            frame(Opcode.text, "{\"a\"", isLast: false) + frame(Opcode.ping, "beat")
+            + frame(Opcode.continuation, "", isLast: false) + frame(Opcode.pong, "")
+            + frame(Opcode.continuation, ":1}") + frame(Opcode.binary, [255, 0]) + frame(Opcode.text, "")
+            + frame(Opcode.close, [3, 232])
         let (events, error) = read(bytes, partsOf: size)
         #expect(error == nil)
         #expect(
@@ -75,30 +96,44 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
     @Test("long messages, up to the limit", arguments: [125, 126, 65535, 65536, 70000])
     func lengths(count: Int) {
         let payload = (0..<count).map { UInt8($0 % 100) }
-        #expect(read(frame(1, payload), partsOf: 4096, limit: count).0 == [.message(ByteSlice(payload))])
-        #expect(read(frame(1, payload), partsOf: 4096, limit: count - 1).1?.code == 1009)
-        let split = frame(1, Array(payload[..<100]), isLast: false) + frame(0, Array(payload[100...]))
+        #expect(read(frame(Opcode.text, payload), partsOf: 4096, limit: count).0 == [.message(ByteSlice(payload))])
+        #expect(read(frame(Opcode.text, payload), partsOf: 4096, limit: count - 1).1?.code == CloseCode.messageTooBig)
+        let split =
+            frame(Opcode.text, Array(payload[..<100]), isLast: false)
+            + frame(Opcode.continuation, Array(payload[100...]))
         #expect(read(split, partsOf: 4096, limit: count).0 == [.message(ByteSlice(payload))])
-        #expect(read(split, partsOf: 4096, limit: count - 1).1?.code == 1009)
+        #expect(read(split, partsOf: 4096, limit: count - 1).1?.code == CloseCode.messageTooBig)
     }
 
     @Test("a length is rejected before the frame arrives")
     func announced() {
-        #expect(read([0x82, 0xFF, 0xFF, 255, 255, 255, 255, 255, 255, 255]).1?.code == 1009)
-        #expect(read([0x82, 0xFE, 4, 0]).1?.code == 1009)
+        // These headers announce 2^64 - 1 and 1,024 bytes. The limit is 1,000.
+        #expect(read([0x82, 0xFF, 0xFF, 255, 255, 255, 255, 255, 255, 255]).1?.code == CloseCode.messageTooBig)
+        #expect(read([0x82, 0xFE, 4, 0]).1?.code == CloseCode.messageTooBig)
     }
 
     @Test(
         "violations of the protocol",
         arguments: [
-            ("no mask", [0x81, 0], 1002), ("a reserved bit", [0xC1, 0x80], 1002), ("kind 3", [0x83, 0x80], 1002),
-            ("kind 11", [0x8B, 0x80], 1002), ("a split ping", [0x09, 0x80], 1002), ("a long ping", [0x89, 0xFE], 1002),
-            ("a continuation of nothing", frame(0, "a"), 1002),
-            ("a new message before the end", frame(1, "a", isLast: false) + frame(1, "b"), 1002),
-            ("not UTF-8", frame(1, [0xC3]), 1007),
-            ("half a character at the end", frame(1, [0xC3], isLast: false) + frame(0, ""), 1007),
-            ("a close frame with one byte", frame(8, [3]), 1002), ("a reserved code", frame(8, [3, 238]), 1002),
-            ("code 0", frame(8, [0, 0]), 1002), ("a reason that is not UTF-8", frame(8, [3, 232, 255]), 1007),
+            ("no mask", [0x81, 0], CloseCode.protocolError), ("a reserved bit", [0xC1, 0x80], CloseCode.protocolError),
+            ("kind 3", [0x83, 0x80], CloseCode.protocolError),
+            ("kind 11", [0x8B, 0x80], CloseCode.protocolError),
+            ("a split ping", [0x09, 0x80], CloseCode.protocolError),
+            ("a long ping", [0x89, 0xFE], CloseCode.protocolError),
+            ("a continuation of nothing", frame(Opcode.continuation, "a"), CloseCode.protocolError),
+            (
+                "a new message before the end", frame(Opcode.text, "a", isLast: false) + frame(Opcode.text, "b"),
+                CloseCode.protocolError
+            ),
+            ("not UTF-8", frame(Opcode.text, [0xC3]), CloseCode.invalidPayload),
+            (
+                "half a character at the end",
+                frame(Opcode.text, [0xC3], isLast: false) + frame(Opcode.continuation, ""), CloseCode.invalidPayload
+            ),
+            ("a close frame with one byte", frame(Opcode.close, [3]), CloseCode.protocolError),
+            ("a reserved code", frame(Opcode.close, [3, 238]), CloseCode.protocolError),
+            ("code 0", frame(Opcode.close, [0, 0]), CloseCode.protocolError),
+            ("a reason that is not UTF-8", frame(Opcode.close, [3, 232, 255]), CloseCode.invalidPayload),
         ] as [(String, [UInt8], UInt16)])
     func violations(what: String, bytes: [UInt8], code: UInt16) {
         let (events, error) = read(bytes)
@@ -108,5 +143,8 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
     }
 
     @Test("a character may be split between frames")
-    func splitCharacter() { #expect(read(frame(1, [0xC3], isLast: false) + frame(0, [0xA9])).0 == [.message("é")]) }
+    func splitCharacter() {
+        #expect(
+            read(frame(Opcode.text, [0xC3], isLast: false) + frame(Opcode.continuation, [0xA9])).0 == [.message("é")])
+    }
 }

@@ -106,14 +106,14 @@ struct FrameTests {
 
     @Test("it does not matter how a stream is split into parts", arguments: Recording.all)
     func parts(_ recording: Recording) throws {
-        let whole = try recording.messages()
+        let expected = try recording.messages()
         for size in [1, 2, 3, 5, 7, 8, 9, 16, 17, 60, 1000] {
             let cuts = Array(stride(from: size, to: recording.bytes.count, by: size))
-            #expect(try recording.messages(cutAt: cuts) == whole, "parts of \(size) bytes")
+            #expect(try recording.messages(cutAt: cuts) == expected, "parts of \(size) bytes")
         }
         // Every single cut, in the short recordings. The long ones would take a minute.
         for cut in 0..<(recording.bytes.count < 1300 ? recording.bytes.count : 0) {
-            #expect(try recording.messages(cutAt: [cut]) == whole, "cut at \(cut)")
+            #expect(try recording.messages(cutAt: [cut]) == expected, "cut at \(cut)")
         }
     }
 
@@ -177,6 +177,7 @@ struct FrameTests {
         var term: Term = 1
         var logTerm: Term = 1
         var index: LogIndex = 1
+
         let messages = (0..<200).map { _ in
             if random.roll(10) == 0 { index = LogIndex(rawValue: UInt64(random.roll(1...50))) }
             if random.roll(10) == 0 { term = term.next } else { logTerm = term }

@@ -27,13 +27,16 @@ struct Check: Sendable {
 
     /// Requests to the member `own`, which has the peer `peer`.
     static func all(own: MemberID, peer: MemberID, cluster: ClusterID) -> [Check] {
-        let good = Request.fields(from: peer, cluster: "\(cluster)") + [("X-Raft-To", "\(own)")]
+        let validFields = Request.fields(from: peer, cluster: "\(cluster)") + [("X-Raft-To", "\(own)")]
         let stream = "GET /raft/stream/message/\(peer)"
-        var short = ByteBuffer()
-        short.append(bigEndian: UInt64(50))
-        short.append(literal: "only a part")
+
+        // A snapshot body starts with the length of its Raft message. This one has fewer bytes than it announces.
+        var truncatedBody = ByteBuffer()
+        truncatedBody.append(bigEndian: UInt64(50))
+        truncatedBody.append(literal: "only a part")
         // This message is only used inside a member, and so it is ignored.
         let local = Message(type: .hup, to: own).encoded()
+
         var vote = ByteBuffer()
         vote.append(bigEndian: UInt64(2))
         vote.append([8, 5])
@@ -41,49 +44,55 @@ struct Check: Sendable {
             // In the order of the checks: each request also violates some of the later ones.
             Check(request: "GET /raft/stream/x/y", status: 412, text: "incompatible version"),
             Check(
-                request: "GET /raft/stream/x/y", fields: with("X-Server-Version", "2.3.0", in: good), status: 412,
+                request: "GET /raft/stream/x/y", fields: with("X-Server-Version", "2.3.0", in: validFields),
+                status: 412,
                 text: "incompatible version"),
             Check(
-                request: stream, fields: with("X-Min-Cluster-Version", "3.6.0", in: good), status: 412,
+                request: stream, fields: with("X-Min-Cluster-Version", "3.6.0", in: validFields), status: 412,
                 text: "incompatible version"),
             Check(
-                request: "GET /raft/stream/x/y", fields: with("X-Etcd-Cluster-ID", "0\(cluster)", in: good),
+                request: "GET /raft/stream/x/y", fields: with("X-Etcd-Cluster-ID", "0\(cluster)", in: validFields),
                 status: 412,
                 text: "cluster ID mismatch"),
-            Check(request: "GET /raft/stream/x/y", fields: good, status: 404, text: "invalid path"),
-            Check(request: "GET /raft/stream/msgappv2/\(peer)", fields: good, status: 404, text: "invalid path"),
-            Check(request: "GET /raft/stream/msgapp/y", fields: good, status: 404, text: "invalid from"),
+            Check(request: "GET /raft/stream/x/y", fields: validFields, status: 404, text: "invalid path"),
+            Check(request: "GET /raft/stream/msgappv2/\(peer)", fields: validFields, status: 404, text: "invalid path"),
+            Check(request: "GET /raft/stream/msgapp/y", fields: validFields, status: 404, text: "invalid from"),
             Check(
-                request: "GET /raft/stream/msgapp/1234", fields: with("X-Raft-To", "5", in: good), status: 404,
+                request: "GET /raft/stream/msgapp/1234", fields: with("X-Raft-To", "5", in: validFields), status: 404,
                 text: "error sender not found"),
-            Check(request: stream, fields: with("X-Raft-To", "5", in: good), status: 412, text: "to field mismatch"),
-            Check(request: stream, fields: with("X-Raft-To", "", in: good), status: 412, text: "to field mismatch"),
+            Check(
+                request: stream, fields: with("X-Raft-To", "5", in: validFields), status: 412, text: "to field mismatch"
+            ),
+            Check(
+                request: stream, fields: with("X-Raft-To", "", in: validFields), status: 412, text: "to field mismatch"),
 
             Check(request: "POST /raft", body: "abc", status: 412, text: "incompatible version"),
             Check(
-                request: "POST /raft", fields: with("X-Etcd-Cluster-ID", "1", in: good), body: "abc", status: 412,
+                request: "POST /raft", fields: with("X-Etcd-Cluster-ID", "1", in: validFields), body: "abc",
+                status: 412,
                 text: "cluster ID mismatch"),
             Check(
-                request: "POST /raft", fields: good, body: "abc", status: 400, text: "error unmarshalling raft message"),
-            Check(request: "POST /raft", fields: good, body: local, status: 204, text: ""),
+                request: "POST /raft", fields: validFields, body: "abc", status: 400,
+                text: "error unmarshalling raft message"),
+            Check(request: "POST /raft", fields: validFields, body: local, status: 204, text: ""),
             Check(
-                request: "POST /raft", fields: with("X-Server-Version", "4.9.0", in: good), body: local,
+                request: "POST /raft", fields: with("X-Server-Version", "4.9.0", in: validFields), body: local,
                 status: 204, text: ""),
 
             Check(request: "POST /raft/snapshot", body: "abc", status: 412, text: "incompatible version"),
             Check(
-                request: "POST /raft/snapshot", fields: good, body: "abc", status: 400,
+                request: "POST /raft/snapshot", fields: validFields, body: "abc", status: 400,
                 text: "failed to decode raft message (unexpected EOF)"),
             Check(
-                request: "POST /raft/snapshot", fields: good, body: short.slice(), status: 400,
+                request: "POST /raft/snapshot", fields: validFields, body: truncatedBody.slice(), status: 400,
                 text: "failed to decode raft message (unexpected EOF)"),
             Check(
-                request: "POST /raft/snapshot", fields: good, body: vote.slice(), status: 400,
+                request: "POST /raft/snapshot", fields: validFields, body: vote.slice(), status: 400,
                 text: "wrong raft message type"),
 
-            Check(request: "POST \(stream.dropFirst(4))", fields: good, status: 405, text: "Method Not Allowed"),
-            Check(request: "GET /raft", fields: good, status: 405, text: "Method Not Allowed"),
-            Check(request: "PUT /raft/snapshot", fields: good, status: 405, text: "Method Not Allowed"),
+            Check(request: "POST \(stream.dropFirst(4))", fields: validFields, status: 405, text: "Method Not Allowed"),
+            Check(request: "GET /raft", fields: validFields, status: 405, text: "Method Not Allowed"),
+            Check(request: "PUT /raft/snapshot", fields: validFields, status: 405, text: "Method Not Allowed"),
             Check(request: "POST /members", status: 405, text: "Method Not Allowed"),
             Check(request: "POST /version", status: 405, text: "Method Not Allowed"),
             Check(request: "POST /downgrade/enabled", status: 405, text: "Method Not Allowed"),
@@ -92,7 +101,7 @@ struct Check: Sendable {
             Check(request: "GET /leases/internal", status: 405, text: "Method Not Allowed"),
             Check(request: "GET /members/promote/1", status: 405, text: "Method Not Allowed"),
             Check(request: "POST /members/promote/x", status: 404, text: "member x not found in cluster"),
-            Check(request: "GET /raft/", fields: good, status: 404, text: "404 page not found"),
+            Check(request: "GET /raft/", fields: validFields, status: 404, text: "404 page not found"),
             Check(request: "GET /members/x", status: 404, text: "404 page not found"),
         ]
     }
@@ -102,6 +111,7 @@ struct Check: Sendable {
         let client = HTTPClient(to: Endpoint("127.0.0.1:\(port)")!, on: loop)
         for check in checks {
             let words = check.request.split(separator: " ").map(String.init)
+
             var status = -1
             var text = ""
             client.fetch(words[0], words[1], fields: check.fields, body: check.body) { reply in

@@ -38,13 +38,14 @@ private final class TruncatingPeer: SocketHandler {
         guard let kind = StreamKind.allCases.first(where: { request.hasPrefix("GET /raft/stream/\($0.name)/") })
         else { return }
         connections[kind, default: 0] += 1
-        let whole = frame(on: kind)
-        guard let cut = connections[kind], cut < whole.count else { return }
+        let fullFrame = frame(on: kind)
+        guard let cut = connections[kind], cut < fullFrame.count else { return }
+
         var response = ByteBuffer()
         response.append("HTTP/1.1 200 OK\r\nX-Server-Version: 3.5.1\r\nTransfer-Encoding: chunked\r\n\r\n")
-        response.append(String(2 * whole.count, radix: 16) + "\r\n")
-        response.append(whole)
-        response.append(whole.prefix(cut))
+        response.append(String(2 * fullFrame.count, radix: 16) + "\r\n")
+        response.append(fullFrame)
+        response.append(fullFrame.prefix(cut))
         responses[ObjectIdentifier(socket)] = response.slice()
     }
 
@@ -153,13 +154,13 @@ struct PeersTests {
         let cluster = try Cluster(1, options)
         let member = cluster[1]
         let sent = message(.app, from: 7, to: 1)
-        let cutter = TruncatingPeer(sending: sent)
+        let truncatingPeer = TruncatingPeer(sending: sent)
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { socket in
-            socket.handler = cutter
+            socket.handler = truncatingPeer
             socket.startReading()
         }
         member.peers.add(7, at: ["http://\(listener.address)"])
-        let cuts = cutter.cuts
+        let cuts = truncatingPeer.cuts
         #expect(cluster.loop.run(forAtMost: 30) { member.received.count >= cuts })
         #expect(member.received.map(\.message) == Array(repeating: sent, count: cuts))
         listener.close()
@@ -168,12 +169,14 @@ struct PeersTests {
     @Test("heartbeats keep idle streams open, and a silent peer is disconnected")
     func silence() throws {
         let cluster = try Cluster(2)
-        let began = cluster[1].peers.connectedSince(2)
+        let connectedAt = cluster[1].peers.connectedSince(2)
         #expect(!cluster.loop.run(forAtMost: 1.2) { cluster[1].reports.count > 1 })
-        #expect(cluster[1].peers.connectedSince(2) == began && began != nil)
+        #expect(cluster[1].peers.connectedSince(2) == connectedAt && connectedAt != nil)
 
-        let mute = UnresponsivePeer()
-        let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { mute.accept($0) }
+        let silentPeer = UnresponsivePeer()
+        let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) {
+            silentPeer.accept($0)
+        }
         cluster[1].peers.add(7, at: ["http://\(listener.address)"])
         #expect(cluster.loop.run { cluster[1].reports.contains(.connected(7)) })
         // This peer has never made a request, but what it sends on the stream must be judged by its version.
@@ -181,7 +184,7 @@ struct PeersTests {
         #expect(cluster[1].peers.implementation(of: 2) == .thisServer)
         #expect(cluster.loop.run { cluster[1].reports.contains(.disconnected(7)) })
         #expect(cluster[1].hasLogged("http://\(listener.address): the server sent nothing for 500 ms"))
-        #expect(cluster.loop.run { mute.accepted >= 4 })
+        #expect(cluster.loop.run { silentPeer.accepted >= 4 })
         listener.close()
     }
 
@@ -206,10 +209,11 @@ struct PeersTests {
     @Test("a peer whose machine has lost power is disconnected, although its connections stay open")
     func powerFailure() throws {
         let cluster = try Cluster(1)
-        let mute = UnresponsivePeer()
+        let silentPeer = UnresponsivePeer()
         let dead = UnresponsivePeer()
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { socket in
-            if mute.accepted < 2 { mute.accept(socket) } else { dead.hold(socket) }
+            // The peer accepts our first two streams, and never answers when we redial.
+            if silentPeer.accepted < 2 { silentPeer.accept(socket) } else { dead.hold(socket) }
         }
         cluster[1].peers.add(7, at: ["http://\(listener.address)"])
         let client = RawClient(to: try Endpoint("127.0.0.1:\(cluster[1].port)")!.resolve()[0], on: cluster.loop)
@@ -231,11 +235,13 @@ struct PeersTests {
             first.peers.send(message(.heartbeat, from: 1, to: 2))
             second.peers.send(message(.heartbeatResp, from: 2, to: 1))
         }
+
         let cut = faults.begin(Fault(.cut, peers: [2], direction: .to))
         exchange()
         #expect(cluster.loop.run { first.received.count == 1 })
         #expect(!cluster.loop.run(forAtMost: 0.1) { !second.received.isEmpty })
         #expect(faults.unreachable == [2] && faults.end(cut) != nil && faults.end(cut) == nil)
+
         let delay = faults.begin(Fault(.delay, amount: 200, peers: [2], direction: .from))
         exchange()
         exchange()
@@ -243,6 +249,7 @@ struct PeersTests {
         #expect(!cluster.loop.run(forAtMost: 0.1) { first.received.count > 1 })
         #expect(cluster.loop.run { first.received.count == 3 })
         _ = faults.end(delay)
+
         _ = faults.begin(Fault(.cut, peers: [3]))
         exchange()
         #expect(cluster.loop.run { first.received.count == 4 && second.received.count == 3 })
@@ -254,6 +261,7 @@ struct PeersTests {
         let faults = Faults()
         cluster[1].peers.faults = faults
         _ = faults.begin(Fault(.delay, amount: 100, peers: [2], direction: .to))
+
         while EventLoop.preciseNow < cluster.loop.now + 80_000_000 {}
         let start = EventLoop.preciseNow
         cluster[1].peers.send(message(.heartbeat, from: 1, to: 2))

@@ -47,7 +47,7 @@ struct RealMemberTests {
         member.peers.send(reply)
     }
 
-    private final class Image: SnapshotSource {
+    private final class InMemorySnapshot: SnapshotSource {
         var parts: [ByteSlice]
         init(_ parts: [ByteSlice]) { self.parts = parts }
         func readNext(_ done: @escaping (ByteSlice?) -> Void) {
@@ -59,25 +59,29 @@ struct RealMemberTests {
     func conversation() throws {
         let ports = (own: ServerPorts(), real: ServerPorts())
         let urls = (own: ports.own.peerURL, real: ports.real.peerURL)
+
         let token = "talk"
         let own = MemberID(rawValue: Self.id(ByteSlice(utf8: urls.own + token)))
-        let other = MemberID(rawValue: Self.id(ByteSlice(utf8: urls.real + token)))
-        let id = Self.clusterID([own, other])
+        let realID = MemberID(rawValue: Self.id(ByteSlice(utf8: urls.real + token)))
+        let id = Self.clusterID([own, realID])
 
         let cluster = try Cluster(0)
         let loop = cluster.loop
         let member = try TestMember(own, on: loop, Peers.Options(), cluster: id, port: ports.own.peer)
         cluster.members.append(member)
         member.respond = { [unowned member] in Self.follow($0, as: member) }
-        member.peers.add(other, at: [urls.real])
+        member.peers.add(realID, at: [urls.real])
         let real = try ServerProcess(
             InstalledEtcd.reference.server, name: "real", ports: ports.real,
             cluster: "ours=\(urls.own),real=\(urls.real)", flags: ["--initial-cluster-token", token], waits: false)
 
         // The first vote requests may come with POST requests, before the streams exist.
-        func has(_ type: MessageType) -> Bool { member.received.contains { $0.message.type == type } }
+        func hasReceived(_ type: MessageType) -> Bool { member.received.contains { $0.message.type == type } }
         #expect(loop.run(forAtMost: 20) { member.peers.openStreamCount == 4 }, "\(real.log.suffix(3000))")
-        #expect(loop.run(forAtMost: 20) { has(.preVote) && has(.vote) && has(.app) }, "\(real.log.suffix(3000))")
+        #expect(
+            loop.run(forAtMost: 20) { hasReceived(.preVote) && hasReceived(.vote) && hasReceived(.app) },
+            "\(real.log.suffix(3000))")
+
         for stream in ["reader", "writer"].flatMap({
             ["\($0)-type\":\"stream Message", "\($0)-type\":\"stream MsgApp v2"]
         }) {
@@ -94,7 +98,7 @@ struct RealMemberTests {
         #expect(
             loop.run {
                 if !isAnswered() {
-                    member.peers.send(Message(type: .readIndex, to: other, from: own, entries: [read]))
+                    member.peers.send(Message(type: .readIndex, to: realID, from: own, entries: [read]))
                 }
                 return isAnswered()
             })
@@ -107,17 +111,18 @@ struct RealMemberTests {
 
         // It stores the image before it notices that the term of the message is too old.
         let parts = (0..<20).map { number in ByteSlice([UInt8](repeating: UInt8(number), count: 300_000)) }
-        let metadata = SnapshotMetadata(confState: ConfState(voters: [own, other]), index: 700, term: 1)
+        let metadata = SnapshotMetadata(confState: ConfState(voters: [own, realID]), index: 700, term: 1)
         let snapshot = Message(
-            type: .snap, to: other, from: own, term: Term(rawValue: term.rawValue - 1),
+            type: .snap, to: realID, from: own, term: Term(rawValue: term.rawValue - 1),
             snapshot: Snapshot(data: "{}", metadata: metadata))
-        #expect(member.peers.sendSnapshot(snapshot, from: Image(parts)) != nil)
-        #expect(loop.run { member.reports.contains(.snapshotSent(to: other, isDelivered: true)) }, "\(member.reports)")
+        #expect(member.peers.sendSnapshot(snapshot, from: InMemorySnapshot(parts)) != nil)
+        #expect(loop.run { member.reports.contains(.snapshotSent(to: realID, isDelivered: true)) }, "\(member.reports)")
+
         let stored = real.directory["data/member/snap/00000000000002bc.snap.db"]
         #expect(FileManager.default.contents(atPath: stored) == Data(parts.flatMap(\.array)))
 
         // Its responses to invalid requests are the ones that our members give.
-        Check.run(Check.all(own: other, peer: own, cluster: id), at: ports.real.peer, on: loop)
-        #expect(member.isConnected(to: other))
+        Check.run(Check.all(own: realID, peer: own, cluster: id), at: ports.real.peer, on: loop)
+        #expect(member.isConnected(to: realID))
     }
 }

@@ -28,7 +28,7 @@ private final class Source: SnapshotSource {
         self.failsAfter = failsAfter
     }
 
-    private static let noise: ByteSlice = {
+    private static let randomBytes: ByteSlice = {
         var random = SystemRandomNumberGenerator()
         return ByteSlice((0..<partBytes).map { _ in UInt8.random(in: 0...255, using: &random) })
     }()
@@ -36,8 +36,8 @@ private final class Source: SnapshotSource {
     /// The same random bytes, beginning at another offset.
     static func part(_ number: Int) -> ByteSlice {
         var bytes = ByteBuffer(capacity: partBytes)
-        bytes.append(noise.dropFirst(number * 997 % partBytes))
-        bytes.append(noise.prefix(number * 997 % partBytes))
+        bytes.append(randomBytes.dropFirst(number * 997 % partBytes))
+        bytes.append(randomBytes.prefix(number * 997 % partBytes))
         return bytes.slice()
     }
 
@@ -59,15 +59,15 @@ private final class Sink: SnapshotSink {
     private let loop: EventLoop
     private(set) var count = 0
     private(set) var largestPart = 0
-    private(set) var isEqual = true
+    private(set) var matchesSource = true
     private(set) var isFinished = false
     private(set) var isAbandoned = false
     private(set) var isBusy = false
     private var expected = ByteSlice()
-    /// While true, writes do not end.
-    var isStuck = false { didSet { if !isStuck, let waiting { waiting(nil) } } }
+    /// While true, a write doesn't complete. Clearing it completes the stalled write.
+    var isStalled = false { didSet { if !isStalled, let stalledWrite { stalledWrite(nil) } } }
     var failure: String?
-    private var waiting: ((String?) -> Void)?
+    private var stalledWrite: ((String?) -> Void)?
 
     init(on loop: EventLoop) { self.loop = loop }
 
@@ -76,17 +76,17 @@ private final class Sink: SnapshotSink {
         isBusy = true
         largestPart = max(largestPart, part.count)
         compare(part)
-        let end: (String?) -> Void = { [self] in
+        let complete: (String?) -> Void = { [self] in
             isBusy = false
-            waiting = nil
+            stalledWrite = nil
             done($0)
         }
-        if isStuck {
-            waiting = end
+        if isStalled {
+            stalledWrite = complete
         } else {
             loop.offload {
             } then: { [self] in
-                end(failure)
+                complete(failure)
             }
         }
     }
@@ -97,7 +97,7 @@ private final class Sink: SnapshotSink {
             let offset = count % Source.partBytes
             if offset == 0 { expected = Source.part(count / Source.partBytes) }
             let length = min(rest.count, expected.count - offset)
-            isEqual = isEqual && rest.prefix(length) == expected[offset..<(offset + length)]
+            matchesSource = matchesSource && rest.prefix(length) == expected[offset..<(offset + length)]
             rest = rest.dropFirst(length)
             count += length
         }
@@ -134,17 +134,17 @@ struct SnapshotTests {
         let source = Source(parts: 200, on: cluster.loop)
         let sink = Sink(on: cluster.loop)
         cluster[2].sink = sink
-        sink.isStuck = true
+        sink.isStalled = true
         let name = cluster[1].peers.sendSnapshot(message(), from: source)
         #expect(name != nil)
         #expect(cluster.loop.run { sink.isBusy })
         // The receiver stores nothing, so the sender soon stops reading. The rest is in the buffers of the kernel.
         #expect(
             !cluster.loop.run(forAtMost: 1) { source.partsRead > 60 }, "many parts were read although none was stored")
-        sink.isStuck = false
+        sink.isStalled = false
         #expect(
             cluster.loop.run(forAtMost: 60) { cluster[1].reports.contains(.snapshotSent(to: 2, isDelivered: true)) })
-        #expect(sink.isFinished && sink.isEqual && sink.count == 200 * Source.partBytes)
+        #expect(sink.isFinished && sink.matchesSource && sink.count == 200 * Source.partBytes)
         #expect(sink.largestPart <= 192 * 1024)
         #expect(cluster[2].received.map(\.message) == [message()])
         #expect(cluster[2].received.first?.name == name)
@@ -166,14 +166,14 @@ struct SnapshotTests {
         // The sender is removed while the receiver is writing.
         let second = Sink(on: cluster.loop)
         cluster[2].sink = second
-        second.isStuck = true
+        second.isStalled = true
         cluster[1].peers.sendSnapshot(message(), from: Source(parts: 20, on: cluster.loop))
         #expect(cluster.loop.run { second.isBusy })
         cluster[1].reports = []
         cluster[1].peers.remove(2)
         #expect(cluster.loop.run { cluster[1].reports.contains(.snapshotSent(to: 2, isDelivered: false)) })
         #expect(!cluster.loop.run(forAtMost: 0.2) { second.isAbandoned }, "a write is still in progress")
-        second.isStuck = false
+        second.isStalled = false
         #expect(cluster.loop.run { second.isAbandoned })
         #expect(cluster[2].received.isEmpty)
     }
@@ -183,11 +183,11 @@ struct SnapshotTests {
         let cluster = try Cluster(2)
         let sink = Sink(on: cluster.loop)
         cluster[2].sink = sink
-        sink.isStuck = true
+        sink.isStalled = true
         cluster[1].peers.sendSnapshot(message(), from: Source(parts: 2, on: cluster.loop))
         #expect(cluster.loop.run { sink.isBusy })
         cluster[2].peers.remove(1)
-        sink.isStuck = false
+        sink.isStalled = false
         #expect(cluster.loop.run { cluster[1].reports.contains(.snapshotSent(to: 2, isDelivered: false)) })
         #expect(cluster[2].received.isEmpty)
     }
@@ -209,9 +209,9 @@ struct SnapshotTests {
         let client = RawClient(to: try Endpoint("127.0.0.1:\(cluster[1].port)")!.resolve()[0], on: cluster.loop)
         client.send(Request.head("POST /raft/snapshot", Request.fields(from: 5) + [framing]))
         if !hasLength { client.send(String(body.count, radix: 16) + "\r\n") }
-        client.send(body.view.array + (hasLength ? [] : [13, 10]))
+        client.send(body.view.array + (hasLength ? [] : Array("\r\n".utf8)))
         #expect(cluster.loop.run { sink.count == image.count && !sink.isBusy })
-        #expect(sink.isEqual)
+        #expect(sink.matchesSource)
         client.close()
         #expect(cluster.loop.run { sink.isAbandoned })
         #expect(!sink.isFinished && cluster[1].received.isEmpty)
@@ -226,7 +226,7 @@ struct SnapshotTests {
         let member = cluster[1]
         let sink = Sink(on: cluster.loop)
         member.sink = sink
-        sink.isStuck = true
+        sink.isStalled = true
         let bytes = message(from: 5, to: 1).encoded()
         var body = ByteBuffer()
         body.append(bigEndian: UInt64(bytes.count))
@@ -242,7 +242,7 @@ struct SnapshotTests {
         if isComplete { member.server.closeAll() }
         #expect(cluster.loop.run { member.server.counters.open == 0 })
         #expect(sink.isBusy && !sink.isAbandoned)
-        sink.isStuck = false
+        sink.isStalled = false
         #expect(cluster.loop.run { sink.isFinished || sink.isAbandoned })
         #expect(sink.isFinished == isComplete && member.received.count == (isComplete ? 1 : 0))
     }
@@ -271,10 +271,11 @@ struct SnapshotTests {
     @Test("a snapshot that a real leader sent is received")
     func recorded() throws {
         var body = ByteBuffer()
-        let packed = try Golden.bytes(Golden.directory.appendingPathComponent("snapshot.gz"))
-        try Gzip.decompress(packed.view, into: &body, limit: 1 << 20)
+        let compressed = try Golden.bytes(Golden.directory.appendingPathComponent("snapshot.gz"))
+        try Gzip.decompress(compressed.view, into: &body, limit: 1 << 20)
         let cluster = try Cluster(1)
         let sink = Sink(on: cluster.loop)
+
         let member = try TestMember(0x3434_baf8_ae54_254f, on: cluster.loop)
         cluster.members.append(member)
         member.sink = sink

@@ -90,6 +90,7 @@ final class Cluster {
     init(_ count: Int, _ options: Peers.Options = TestMember.quick) throws {
         members = try (0..<count).map { try TestMember(MemberID(rawValue: UInt64($0 + 1)), on: loop, options) }
         for member in members { for other in members where other !== member { member.add(other) } }
+
         let isReady = loop.run { self.members.allSatisfy { $0.peers.openStreamCount == 4 * (count - 1) } }
         #expect(isReady)
     }

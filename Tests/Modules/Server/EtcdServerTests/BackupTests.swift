@@ -13,17 +13,21 @@ struct BackupTests {
     @Test("a server that replaces its database in the middle of a backup does not unmap the old file")
     func replaced() throws {
         let directory = try TemporaryDirectory()
+        let firstReadBytes = 5000
+        let metaPagesBytes = 2 * 4096
         let image = BoltFile.newFile(pageSize: 4096)
         try FileSystem().replace(directory["db"], with: image.view)
         var mapping: MappedFile? = try FileSystem().open(directory["db"], .writing).map(reserving: 1 << 20)
-        weak let old = mapping
+        weak let oldMapping = mapping
         var copy = try Self.copy(of: try #require(mapping))
-        #expect(copy.read(upTo: 5000).count == 5000)
+        #expect(copy.read(upTo: firstReadBytes).count == firstReadBytes)
+
         mapping = nil
-        try #require(old != nil, "the rest of the backup is no longer mapped")
+        try #require(oldMapping != nil, "the rest of the backup is no longer mapped")
         let rest = copy.read(upTo: 1 << 20)
-        #expect(rest.count == image.count - 5000 && copy.read(upTo: 1).isEmpty)
-        #expect(rest.view.dropFirst(8192 - 5000) == image.view.dropFirst(8192))
+        #expect(rest.count == image.count - firstReadBytes && copy.read(upTo: 1).isEmpty)
+        // Everything after the two meta pages must match the original.
+        #expect(rest.view.dropFirst(metaPagesBytes - firstReadBytes) == image.view.dropFirst(metaPagesBytes))
     }
 
     private static func copy(of mapping: MappedFile) throws -> DatabaseCopy {

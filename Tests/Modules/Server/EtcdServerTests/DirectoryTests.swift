@@ -57,13 +57,13 @@ extension Processes {
             }
         }
 
-        /// Commands that store something else than keys, and those that list it.
-        static let others = [
+        /// Commands that store something other than keys, each with the query that lists it.
+        static let commandsAndQueries = [
             (["lease", "grant", "1000"], ["lease", "list"]),
             (["user", "add", "root:x"], ["user", "list"]),
         ]
 
-        @Test("leases and users are kept, in the log and in the database", arguments: others)
+        @Test("leases and users are kept, in the log and in the database", arguments: commandsAndQueries)
         func kept(command: [String], query: [String]) throws {
             for count in ["1000", "10"] {
                 let scratch = try TemporaryDirectory()
@@ -98,25 +98,29 @@ extension Processes {
         @Test("if a directory cannot be used, the error names the file and says what to do")
         func unusable() throws {
             let database = "data/member/snap/db"
-            let foreign = try failure { scratch in
+            let notDatabaseError = try failure { scratch in
                 try String(repeating: "not a database ", count: 3000)
                     .write(toFile: scratch[database], atomically: false, encoding: .utf8)
             }
-            #expect(foreign.contains("/\(database): page 0, byte 16: neither page 0 nor page 1 begins like"))
-            let half = try failure { scratch in
+            #expect(notDatabaseError.contains("/\(database): page 0, byte 16: neither page 0 nor page 1 begins like"))
+
+            // Truncate the WAL within its opening records, and then before its first entry is complete.
+            let tornRecordError = try failure { scratch in
                 let log = try #require(scratch.list("data/member/wal").first { $0.hasSuffix(".wal") })
                 try FileHandle(forUpdating: URL(fileURLWithPath: scratch["data/member/wal/\(log)"])).truncate(
                     atOffset: 50)
             }
-            #expect(half.contains(".wal, byte ") && half.contains("discovery failed"))
-            let empty = try failure { scratch in
+            #expect(tornRecordError.contains(".wal, byte ") && tornRecordError.contains("discovery failed"))
+            let noEntriesError = try failure { scratch in
                 let log = try #require(scratch.list("data/member/wal").first { $0.hasSuffix(".wal") })
                 try FileHandle(forUpdating: URL(fileURLWithPath: scratch["data/member/wal/\(log)"])).truncate(
                     atOffset: 100)
             }
-            #expect(empty.contains("but the WAL contains no entries") && !empty.contains("contains no data"))
+            #expect(
+                noEntriesError.contains("but the WAL contains no entries")
+                    && !noEntriesError.contains("contains no data"))
             // A cluster of a later etcd stores its version in the same place.
-            let later = try failure { scratch in
+            let newerVersionError = try failure { scratch in
                 let file = URL(fileURLWithPath: scratch[database])
                 var data = try Data(contentsOf: file)
                 while let range = data.range(of: Data("clusterVersion3.7.0".utf8)) {
@@ -124,7 +128,9 @@ extension Processes {
                 }
                 try data.write(to: file)
             }
-            #expect(later.contains("invalid downgrade; server version is lower than determined cluster version"))
+            #expect(
+                newerVersionError.contains("invalid downgrade; server version is lower than determined cluster version")
+            )
         }
 
         @Test("a data directory with other files causes a warning, which says so if it is one level too deep")

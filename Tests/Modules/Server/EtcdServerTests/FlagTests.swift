@@ -12,16 +12,16 @@ private func read(
     _ arguments: String..., environment: [(String, String)] = []
 ) -> (CommandLineAction, [String]) {
     var warnings: [String] = []
-    let verdict = FlagParser.read(
+    let action = FlagParser.read(
         arguments: arguments, environment: environment.map { (name: $0.0, value: $0.1) }, warnings: &warnings)
-    return (verdict, warnings)
+    return (action, warnings)
 }
 
 private func settings(_ arguments: String..., environment: [(String, String)] = []) throws -> Settings {
     var warnings: [String] = []
-    let verdict = FlagParser.read(
+    let action = FlagParser.read(
         arguments: arguments, environment: environment.map { (name: $0.0, value: $0.1) }, warnings: &warnings)
-    guard case .start(let settings) = verdict else { throw SettingsError("\(verdict)") }
+    guard case .start(let settings) = action else { throw SettingsError("\(action)") }
     return settings
 }
 
@@ -119,12 +119,12 @@ struct FlagTests {
     @Test("invalid flags have the same messages as in Go's flag package", arguments: misuses)
     func misuse(arguments: [String], text: String) {
         var warnings: [String] = []
-        guard case .misused(let said) = FlagParser.read(arguments: arguments, environment: [], warnings: &warnings)
+        guard case .misused(let message) = FlagParser.read(arguments: arguments, environment: [], warnings: &warnings)
         else {
-            Issue.record("\(arguments) was taken")
+            Issue.record("\(arguments) was accepted")
             return
         }
-        #expect(said == text)
+        #expect(message == text)
     }
 
     /// For these, etcd exits with status 1 and logs the message.
@@ -200,7 +200,7 @@ struct FlagTests {
         guard
             case .rejected(let error) = FlagParser.read(arguments: arguments, environment: [], warnings: &warnings)
         else {
-            Issue.record("\(arguments) was taken")
+            Issue.record("\(arguments) was accepted")
             return
         }
         #expect(error.description == text)
@@ -217,14 +217,14 @@ struct FlagTests {
             let flags = ["--enable-fault-injection", "--listen-client-urls=\(url)", "--advertise-client-urls=\(url)"]
             for isAllowed in [false, true] {
                 var warnings: [String] = []
-                let verdict = FlagParser.read(
+                let action = FlagParser.read(
                     arguments: flags + (isAllowed ? ["--unsafe-remote-fault-injection"] : []), environment: [],
                     warnings: &warnings)
-                switch verdict {
+                switch action {
                 case .start(let settings): #expect((isAccepted || isAllowed) && settings.injectsFaults, "\(url)")
                 case .rejected(let error):
                     #expect(!isAccepted && !isAllowed && error.description.contains("connect to \(url)"), "\(error)")
-                default: Issue.record("\(url): \(verdict)")
+                default: Issue.record("\(url): \(action)")
                 }
             }
         }
@@ -233,7 +233,7 @@ struct FlagTests {
     @Test("flags of missing features are rejected as in an etcd without them, except with their default value")
     func missing() throws {
         guard case .misused(let text) = read("--proxy=on").0 else {
-            Issue.record("it was taken, and would have had no effect")
+            Issue.record("it was accepted, and would have had no effect")
             return
         }
         #expect(text.hasPrefix("flag provided but not defined: -proxy\n"))
@@ -248,15 +248,15 @@ struct FlagTests {
 
     @Test("settings for TLS that have no effect cause etcd's warnings, but not for health checks and metrics")
     func withoutTLS() {
-        let files =
+        let ignoredFilesWarning =
             "scheme is HTTP while key and cert files are present; ignoring key and cert files: http://localhost:"
-        func users(_ flag: String) -> String {
+        func clientAuthWarning(_ flag: String) -> String {
             "scheme is HTTP while --\(flag) is enabled; ignoring client cert auth for this URL: http://localhost:"
         }
-        #expect(read("--client-cert-auth").1 == [users("client-cert-auth") + "2379"])
-        #expect(read("--peer-client-cert-auth").1 == [users("peer-client-cert-auth") + "2380"])
-        #expect(read("--cert-file=c", "--key-file=k").1 == [files + "2379"])
-        #expect(read("--peer-cert-file=c", "--peer-key-file=k").1 == [files + "2380"])
+        #expect(read("--client-cert-auth").1 == [clientAuthWarning("client-cert-auth") + "2379"])
+        #expect(read("--peer-client-cert-auth").1 == [clientAuthWarning("peer-client-cert-auth") + "2380"])
+        #expect(read("--cert-file=c", "--key-file=k").1 == [ignoredFilesWarning + "2379"])
+        #expect(read("--peer-cert-file=c", "--peer-key-file=k").1 == [ignoredFilesWarning + "2380"])
         let manifest = read(
             "--cert-file=c", "--key-file=k", "--client-cert-auth", "--listen-client-urls=https://127.0.0.1:2379",
             "--advertise-client-urls=https://127.0.0.1:2379", "--listen-metrics-urls=http://127.0.0.1:2381")
@@ -264,24 +264,26 @@ struct FlagTests {
     }
 
     /// Reads settings from a file with this text.
-    private func file(_ text: String, _ more: String...) throws -> (CommandLineAction, [String]) {
+    private func readConfigFile(_ text: String, _ more: String...) throws -> (CommandLineAction, [String]) {
         let scratch = try TemporaryDirectory()
         try text.write(toFile: scratch["etcd.conf"], atomically: false, encoding: .utf8)
         var warnings: [String] = []
-        let verdict = FlagParser.read(
+        let action = FlagParser.read(
             arguments: ["--config-file", scratch["etcd.conf"]] + more, environment: [], warnings: &warnings)
-        return (verdict, warnings)
+        return (action, warnings)
     }
 
     @Test("a file can contain large quotas, numbers with an exponent, and aliases")
     func numbers() throws {
-        let (verdict, _) = try file(
+        let (action, _) = try readConfigFile(
             "a: &count 1e5\nquota-backend-bytes: 2e12\nsnapshot-count: *count\nelection-timeout: 2000.0")
-        guard case .start(let settings) = verdict else { throw SettingsError("\(verdict)") }
+        guard case .start(let settings) = action else { throw SettingsError("\(action)") }
         #expect(settings.quotaBytes == 2_000_000_000_000)
         #expect(settings.snapshotCount == 100_000)
         #expect(settings.electionMilliseconds == 2000)
-        guard case .rejected = try file("snapshot-count: 1.5").0 else { throw SettingsError("1.5 was accepted") }
+        guard case .rejected = try readConfigFile("snapshot-count: 1.5").0 else {
+            throw SettingsError("1.5 was accepted")
+        }
     }
 
     /// The same settings as etcd reads them, and in two forms that only guides use.
@@ -326,9 +328,9 @@ struct FlagTests {
 
     @Test("a configuration file replaces all flags", arguments: files)
     func configFile(text: String) throws {
-        let (verdict, warnings) = try file(text, "--data-dir=d")
-        guard case .start(let settings) = verdict else {
-            Issue.record("\(verdict)")
+        let (action, warnings) = try readConfigFile(text, "--data-dir=d")
+        guard case .start(let settings) = action else {
+            Issue.record("\(action)")
             return
         }
         #expect(settings.name == "m1" && settings.dataDirectory.isEmpty && settings.cipherSuites == ["A", "B"])
@@ -341,14 +343,15 @@ struct FlagTests {
 
     @Test("a configuration file may contain all words for true and false, and keys with capital letters")
     func configWords() throws {
-        let (verdict, warnings) = try file("Name: foo\npre-vote: off\nforce-new-cluster: Yes\ninitial-cluster:")
-        guard case .start(let settings) = verdict else {
-            Issue.record("\(verdict)")
+        let (action, warnings) = try readConfigFile(
+            "Name: foo\npre-vote: off\nforce-new-cluster: Yes\ninitial-cluster:")
+        guard case .start(let settings) = action else {
+            Issue.record("\(action)")
             return
         }
         #expect(settings.name == "foo" && !settings.preVote && settings.forceNewCluster && warnings.count == 1)
         #expect(settings.cluster == "foo=http://localhost:2380")
-        guard case .start(let empty) = try file("initial-cluster: \"\"").0 else {
+        guard case .start(let empty) = try readConfigFile("initial-cluster: \"\"").0 else {
             Issue.record("an empty list was rejected too early")
             return
         }
@@ -357,26 +360,26 @@ struct FlagTests {
 
     @Test("mistakes in a configuration file are named")
     func configMistakes() throws {
-        #expect(try file("nmae: m1").1.last?.hasSuffix("line 1: unknown key nmae; it is ignored") == true)
+        #expect(try readConfigFile("nmae: m1").1.last?.hasSuffix("line 1: unknown key nmae; it is ignored") == true)
         for (text, expected) in [
             ("a: [", "error converting YAML to JSON: yaml: line 2: did not find expected node content"),
             ("ETCD_NAME=m1", "EnvironmentFile="),
             ("snapshot-count: x", "line 1: invalid value \"x\" for snapshot-count"),
         ] {
-            guard case .rejected(let error) = try file(text).0 else {
-                Issue.record("\(text) was taken")
+            guard case .rejected(let error) = try readConfigFile(text).0 else {
+                Issue.record("\(text) was accepted")
                 continue
             }
             #expect(error.description.contains(expected), "\(error)")
         }
         guard case .rejected(let error) = read("--config-file=/nonexist").0 else {
-            Issue.record("the missing file was taken")
+            Issue.record("the missing file was accepted")
             return
         }
         #expect(error.description == "open /nonexist: no such file or directory")
     }
 
-    @Test("checks for damaged data can be switched on with the flags of etcd 3.5 and 3.6")
+    @Test("checks for corrupt data can be switched on with the flags of etcd 3.5 and 3.6")
     func dataChecks() throws {
         let old = try settings(
             "--experimental-initial-corrupt-check", "--experimental-compact-hash-check-enabled",
@@ -395,7 +398,7 @@ struct FlagTests {
         #expect(try settings("--experimental-enable-lease-checkpoint").isOn(.leaseCheckpoint))
         #expect(try settings("--feature-gates=LeaseCheckpoint=true").isOn(.leaseCheckpoint))
         guard case .rejected(let error) = read("--experimental-enable-lease-checkpoint-persist").0 else {
-            Issue.record("it was taken, and would have had no effect")
+            Issue.record("it was accepted, and would have had no effect")
             return
         }
         #expect(error.description.contains("requires enabling feature gate LeaseCheckpoint"))
@@ -418,7 +421,7 @@ struct FlagTests {
         let line = "etcd 3.7 has removed --experimental-memory-mlock. Use --memory-mlock instead."
         #expect(read("--experimental-memory-mlock", "--experimental-memory-mlock").1 == [line])
         #expect(read(environment: [("ETCD_EXPERIMENTAL_MEMORY_MLOCK", "true")]).1 == [line])
-        #expect(try file("experimental-memory-mlock: true").1.dropFirst() == [line])
+        #expect(try readConfigFile("experimental-memory-mlock: true").1.dropFirst() == [line])
         #expect(read("--enable-v2").1.map { $0.hasPrefix("etcd 3.6 has removed --enable-v2. ") } == [true])
         #expect(read("--memory-mlock", "--experimental-early-election=false").1 == [])
     }
@@ -457,17 +460,18 @@ struct FlagTests {
         let settings = try settings("--data-dir=d", environment: [("ETCD_NAME", "e"), ("ETCD_SNAPSHOT_COUNT", "")])
         #expect(settings.name == "e")
         #expect(settings.snapshotCount == 10_000)
-        guard case .rejected(let both) = read("--name=x", environment: [("ETCD_NAME", "e")]).0 else {
-            Issue.record("both were taken")
+        guard case .rejected(let conflict) = read("--name=x", environment: [("ETCD_NAME", "e")]).0 else {
+            Issue.record("both were accepted")
             return
         }
         #expect(
-            both.description.hasPrefix("conflicting environment variable is shadowed by corresponding command-line"))
-        guard case .rejected(let bad) = read(environment: [("ETCD_HEARTBEAT_INTERVAL", "abc")]).0 else {
-            Issue.record("abc was taken")
+            conflict.description.hasPrefix("conflicting environment variable is shadowed by corresponding command-line")
+        )
+        guard case .rejected(let parseError) = read(environment: [("ETCD_HEARTBEAT_INTERVAL", "abc")]).0 else {
+            Issue.record("abc was accepted")
             return
         }
-        #expect(bad.description == "invalid value \"abc\" for ETCD_HEARTBEAT_INTERVAL: parse error")
+        #expect(parseError.description == "invalid value \"abc\" for ETCD_HEARTBEAT_INTERVAL: parse error")
         let (_, warnings) = read(environment: [("ETCD_NOSUCH", "1"), ("PATH", "/bin"), ("ETCD_VERSION", "v3.5.1")])
         #expect(
             warnings == [

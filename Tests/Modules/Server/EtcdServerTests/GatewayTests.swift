@@ -74,16 +74,18 @@ extension Processes {
             ]
             let changes = try [Program.ours, Program.real].map { program in
                 let server = try ServerProcess.atOldVersion(program)
-                func read() throws -> [String: Int] {
+
+                // A missing metric gets a placeholder value, whose change then fails the range check at the end.
+                func readCounters() throws -> [String: Int] {
                     let words = try server.curl("/metrics").split(separator: "\n").map { $0.split(separator: " ") }
                     return Dictionary(
                         uniqueKeysWithValues: names.map { name in
                             (name, words.first { $0[0] == name }.flatMap { Int($0[1]) } ?? Int.min / 2)
                         })
                 }
-                let before = try read()
+                let before = try readCounters()
                 for (path, body) in Self.operations { _ = try server.curl("/v3/\(path)", "-d", body) }
-                var changes = try read().merging(before) { $0 - $1 }
+                var changes = try readCounters().merging(before) { $0 - $1 }
                 // For a compaction, etcd reads a key, only to learn the current revision.
                 if program == Program.real {
                     for name in names where name.hasSuffix("_range_total") { changes[name, default: 0] -= 1 }
@@ -97,6 +99,7 @@ extension Processes {
         @Test("metrics have the same names, types, labels and counts as etcd's")
         func metrics() throws {
             let servers = try [Program.ours, Program.real].map { try ServerProcess.atOldVersion($0) }
+
             for server in servers {
                 for number in 0..<5 { try server.etcdctl("put", "a", "\(number)") }
                 _ = try? server.etcdctl("get", "a", "--rev", "99")
@@ -117,6 +120,7 @@ extension Processes {
                     lines(text) { !$0.hasPrefix("#") && !$0.contains("_version{") && !$0.contains("_server_id{") }
                         .map { $0.prefix(upTo: $0.lastIndex(of: " ")!) })
             }
+
             let isType = { (line: Substring) in line.hasPrefix("# TYPE") }
             #expect(lines(ours, isType).count > 20)
             let onlyOurs = [
@@ -128,7 +132,9 @@ extension Processes {
             let unknown = lines(ours, isType).subtracting(lines(real, isType)).union(
                 series(ours).subtracting(series(real)))
             #expect(unknown.filter { !onlyOurs.contains(where: $0.contains) } == [])
-            let isCounted = { (line: Substring) in
+
+            // For KV calls, the revision, leases and client requests, the values must be equal too.
+            let mustMatchExactly = { (line: Substring) in
                 // Ranges are excluded, because this server counts a check of /health as one.
                 line.hasPrefix("grpc_server_handled_total") && line.contains("KV\"") && !line.hasSuffix(" 0")
                     && !line.contains(#"{grpc_code="OK",grpc_method="Range""#)
@@ -136,7 +142,7 @@ extension Processes {
                     || line.hasPrefix("etcd_debugging_lease_")
                     || line.hasPrefix("etcd_server_client_requests_total{") && !line.contains("unknown")
             }
-            #expect(lines(ours, isCounted) == lines(real, isCounted))
+            #expect(lines(ours, mustMatchExactly) == lines(real, mustMatchExactly))
             #expect(ours.contains("etcd_disk_wal_fsync_duration_seconds_count "))
         }
     }

@@ -56,15 +56,15 @@ final class Client {
     }
 
     /// Begins a call whose reply is larger than the flow-control window, and leaves before the rest is sent.
-    func begin(_ path: String, _ request: some WireMessage, thenLeaveBy leaving: CancellationKind) throws {
+    func begin(_ path: String, _ request: some WireMessage, thenLeaveBy cancellation: CancellationKind) throws {
         let reader = Reader()
         let call = channel.call(
-            "/etcdserverpb.\(path)", timeout: leaving == .deadline ? 200_000_000 : nil, handler: reader)
+            "/etcdserverpb.\(path)", timeout: cancellation == .deadline ? 200_000_000 : nil, handler: reader)
         call.holdsMessages = true
         call.send(request)
         call.finishSending()
         #expect(loop.run { reader.hasHead || reader.hasEnded })
-        switch leaving {
+        switch cancellation {
         case .cancel:
             call.cancel()
             // The reset is sent before this request.
@@ -103,11 +103,12 @@ extension Processes {
             let server = try ServerProcess(Program.ours)
             let client = try Client(server)
             _ = try client.rewrite()
-            for leaving in Client.CancellationKind.allCases {
-                try Client(server).begin("Maintenance/Snapshot", SnapshotRequest(), thenLeaveBy: leaving)
+            for cancellation in Client.CancellationKind.allCases {
+                try Client(server).begin("Maintenance/Snapshot", SnapshotRequest(), thenLeaveBy: cancellation)
             }
             #expect(server.log.contains("sending database snapshot to client"))
             #expect(!server.log.contains("sent database snapshot to client"))
+
             var sizes: [Int64] = []
             for _ in 0..<12 { sizes.append(try client.rewrite()) }
             #expect(sizes[11] < 2 * sizes[2], "\(sizes)")
@@ -132,9 +133,9 @@ extension Processes {
             _ = try Client(server).rewrite()
             var kilobytes: [Int] = []
             for _ in 0..<21 {
-                for leaving in Client.CancellationKind.allCases {
+                for cancellation in Client.CancellationKind.allCases {
                     try Client(server).begin(
-                        "KV/Range", RangeRequest(key: "key", rangeEnd: "kez"), thenLeaveBy: leaving)
+                        "KV/Range", RangeRequest(key: "key", rangeEnd: "kez"), thenLeaveBy: cancellation)
                 }
                 kilobytes.append(try server.anonymousKilobytes())
             }

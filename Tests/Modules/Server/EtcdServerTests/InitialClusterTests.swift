@@ -19,8 +19,8 @@ struct InitialClusterTests {
 
     private func settings(_ arguments: [String]) throws -> Settings {
         var warnings: [String] = []
-        let verdict = FlagParser.read(arguments: arguments, environment: [], warnings: &warnings)
-        guard case .start(let settings) = verdict else { throw SettingsError("\(verdict)") }
+        let action = FlagParser.read(arguments: arguments, environment: [], warnings: &warnings)
+        guard case .start(let settings) = action else { throw SettingsError("\(action)") }
         return settings
     }
 
@@ -163,7 +163,8 @@ struct InitialClusterTests {
 
     @Test("a member that lags neither keeps a new member out, nor lets one in that has lost its data")
     func differentReplies() throws {
-        func verdict(_ entries: String...) throws -> String {
+        // Each argument is one running member's view of the joiner: its entry in that member's list, if it has one.
+        func joinError(_ entries: String...) throws -> String {
             let replies = try entries.map { entry in
                 let body = ByteSlice(utf8: #"[{"id":1,"peerURLs":["http://127.0.0.1:2380"]}\#(entry)]"#)
                 return try #require(RunningCluster(members: body.view, clusterID: "c1"))
@@ -178,10 +179,10 @@ struct InitialClusterTests {
         let added = #",{"id":7,"peerURLs":["http://127.0.0.1:2381"]}"#
         let started = #",{"id":7,"peerURLs":["http://127.0.0.1:2381"],"name":"new","clientURLs":["http://a:1"]}"#
         let addedAgain = #",{"id":8,"peerURLs":["http://127.0.0.1:2381"]}"#
-        #expect(try verdict(unknown, added) == "")
-        #expect(try verdict(started, addedAgain) == "")
-        #expect(try verdict(unknown, unknown).contains("Add it first"))
-        #expect(try verdict(added, started).contains("has already been bootstrapped"))
-        #expect(try verdict(started, added).contains("has already been bootstrapped"))
+        #expect(try joinError(unknown, added) == "")
+        #expect(try joinError(started, addedAgain) == "")
+        #expect(try joinError(unknown, unknown).contains("Add it first"))
+        #expect(try joinError(added, started).contains("has already been bootstrapped"))
+        #expect(try joinError(started, added).contains("has already been bootstrapped"))
     }
 }

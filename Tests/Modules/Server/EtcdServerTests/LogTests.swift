@@ -27,6 +27,7 @@ struct LogTests {
         // The log of another member, which must not be deleted.
         try Data().write(to: URL(fileURLWithPath: directory["etcd-1.log"]))
         let log = try ServerLog(level: .info, settings)
+
         let message = String(repeating: "m", count: 100_000)
         for number in 0..<45 {
             log.info(message) { $0.number("number", number) }
@@ -55,42 +56,46 @@ struct LogTests {
     @Test("older files are compressed, and their names and lines contain the local time")
     func compression() throws {
         let directory = try TemporaryDirectory()
-        // The first line of the log contains all flags. Here it is longer than 1 MiB, so the next line begins a new file.
-        let long = [String](repeating: "--initial-cluster-token=" + String(repeating: "x", count: 120_000), count: 9)
+        // The first log line contains all flags. Here it exceeds 1 MiB, so the next line begins a new file.
+        let longFlags = [String](
+            repeating: "--initial-cluster-token=" + String(repeating: "x", count: 120_000), count: 9)
         let rotation = #"{"maxsize": 1, "localtime": true, "compress": true}"#
         let server = try ServerProcess(
             Program.ours, in: directory,
             flags: [
                 "--enable-log-rotation", "--log-outputs", directory["etcd.log"], "--log-rotation-config-json", rotation,
             ]
-                + long,
+                + longFlags,
             shell: "export TZ=JST-9")
-        var older: [String] = []
+        var rotatedFiles: [String] = []
         try server.process.wait(for: "the first log file to be compressed") {
-            older = directory.list("").filter { $0.hasPrefix("etcd-") }
-            return older.count == 1 && older[0].hasSuffix(".log.gz")
+            rotatedFiles = directory.list("").filter { $0.hasPrefix("etcd-") }
+            return rotatedFiles.count == 1 && rotatedFiles[0].hasSuffix(".log.gz")
         }
         let formatter = DateFormatter()
         formatter.locale = Locale(identifier: "en_US_POSIX")
         formatter.timeZone = TimeZone(secondsFromGMT: 9 * 3600)
         formatter.dateFormat = "'etcd-'yyyy-MM-dd'T'HH-mm-ss.SSS'.log.gz'"
-        let time = try #require(formatter.date(from: older[0]))
-        #expect(abs(time.timeIntervalSinceNow) < 60, "\(older)")
-        let text = try runCommand(["gunzip", "-c", directory[older[0]]]).text
+        let time = try #require(formatter.date(from: rotatedFiles[0]))
+        #expect(abs(time.timeIntervalSinceNow) < 60, "\(rotatedFiles)")
+        let text = try runCommand(["gunzip", "-c", directory[rotatedFiles[0]]]).text
         #expect(text.contains("+0900\",\"caller\":"))
         #expect(text.count > 1 << 20 && text.contains("\"msg\":\"Running: \"") && text.hasSuffix("}\n"))
     }
 
     @Test("a host that is rejected again and again gets one line per second and error, with the number of attempts")
     func rejections() {
-        var rejected = RejectionLogThrottle()
+        var throttle = RejectionLogThrottle()
+
         let times = stride(from: UInt64(5_000_000_000), to: 8_000_000_000, by: 50_000_000)
-        let lines = times.compactMap { rejected.add(from: "10.0.0.2", "wrong name", at: $0) }
-        #expect(lines == [1, 20, 20])
-        #expect(rejected.add(from: "10.0.0.2", "expired", at: 8_000_000_000) == 1)
-        #expect(rejected.add(from: "10.0.0.3", "wrong name", at: 8_000_000_000) == 1)
-        for host in 0..<1000 { #expect(rejected.add(from: "\(host)", "wrong name", at: 8_000_000_000) == 1) }
-        #expect(rejected.add(from: "999", "wrong name", at: 8_000_000_001) == nil)
+        let attemptCounts = times.compactMap { throttle.add(from: "10.0.0.2", "wrong name", at: $0) }
+        #expect(attemptCounts == [1, 20, 20])
+        #expect(throttle.add(from: "10.0.0.2", "expired", at: 8_000_000_000) == 1)
+        #expect(throttle.add(from: "10.0.0.3", "wrong name", at: 8_000_000_000) == 1)
+
+        // Throttling still works after many different hosts.
+        for host in 0..<1000 { #expect(throttle.add(from: "\(host)", "wrong name", at: 8_000_000_000) == 1) }
+        #expect(throttle.add(from: "999", "wrong name", at: 8_000_000_001) == nil)
     }
 
     @Test("times from 1906 to 2255 are formatted as Foundation does")
@@ -101,8 +106,9 @@ struct LogTests {
         formatter.dateFormat = "yyyy-MM-dd'T'HH:mm:ss"
         var seconds: Int64 = -2_000_000_000
         while seconds < 9_000_000_000 {
-            let theirs = formatter.string(from: Date(timeIntervalSince1970: Double(seconds)))
-            #expect(RFC3339Time.text(seconds * 1_000_000_000 + 7_080_999) == theirs + ".007080Z")
+            let expected = formatter.string(from: Date(timeIntervalSince1970: Double(seconds)))
+            #expect(RFC3339Time.text(seconds * 1_000_000_000 + 7_080_999) == expected + ".007080Z")
+
             seconds += 86_399 * 37
         }
         #expect(RFC3339Time.preciseText(1_000_000_120) == "1970-01-01T00:00:01.00000012Z")

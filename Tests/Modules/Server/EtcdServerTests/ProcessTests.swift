@@ -51,19 +51,22 @@ extension Processes {
 
         /// With these arguments, the server exits immediately. etcd has the same exit status and, if it is 2,
         /// prints the same first line.
-        static let endings: [[String]] = [
+        static let exitingCommandLines: [[String]] = [
             ["--version"], ["--nosuch"], ["--name"], ["--snapshot-count", "abc"], ["--listen-client-urls", "foo"],
             ["--listen-client-urls", "http://localhost"], ["--initial-cluster-state", "foo"], ["--enable-v2=maybe"],
             ["extra"], ["--election-timeout", "100"], ["--auto-compaction-mode", "foo"], ["-h"],
             ["--listen-client-urls", "http://127.0.0.1:1"], ["--listen-peer-urls", "http://example.com:2380"],
         ]
 
-        @Test("invalid command lines have the same exit status and message as in a real etcd", arguments: endings)
+        @Test(
+            "invalid command lines have the same exit status and message as in a real etcd",
+            arguments: exitingCommandLines)
         func mistakes(arguments: [String]) throws {
             let directory = try TemporaryDirectory()
             let ours = try runCommand([Program.ours] + arguments, in: directory.url)
             let real = try runCommand([Program.real] + arguments, in: directory.url)
             #expect(ours.status == real.status)
+
             if real.status == 2 {
                 #expect(ours.errors.split(separator: "\n").first == real.errors.split(separator: "\n").first)
                 #expect(ours.errors.contains("\nUsage:\n"))
@@ -157,11 +160,11 @@ extension Processes {
                 Program.ours, in: directory,
                 flags: ["--snapshot-count", "5", "--max-snapshots", "\(snapshots)", "--max-wals", "\(logs)"])
             for number in 0..<40 { try server.etcdctl("put", "key", "\(number)") }
-            func kept() -> Int { directory.list("data/member/snap").count { $0.hasSuffix(".snap") } }
+            func snapshotFileCount() -> Int { directory.list("data/member/snap").count { $0.hasSuffix(".snap") } }
             try server.process.wait(for: "five snapshots") {
                 server.log.components(separatedBy: "\"saved snapshot\"").count > 5
             }
-            try server.process.wait(for: "old snapshots to be purged") { kept() == snapshots }
+            try server.process.wait(for: "old snapshots to be purged") { snapshotFileCount() == snapshots }
         }
 
         @Test("traces contain all kinds of events, and respect the size limits")
@@ -191,13 +194,14 @@ extension Processes {
         func quota() throws {
             let server = try ServerProcess(Program.ours, flags: ["--quota-backend-bytes", "400000"])
             let value = String(repeating: "q", count: 20_000)
-            var taken = 0
+            var attempts = 0
             var rejection = ""
-            while taken < 100, rejection.isEmpty {
-                do { try server.etcdctl("put", "key\(taken)", value) } catch { rejection = "\(error)" }
-                taken += 1
+            while attempts < 100, rejection.isEmpty {
+                do { try server.etcdctl("put", "key\(attempts)", value) } catch { rejection = "\(error)" }
+                attempts += 1
             }
-            #expect(taken > 5 && taken < 25)
+            // The quota has room for about 20 values, less the database's overhead.
+            #expect(attempts > 5 && attempts < 25)
             #expect(rejection.contains("etcdserver: mvcc: database space exceeded"))
             let error = #expect(throws: (any Error).self) { try server.etcdctl("txn", input: "\n\nput a \(value)\n\n") }
             #expect(String(describing: error).contains("database space exceeded"))
@@ -213,10 +217,11 @@ extension Processes {
             // Wait until the last writes are in the file.
             usleep(400_000)
             let file = try #require(FileHandle(forUpdatingAtPath: directory["data/member/snap/db"]))
+
             try file.truncate(atOffset: 8192)
             for number in 0..<60 {
-                guard let got = try? server.etcdctl("get", "key\(number)", "--print-value-only") else { break }
-                #expect(got == value + "\n")
+                guard let output = try? server.etcdctl("get", "key\(number)", "--print-value-only") else { break }
+                #expect(output == value + "\n")
             }
             #expect(server.process.waitForExit().status == 1)
             #expect(server.log.contains("another process"))
@@ -237,11 +242,13 @@ extension Processes {
             #expect(acknowledged > 20 && acknowledged < 100)
             #expect(server.process.waitForExit().status == 1)
             #expect(server.log.contains("\"level\":\"fatal\""))
-            let again = try ServerProcess(Program.ours, in: directory)
+            let restarted = try ServerProcess(Program.ours, in: directory)
             for number in [0, acknowledged / 2, acknowledged - 1] {
-                #expect(try again.etcdctl("get", "key\(number)", "--print-value-only") == value + "\n")
+                #expect(try restarted.etcdctl("get", "key\(number)", "--print-value-only") == value + "\n")
             }
-            let count = try again.etcdctl("get", "key", "--prefix", "--count-only", "-w", "fields")
+
+            // The put that failed may still have reached the WAL.
+            let count = try restarted.etcdctl("get", "key", "--prefix", "--count-only", "-w", "fields")
             #expect(count.contains("\"Count\" : \(acknowledged)") || count.contains("\"Count\" : \(acknowledged + 1)"))
         }
     }

@@ -22,17 +22,21 @@ extension OnRealFiles {
     @Suite("Killed processes", .needsOtherPrograms)
     struct KillTests {
         private struct AcknowledgedState {
-            var entry: UInt64 = 0
-            var effect: UInt64 = 0
+            /// The last entry that's durable in the WAL.
+            var logIndex: UInt64 = 0
+            /// The last entry whose changes are durable in the database.
+            var appliedIndex: UInt64 = 0
         }
 
-        private func promised(_ directory: TemporaryDirectory) throws -> AcknowledgedState {
+        /// Reads the two 64-bit indexes that the writer records. Both are zero until it has written them.
+        private func readAcknowledged(_ directory: TemporaryDirectory) throws -> AcknowledgedState {
             let disk = FileSystem()
             guard try disk.status(of: directory["promised"]) != nil else { return AcknowledgedState() }
             let bytes = try disk.contents(of: directory["promised"], limit: 16)
             guard bytes.count == 16 else { return AcknowledgedState() }
             return withExtendedLifetime(bytes) {
-                AcknowledgedState(entry: bytes.view.littleEndian(at: 0), effect: bytes.view.littleEndian(at: 8))
+                AcknowledgedState(
+                    logIndex: bytes.view.littleEndian(at: 0), appliedIndex: bytes.view.littleEndian(at: 8))
             }
         }
 
@@ -45,64 +49,71 @@ extension OnRealFiles {
         func rounds() throws {
             let directory = try TemporaryDirectory()
             let rounds = Settings.long ? 500 : 12
-            var before = AcknowledgedState()
-            var snapshots = 0
+            var previous = AcknowledgedState()
+            var newestSnapshotIndex = 0
             for round in 1...rounds {
                 let writer = try Subprocess([builtProgram("crashwriter"), directory.path])
                 // Wait until the process has made new data durable, so that each round makes progress. Then kill it at
                 // a random time.
                 try writer.wait(for: "new durable data in round \(round)", every: 0.0005) {
-                    try promised(directory).effect > before.effect
+                    try readAcknowledged(directory).appliedIndex > previous.appliedIndex
                 }
                 usleep(UInt32.random(in: 0..<60_000))
                 let end = writer.stop(SIGKILL)
                 #expect(end.bySignal && end.status == SIGKILL, "round \(round): \(end.errors)")
 
-                let now = try promised(directory)
-                #expect(now.entry >= before.entry && now.effect > before.effect)
-                snapshots = max(snapshots, try check(directory, now, "round \(round)"))
-                before = now
+                let current = try readAcknowledged(directory)
+                #expect(current.logIndex >= previous.logIndex && current.appliedIndex > previous.appliedIndex)
+                newestSnapshotIndex = max(newestSnapshotIndex, try check(directory, current, "round \(round)"))
+                previous = current
             }
-            print("killed \(rounds) times: \(before.entry) durable entries, \(before.effect) applied, none lost")
-            #expect(snapshots > 0, "no round had a snapshot to start from")
+            print(
+                "killed \(rounds) times: \(previous.logIndex) durable entries, \(previous.appliedIndex) applied, none lost"
+            )
+            #expect(newestSnapshotIndex > 0, "no round had a snapshot to start from")
         }
 
         /// Checks the log and the tree. Returns the index of the snapshot at which reading the log started.
-        private func check(_ directory: TemporaryDirectory, _ promised: AcknowledgedState, _ note: Comment) throws
+        private func check(_ directory: TemporaryDirectory, _ acknowledged: AcknowledgedState, _ context: Comment)
+            throws
             -> Int
         {
             let disk = FileSystem()
+
             let recorded = try LogReader.survey(directory["member/wal"], on: disk)
             let newest = try SnapshotFiles.newest(among: recorded, in: directory["member/snap"], on: disk)
             let start = newest.map { LogPosition(term: $0.metadata.term, index: $0.metadata.index) } ?? LogPosition()
             let contents = try LogReader.read(directory["member/wal"], on: disk, from: start)
-            #expect(contents.last.index.rawValue >= promised.entry, note)
+            #expect(contents.last.index.rawValue >= acknowledged.logIndex, context)
             for (offset, entry) in contents.entries.enumerated() {
-                #expect(entry.index == start.index + (offset + 1), note)
-                #expect(entry.data == data(entry.index.rawValue, entry.term.rawValue), note)
+                #expect(entry.index == start.index + (offset + 1), context)
+                #expect(entry.data == data(entry.index.rawValue, entry.term.rawValue), context)
             }
 
             let database = try DatabaseFile.open(directory["member/snap/db"], on: FileSystem(), reserving: 1 << 30)
                 .get()
             let version = try FrozenVersion(mapping: database.mapping.reserved, fileLength: database.mapping.count)
-            #expect(version.check().isEmpty, note)
-            let name: ByteSlice = "key"
-            let counter: ByteSlice = "applied"
-            let tree = try #require(try version.root.bucket(name.view), note)
-            let applied = try #require(try tree.get(counter.view).flatMap { UInt64($0.lossyText) }, note)
-            #expect(applied >= promised.effect && applied <= contents.last.index.rawValue, note)
-            #expect(applied >= start.index.rawValue, "\(note): the snapshot is ahead of the tree")
+            #expect(version.check().isEmpty, context)
+            let bucketName: ByteSlice = "key"
+            let appliedKey: ByteSlice = "applied"
+            let tree = try #require(try version.root.bucket(bucketName.view), context)
+            let applied = try #require(try tree.get(appliedKey.view).flatMap { UInt64($0.lossyText) }, context)
+            #expect(applied >= acknowledged.appliedIndex && applied <= contents.last.index.rawValue, context)
+            #expect(applied >= start.index.rawValue, "\(context): the snapshot is ahead of the tree")
             // The tree must contain the changes of exactly `applied` entries: each key has the value of the last one
             // for it.
-            for slot in 0..<UInt64(500) {
+            let keyCount: UInt64 = 500
+            for slot in 0..<keyCount {
                 let key = ByteSlice(utf8: "key \(slot)")
                 let value = try tree.get(key.view)
-                guard applied > 0, applied >= slot, slot > 0 || applied >= 500 else {
-                    #expect(value == nil, note)
+
+                // Entry i writes key i % keyCount. Indexes start at 1, so key 0 is the last to appear.
+                guard applied > 0, applied >= slot, slot > 0 || applied >= keyCount else {
+                    #expect(value == nil, context)
                     continue
                 }
-                let index = applied - (applied - slot) % 500
-                #expect(value?.lossyText.hasPrefix("entry \(index) of term ") == true, "\(note): key \(slot)")
+                let index = applied - (applied - slot) % keyCount
+                #expect(value?.lossyText.hasPrefix("entry \(index) of term ") == true, "\(context): key \(slot)")
             }
             return Int(start.index.rawValue)
         }

@@ -28,6 +28,7 @@ extension OnRealFiles {
             let scratch = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: scratch, inbox)
+
             for ticket in 1...200 as ClosedRange<UInt64> {
                 var writes = LogWrites.entries((ticket * 3 - 2)...(ticket * 3), ticket: ticket)
                 thread.submit(&writes)
@@ -38,11 +39,11 @@ extension OnRealFiles {
             #expect(last.last == Raft.Position(index: 600, term: 1))
             thread.stop()
             var records = 0
-            var before: UInt64 = 0
+            var previousTicket: UInt64 = 0
             for report in inbox.all {
                 guard case .logDurable(let writes, _) = report, let ticket = writes.ticket?.rawValue else { continue }
-                #expect(ticket > before && writes.last.index.rawValue == ticket * 3)
-                before = ticket
+                #expect(ticket > previousTicket && writes.last.index.rawValue == ticket * 3)
+                previousTicket = ticket
                 records += writes.records
             }
             #expect(records == 600)
@@ -94,6 +95,7 @@ extension OnRealFiles {
             let scratch = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: scratch, segmentBytes: 4096, inbox)
+
             for ticket in 1...40 as ClosedRange<UInt64> {
                 var writes = LogWrites.entries((ticket * 10 - 9)...(ticket * 10), ticket: ticket)
                 writes.batch.add(HardState(term: 1, vote: 1, commit: LogIndex(rawValue: ticket * 10)))
@@ -109,6 +111,7 @@ extension OnRealFiles {
             writes.saveSnapshot(snapshot)
             thread.submit(&writes)
             #expect(try inbox.stored(41).ownSnapshot == 350)
+
             for name in ["000000000000015d.snap.db", "000000000000015e.snap.db"] {
                 _ = try FileSystem().open(scratch["member/snap/\(name)"], .creatingNew)
             }

@@ -30,10 +30,10 @@ extension OnRealFiles {
                 let database = try DatabaseFile.open(scratch["db"], on: FileSystem(), reserving: 1 << 30).get()
                 var file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
                 let thread = PageThread(database, in: scratch.directory(), report: inbox.reporter)
-                let name: ByteSlice = "key"
-                let bucket = try file.createBucket(name.view, in: .root)
+                let bucketName: ByteSlice = "key"
+                let bucket = try file.createBucket(bucketName.view, in: .root)
                 var last: UInt64 = 0
-                var reported: UInt64 = 0
+                var lastDurable: UInt64 = 0
                 for round in 0..<40 {
                     for number in 0..<200 {
                         let key = key(round * 200 + number)
@@ -45,14 +45,14 @@ extension OnRealFiles {
                     thread.submit(.commit(batch))
                     // Pages that are being written are read from memory, and durable ones from the mapped file.
                     for report in inbox.all {
-                        guard case .pagesDurable(let transaction, _, _) = report, transaction > reported else {
+                        guard case .pagesDurable(let transaction, _, _) = report, transaction > lastDurable else {
                             continue
                         }
                         file.becameDurable(transaction)
-                        reported = transaction
+                        lastDurable = transaction
                     }
-                    let wanted = key(round * 100)
-                    #expect(try file.get(wanted.view, in: bucket) != nil)
+                    let earlierKey = key(round * 100)
+                    #expect(try file.get(earlierKey.view, in: bucket) != nil)
                 }
                 try inbox.durable(last)
                 thread.stop()
@@ -60,9 +60,9 @@ extension OnRealFiles {
             let database = try DatabaseFile.open(scratch["db"], on: FileSystem(), reserving: 1 << 30).get()
             let file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
             #expect(file.check().isEmpty)
-            let name: ByteSlice = "key"
+            let bucketName: ByteSlice = "key"
             let version = try FrozenVersion(mapping: database.mapping.reserved, fileLength: database.mapping.count)
-            let tree = try #require(try version.root.bucket(name.view))
+            let tree = try #require(try version.root.bucket(bucketName.view))
             var cursor = tree.cursor()
             var count = 0
             try cursor.first()
@@ -70,7 +70,7 @@ extension OnRealFiles {
                 count += 1
                 try cursor.next()
             }
-            #expect(count == 8000)
+            #expect(count == 40 * 200)
         }
 
         /// A database that contains the effects of all entries up to 7, and is closed again.
@@ -95,6 +95,7 @@ extension OnRealFiles {
                 var storage = try files.open()
                 let pages = PageThread(storage.database, in: files, report: inbox.reporter)
                 let log = LogThread(try storage.beginWriting(), report: inbox.reporter)
+
                 let incoming = files.incomingDatabase(1)
                 let content = try leadersDatabase(in: scratch)
                 try FileSystem().open(incoming, .creatingNew).write(content.view, at: 0)
@@ -116,6 +117,7 @@ extension OnRealFiles {
                 }
                 pages.stop()
             }
+
             var storage = try files.open()
             #expect(storage.persistentState.snapshot.index == 7)
             #expect(try storage.database.backend().applied.index == 7)
@@ -182,8 +184,8 @@ extension OnRealFiles {
             let database = try DatabaseFile.open(scratch["db"], on: FileSystem(), reserving: 1 << 30).get()
             var file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
             let thread = PageThread(database, in: scratch.directory(), report: inbox.reporter)
-            let name: ByteSlice = "key"
-            let bucket = try file.createBucket(name.view, in: .root)
+            let bucketName: ByteSlice = "key"
+            let bucket = try file.createBucket(bucketName.view, in: .root)
             for number in 0..<5000 {
                 let key = key(number)
                 let value = ByteSlice([UInt8](repeating: 7, count: 200))
@@ -202,12 +204,12 @@ extension OnRealFiles {
             let next = try #require(try file.freeze())
 
             try runCommand(["truncate", "-s", "16384", scratch["db"]]).checked()
-            var rejected = 0
+            var failedReads = 0
             for number in 0..<5000 {
                 let key = key(number)
-                do { _ = try file.get(key.view, in: bucket) } catch { rejected += 1 }
+                do { _ = try file.get(key.view, in: bucket) } catch { failedReads += 1 }
             }
-            #expect(rejected > 4000, "only \(rejected) reads of missing pages returned an error")
+            #expect(failedReads > 4000, "only \(failedReads) reads of missing pages returned an error")
             #expect(database.mapping.wasTruncated)
 
             thread.submit(.commit(next))
@@ -221,8 +223,8 @@ extension OnRealFiles {
             let disk = SimulatedDisk(random: RandomGenerator(seed: 1))
             let database = try DatabaseFile.open("/db", on: disk, reserving: 16 << 20).get()
             var file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
-            let name: ByteSlice = "key"
-            let bucket = try file.createBucket(name.view, in: .root)
+            let bucketName: ByteSlice = "key"
+            let bucket = try file.createBucket(bucketName.view, in: .root)
             for number in 0..<1000 {
                 let key = key(number)
                 let value = ByteSlice([UInt8](repeating: 7, count: 200))

@@ -36,6 +36,7 @@ extension OnRealFiles {
             keyValue.append(field(1, ByteSlice(utf8: key)))
             keyValue.append(field(2, ByteSlice(utf8: value)))
             var header = ByteBuffer()
+
             header.append(varint: 8)
             header.append(varint: id)
             var request = ByteBuffer()
@@ -46,13 +47,13 @@ extension OnRealFiles {
 
         /// The log, snapshot and database of a stored data directory (Golden/README.md), from which we create a new
         /// one.
-        private struct Parts {
+        private struct GoldenContents {
             let contents: LogContents
             let snapshot: Snapshot
             let keyValues: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)]
         }
 
-        private func goldenParts(in scratch: TemporaryDirectory) throws -> Parts {
+        private func readGolden(in scratch: TemporaryDirectory) throws -> GoldenContents {
             let golden = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
             let archive = golden.appendingPathComponent("minimal-datadir.tar.gz").path
             try FileManager.default.createDirectory(atPath: scratch["golden"], withIntermediateDirectories: true)
@@ -65,6 +66,7 @@ extension OnRealFiles {
             let start = LogPosition(term: snapshot.metadata.term, index: snapshot.metadata.index)
             let database = try DatabaseFile.open(joinPath(snap, "db"), on: FileSystem(), reserving: 1 << 30).get()
             let version = try FrozenVersion(mapping: database.mapping.reserved, fileLength: database.mapping.count)
+
             var keyValues: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)] = []
             var buckets = version.root.cursor()
             try buckets.first()
@@ -81,12 +83,12 @@ extension OnRealFiles {
                 }
                 try buckets.next()
             }
-            return Parts(
+            return GoldenContents(
                 contents: try LogReader.read(wal, on: disk, from: start), snapshot: snapshot, keyValues: keyValues)
         }
 
-        /// Writes a data directory whose log has several files.
-        private func write(_ parts: Parts, to directory: String, puts: Int) throws -> LogPosition {
+        /// Writes a data directory with several WAL segments, and returns the position of its last entry.
+        private func write(_ parts: GoldenContents, to directory: String, puts: Int) throws -> LogPosition {
             let files = DataDirectory(directory, on: FileSystem(), reserving: 1 << 30, segmentBytes: 16 << 10)
             let owner = try Metadata(decoding: parts.contents.metadata)
             var storage = try files.open(owner.nodeID, in: owner.clusterID)
@@ -105,6 +107,7 @@ extension OnRealFiles {
                 writes.batch.add(entry)
                 last = entry.index
             }
+
             let term = parts.contents.last.term
             for number in 0..<puts {
                 last = last.next
@@ -123,7 +126,7 @@ extension OnRealFiles {
         }
 
         private func write(
-            _ parts: Parts, to database: DatabaseFile<FileSystem>, in files: DataDirectory<FileSystem>
+            _ parts: GoldenContents, to database: DatabaseFile<FileSystem>, in files: DataDirectory<FileSystem>
         ) throws {
             let inbox = Inbox()
             var file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
@@ -151,7 +154,7 @@ extension OnRealFiles {
             let scratch = try TemporaryDirectory()
             let directory = scratch["data"]
             let puts = 400
-            let last = try write(try goldenParts(in: scratch), to: directory, puts: puts)
+            let last = try write(try readGolden(in: scratch), to: directory, puts: puts)
             let disk = FileSystem()
             let wal = joinPath(directory, "member/wal")
             #expect(try SegmentName.list(in: wal, on: disk).count > 2, "the log is in several files")
@@ -198,7 +201,7 @@ extension OnRealFiles {
             batch.add(state)
             try log.append(batch)
             try log.sync()
-            drop(log)
+            close(log)
             let server = try ServerProcess(version.server, in: scratch, name: "c1")
             #expect(try server.etcdctl("get", "again", "--print-value-only") == "ours\n")
             #expect(try server.etcdctl("get", "theirs/19", "--print-value-only") == "x\n")
@@ -206,7 +209,7 @@ extension OnRealFiles {
         }
 
         /// Closes the log, which releases its file locks.
-        private func drop(_ log: consuming WriteAheadLog<FileSystem>) {}
+        private func close(_ log: consuming WriteAheadLog<FileSystem>) {}
 
         /// Checks the database with etcd's own etcdutl.
         private func checkDatabase(_ directory: String, _ version: InstalledEtcd) throws {

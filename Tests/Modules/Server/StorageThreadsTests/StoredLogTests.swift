@@ -23,7 +23,7 @@ struct StoredLogTests {
         /// A leader's database that hasn't been installed yet.
         case receivedDatabase(LogIndex)
         /// Stray bytes after the last record, as a torn write leaves them.
-        case hole
+        case tornWrite
     }
 
     private enum FileState { case intact, corrupt, missing }
@@ -91,15 +91,15 @@ struct StoredLogTests {
     @Test("an overwritten entry doesn't come back as committed when the WAL loses the entry that replaced it")
     func overwrittenEntry() throws {
         let stale: [Stored] = [.entries(1...7, term: 2), .commit(6)]
-        try expect(.starts(afterSnapshot: 0), from: stale + [.hole], applied: 7, term: 2)
-        try expect(.refuses(.logCorrupt), from: stale + [.hole], applied: 7, term: 3)
+        try expect(.starts(afterSnapshot: 0), from: stale + [.tornWrite], applied: 7, term: 2)
+        try expect(.refuses(.logCorrupt), from: stale + [.tornWrite], applied: 7, term: 3)
 
         // If the last write is lost completely, the WAL seems to end cleanly.
         try expect(.refuses(.logCorrupt), from: stale, applied: 7, term: 3)
 
         // Only an intact WAL that has committed the entry outweighs the database's term.
         try expect(.starts(afterSnapshot: 0), from: stale + [.commit(7)], applied: 7, term: 3)
-        try expect(.refuses(.logCorrupt), from: stale + [.commit(7), .hole], applied: 7, term: 3)
+        try expect(.refuses(.logCorrupt), from: stale + [.commit(7), .tornWrite], applied: 7, term: 3)
     }
 
     @Test("a restored member doesn't start without its database, which has the only copy of the restored keys")
@@ -171,7 +171,7 @@ struct StoredLogTests {
                 if file == .corrupt { try disk.replace(joinPath(snap, name), with: garbage.view) }
             case .receivedDatabase(let index):
                 try disk.replace("\(snap)/\(paddedHex(index.rawValue)).snap.db", with: garbage.view)
-            case .hole:
+            case .tornWrite:
                 try disk.open(joinPath(path, log.position.segment.description), .writing).write(garbage.view, at: 2048)
             }
             try log.append(batch)

@@ -67,17 +67,18 @@ final class Inbox: Sendable {
     // is correct, because the reference count synchronizes the threads, but ThreadSanitizer does not know that.
     var all: [StorageReport] { reports.withLock { reports in reports.map { $0 } } }
 
-    /// Waits until `wanted` returns a result for one of the reports. Fails after 20 seconds.
-    func wait<Result: Sendable>(for wanted: (StorageReport) -> Result?) throws -> Result {
-        let end = SystemClock.monotonicNanoseconds + 20_000_000_000
+    /// Waits until `match` returns a result for one of the reports. Fails after 20 seconds.
+    func wait<Result: Sendable>(for match: (StorageReport) -> Result?) throws -> Result {
+        let deadline = SystemClock.monotonicNanoseconds + 20_000_000_000
         while true {
             // Search while holding the lock, to avoid copying all reports.
-            let found = reports.withLock { reports -> Result? in
-                for report in reports { if let result = wanted(report) { return result } }
+            let firstMatch = reports.withLock { reports -> Result? in
+                for report in reports { if let result = match(report) { return result } }
                 return nil
             }
-            if let found { return found }
-            try #require(SystemClock.monotonicNanoseconds < end, "no matching report after 20 seconds; reports: \(all)")
+            if let firstMatch { return firstMatch }
+            try #require(
+                SystemClock.monotonicNanoseconds < deadline, "no matching report after 20 seconds; reports: \(all)")
             _ = semaphore.wait(upTo: 100_000_000)
         }
     }

@@ -117,6 +117,7 @@ struct StubMember: ~Copyable {
         self.promised = promised
         self.tree = tree
         self.bucket = bucket
+
         let start = persistentState.snapshot
         let end = persistentState.entries.last.map { ($0.term, $0.index) } ?? (start.term, start.index)
         term = max(persistentState.hardState.term, end.0).rawValue + 1
