@@ -12,6 +12,7 @@ import Testing
 @Suite("A client of real processes", .serialized)
 enum RealProcesses {}
 
+/// The members are numbered from 0, and named m0, m1 and so on.
 final class Cluster {
     /// This project's server, which is in the same directory as the test program.
     static let ours = builtProgram("etcd")
@@ -21,9 +22,10 @@ final class Cluster {
     private let directories: [TemporaryDirectory]
     private let ports: [ServerPorts]
     private let flags: [String]
+    /// The running members, by number.
     private var servers: [Int: ServerProcess] = [:]
 
-    /// Starts all members. Does not wait for them, because a client does.
+    /// Starts all members. Doesn't wait for them, because the client retries. Passing flags switches to https.
     init(_ count: Int = 1, of program: String = ours, tls flags: [String] = []) throws {
         self.program = program
         self.flags = flags

@@ -53,12 +53,13 @@ extension RealProcesses {
             #expect { try followerClient.call(StatusRequest()) } throws: { "\($0)".contains("connection refused") }
             #expect(EventLoop.preciseNow - startTime < 2_000_000_000, "a call to a single member must not wait for it")
 
-            // Reads continue after an election.
+            // Bring the follower back and kill the leader. Reads continue after the election.
             try cluster.start(follower)
             _ = try client.wait { done in client.watch(WatchCreateRequest(key: "x")) { done($0) } }.get()
             cluster.kill(try #require((0..<3).first { !followerNames.contains("m\($0)") }))
             #expect(try client.call(RangeRequest(key: "before")).count == 1)
 
+            // With every member down, the call times out.
             for number in 0..<3 { cluster.kill(number) }
             #expect {
                 try client.call(RangeRequest(key: "before"), timeout: 300_000_000)
@@ -100,6 +101,7 @@ extension RealProcesses {
                 #expect(watchClient.loop.run { values.count == 3 * (round + 1) })
             }
             #expect(values == (0..<2).flatMap { round in (0..<3).map { "\(round).\($0)" } })
+            // The watch was created once at the start and once after each restart.
             #expect(created == 3 && failure == nil)
 
             // A compaction deletes events that the client has not received.

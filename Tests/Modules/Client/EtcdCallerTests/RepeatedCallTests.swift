@@ -14,7 +14,7 @@ private final class FailingServer {
     private let grpc = GRPCServer()
     private let server: HTTPServer
     let client: EtcdCaller
-    /// How often a request arrived.
+    /// How many requests of each kind have arrived, including retries.
     private(set) var puts = 0
     private(set) var ranges = 0
 
@@ -46,6 +46,8 @@ private final class FailingServer {
             (.notSupportedForLearner, 3, 3), (.authOldRevision, 3, 3), (.emptyKey, 1, 1), (.compacted, 1, 1),
         ])
     func repetitions(error: APIError, puts: Int, ranges: Int) throws {
+        // `puts` and `ranges` are the expected numbers of attempts. The server fails twice, so a call that's retried
+        // succeeds on attempt 3, and one that isn't stops at 1.
         let status = GRPCStatus(GRPCCode(rawValue: error.code.rawValue)!, error.text)
         let server = try FailingServer(failing: status, times: 2)
         let put = Result { try server.client.call(PutRequest(key: "a")) }
@@ -70,6 +72,7 @@ private final class FailingServer {
         let startTime = EventLoop.preciseNow
         #expect(throws: status) { try server.client.call(RangeRequest(key: "a"), timeout: 400_000_000) }
         #expect(EventLoop.preciseNow - startTime < 1_000_000_000)
+        // The client retried, but paused between attempts.
         #expect(server.ranges > 2 && server.ranges < 10)
     }
 

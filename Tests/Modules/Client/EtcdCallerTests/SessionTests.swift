@@ -11,7 +11,7 @@ import Protobuf
 import RawClient
 import Testing
 
-/// Serves logins, watches and leases as the test wants.
+/// A scripted server for logins, watches and lease renewals, with a client. Requests are numbered from 1.
 private final class SessionServer: GRPCCallHandler {
     let loop = EventLoop()
     private let grpc = GRPCServer()
@@ -25,6 +25,7 @@ private final class SessionServer: GRPCCallHandler {
     var logIn: (GRPCServerCall, Int) -> Void = { call, number in call.reply(AuthenticateResponse(token: "\(number)")) }
     /// The reply to a watch, given its number.
     var watch: (Int) -> WatchResponse = { _ in WatchResponse(header: ResponseHeader(revision: 7), created: true) }
+    /// The TTL in replies to renewals, in seconds. Zero means the lease has expired.
     var ttl: Int64 = 1
     private(set) var renewals = 0
     /// The number of a renewal that gets no reply, like all later ones in the same call.
@@ -132,6 +133,8 @@ private final class SessionServer: GRPCCallHandler {
         let server = try SessionServer()
         let text = "rpc error: code = Unauthenticated desc = \(APIError.invalidAuthToken.text)"
 
+        // Request 1 creates the watch at revision 7, so it must resume at 8. Requests 2 and 3 ask for progress: the
+        // first is told revision 9, and the second is rejected for an expired token.
         server.watch = { number in
             switch number {
             case 2: WatchResponse(header: ResponseHeader(revision: 9), watchID: -1)
@@ -172,6 +175,7 @@ private final class SessionServer: GRPCCallHandler {
         server.client.keepAlive(7) { results.append($0) }
         #expect(server.loop.run { results.count == 4 })
         #expect(results.allSatisfy { (try? $0.get())?.ttl == 1 })
+        // Four renewals were answered, and one wasn't.
         #expect(server.renewals == 5)
     }
 

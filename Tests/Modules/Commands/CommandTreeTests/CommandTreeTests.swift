@@ -28,7 +28,7 @@ private let tool = Tool(
     ], replacement: { $0 == "ls" ? "use `tool get`" : nil })
 
 @Suite struct CommandTreeTests {
-    /// What a command line means, in a short form.
+    /// Parses a command line and summarizes it as "command : arguments flag=value".
     private func summary(_ line: String) throws -> String {
         let invocation = try tool.invocation(line.split(separator: " ").map(String.init))
         let isGet = invocation.command?.name == "get"
@@ -79,6 +79,7 @@ private let tool = Tool(
     @Test("exit codes")
     func codes() {
         func run(_ words: String...) -> Int32 { tool.run(words, environment: []) }
+        // The code is 4 for an unsupported output format, 128 for bad arguments, and 1 for an unknown command.
         #expect(run("lock") == 0)
         #expect(run("lock", "-w", "table") == 4)
         #expect(run("lock", "-w", "yaml") == 4)
@@ -107,6 +108,7 @@ private let tool = Tool(
             ShellWords.split(#"put  key1 "two words\n" 'a "b"' --lease=7"#) == [
                 "put", "key1", "two words\n", "a \"b\"", "--lease=7",
             ])
+        // A form feed separates words, but a no-break space or a vertical tab doesn't.
         #expect(ShellWords.split("\u{C}put \u{A0}a\u{B}b\r\n") == ["put", "\u{A0}a\u{B}b"])
         #expect(ShellWords.split("put \"a") == nil)
         #expect(ShellWords.split("put 'a") == nil)

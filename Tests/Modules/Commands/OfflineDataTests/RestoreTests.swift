@@ -19,6 +19,7 @@ extension TemporaryDirectory {
 
 private let testDirectory = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
 
+/// The path of a database that Go etcd wrote.
 private func golden(_ name: String) -> String {
     checkout.appending(path: "Tests/Modules/Storage/Golden/Bolt/\(name).db").path
 }
@@ -67,6 +68,7 @@ private func golden(_ name: String) -> String {
         restore.cluster = "default=http://example.com:2380,it's=http://10.0.0.2:2380"
         restore.revisionBump = 1000
         let restored = try restore.run()
+        // The snapshot's revision is 530.
         #expect(restored.revision == 1530)
         #expect(restored.report.contains("--listen-peer-urls http://0.0.0.0:2380\n"))
         #expect(try SavedDatabase(scratch["a/b/member/snap/db"]).status().revision == 1530)
@@ -77,6 +79,7 @@ private func golden(_ name: String) -> String {
                 "a/b/member/wal/0000000000000000-0000000000000000.wal",
             ])
 
+        // The suggested command must quote the name for the shell.
         restore.name = "it's"
         restore.directory = scratch["c"]
         #expect(try restore.run().report.contains("etcd --name 'it'\\''s' --data-dir "))
@@ -91,6 +94,7 @@ private func golden(_ name: String) -> String {
         #expect(try Restore(source, to: scratch["new"]).run().revision == 25)
         let database = try FileSystem().contents(of: scratch["new/member/snap/db"], limit: 1 << 20).array
 
+        // A key is directly followed by its value in the file, so we can search the ASCII bytes for both.
         let text = String(decoding: database.filter { $0 < 128 }, as: UTF8.self)
         #expect(text.contains("clusterVersion\(version.prefix(3)).0"))
         let saved = try SavedDatabase(scratch["new/member/snap/db"])

@@ -7,7 +7,7 @@ import Testing
 struct OptionReaderTests {
     private struct OptionFailure: Error { let text: String }
 
-    /// Reads the line as a small tool would, and returns its options and arguments, or its complaint.
+    /// Reads the line as a small tool would, and returns "option(value) | arguments", or the error message.
     private func read(_ line: String, allowsDashInArguments: Bool = false) -> String {
         let words = line.split(separator: " ").map(String.init)
         var reader = OptionReader(words, allowsDashInArguments: allowsDashInArguments, failure: OptionFailure.init)

@@ -21,6 +21,7 @@ internal import Testing
         }
         let client = RawClient(to: test.address, on: test.loop)
 
+        // Frame type 0 is DATA, and type 1 with flag 4 is HEADERS with END_HEADERS. Both use stream 1.
         let data = (0..<frames).flatMap { _ in Frame.frame(0, 0, 1, body.view.array) }
         client.send(Frame.preface + Frame.settings + Frame.frame(1, 4, 1, head) + data)
         return client

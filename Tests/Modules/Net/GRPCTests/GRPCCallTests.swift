@@ -14,6 +14,7 @@ final class Recorder: GRPCCallHandler {
     var ended: GRPCStatus?
     var endOfRequest = false
     var calls: [GRPCServerCall] = []
+    /// Hooks that let a test script the server's side of a call.
     var onMessage: ((GRPCServerCall, ByteView) -> Void)?
     var onEnd: ((GRPCServerCall) -> Void)?
     var onDrained: ((GRPCServerCall) -> Void)?
@@ -94,6 +95,7 @@ final class TestServer {
 
     deinit { loop.close() }
 
+    /// Makes a unary call, waits for it, and returns the result and the trailers.
     func unary(_ path: String, _ text: String, metadata: HeaderList? = nil, timeout: UInt64? = nil) -> (
         Result<ByteSlice, GRPCStatus>, HeaderList?
     ) {
@@ -107,6 +109,7 @@ final class TestServer {
         return reply ?? (.failure(GRPCStatus(.unknown, "no result within the time limit of the test")), nil)
     }
 
+    /// Starts a streaming call, and returns it with the handler that records its responses.
     func begin(_ path: String, timeout: UInt64? = nil) -> (GRPCClientCall, Caller) {
         let caller = Caller()
         return (channel.call(path, timeout: timeout, handler: caller), caller)
@@ -159,6 +162,7 @@ final class SilentServer: SocketHandler {
     func sizes() throws {
         let test = try TestServer()
 
+        // With the five-byte prefix, 16,379 bytes fill a frame and 65,530 fill HTTP/2's default window.
         for size in [0, 1, 16_379, 16_384, 65_530, 65_536, 300_000, 4 * 1024 * 1024] {
             let text = String(repeating: "m", count: size)
             #expect(try test.unary("/t.T/Echo", text).0.get().count == size)
@@ -282,6 +286,7 @@ final class SilentServer: SocketHandler {
         let test = try TestServer()
         var sent = 0
 
+        // The service sends 1,000 messages of 10 KB, and pauses whenever 100 KB are queued.
         func produce(_ call: GRPCServerCall) {
             while call.outgoingBytes < 100_000, sent < 1000, !call.isEnded {
                 call.send { $0.append(zeros: 10_000) }
@@ -307,6 +312,7 @@ final class SilentServer: SocketHandler {
         #expect(sent < 150, "\(sent)")
         #expect(test.server.counters.sentBytes < 1_200_000)
 
+        // Resume reading, which reopens the window.
         call.holdsMessages = false
         call.consume(2_000_000_000)
         call.consume(1024 * 1024)
@@ -323,6 +329,7 @@ final class SilentServer: SocketHandler {
             return recorder
         }
 
+        // Three partial messages fit the memory budget if each is released before the next arrives.
         for _ in 0..<3 {
             recorder.ended = nil
             let (call, _) = test.begin("/t.T/Held")
@@ -334,6 +341,7 @@ final class SilentServer: SocketHandler {
             #expect(recorder.ended?.code == .cancelled)
         }
 
+        // Three at once exceed it, so a leak would have shown above.
         let calls = (0..<3).map { _ in test.begin("/t.T/Held").0 }
         recorder.ended = nil
         for call in calls { call.send { $0.append(zeros: 90_000) } }
@@ -423,6 +431,8 @@ final class SilentServer: SocketHandler {
     func refusedStream(firstBytes: Int, sendsOnStream: Bool, isSentAgain: Bool) throws {
         let test = try TestServer()
 
+        // The server refuses the first stream when "last" arrives. The client only retries if the messages were small
+        // and all queued up front. `sendsOnStream` delays the last one until the stream is open.
         var isRejected = false
         test.recorder.onMessage = { [recorder = test.recorder] call, message in
             guard !isRejected, message.equals("last") else { return }
@@ -510,6 +520,7 @@ final class SilentServer: SocketHandler {
         test.recorder.onEnd = { $0.finish(.ok) }
         #expect(try test.unary("/t.T/Echo", "x").0.get() == "x")
         let calls = (0..<5).map { _ in test.begin("/t.T/Stream") }
+        // The server has seen the echo and only two of the five streams.
         #expect(test.loop.run { test.server.counters.requests == 3 })
         for (call, _) in calls { call.finishSending() }
         #expect(test.loop.run { calls.allSatisfy { $0.1.status?.code == .ok } })
@@ -559,6 +570,7 @@ final class SilentServer: SocketHandler {
     @Test("pauses between attempts grow up to the limit, with a random change")
     func backoff() {
         var backoff = Backoff(base: 100, factor: 2, limit: 1000, jitter: 0.1)
+        // A chance of 0.5 means no jitter, while 0 and 1 subtract and add 10%.
         #expect((0..<6).map { _ in backoff.next(chance: 0.5) } == [100, 200, 400, 800, 1000, 1000])
         backoff.reset()
         #expect(backoff.next(chance: 0) == 90 && backoff.next(chance: 1) == 220)

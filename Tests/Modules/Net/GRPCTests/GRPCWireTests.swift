@@ -64,6 +64,7 @@ internal import Zlib
 }
 
 @Suite struct GRPCFramingTests {
+    /// Encodes a gRPC stream. Each message has a five-byte prefix: the compressed flag, and then the length.
     private func framed(_ messages: [[UInt8]], _ encoding: GRPCEncoding = .identity) throws -> ByteSlice {
         var buffer = ByteBuffer()
         for message in messages { try GRPCFramer.write(into: &buffer, encoding: encoding) { $0.append(message) } }
@@ -95,6 +96,7 @@ internal import Zlib
     func tooLarge() throws {
         let stream = try framed([Array(repeating: 1, count: 11)])
 
+        // Try the prefix alone, and then the whole message.
         for end in [5, 16] {
             var deframer = GRPCDeframer(limit: 10, encoding: .identity)
             let error = #expect(throws: GRPCStatus.self) {

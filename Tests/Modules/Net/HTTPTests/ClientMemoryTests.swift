@@ -39,6 +39,7 @@ extension TestServer {
         greedy.exchanges[3].reset(.cancel)
         #expect(test.loop.run(forAtMost: 60) { greedy.exchanges[3].isEnded })
 
+        // Releasing two reservations admits the next two, skipping the canceled one.
         for exchange in greedy.exchanges[0...1] { exchange.hold(0, for: .responses) }
         #expect(test.loop.run(forAtMost: 60) { granted.count > 5 })
         #expect(granted == [0, 1, 2, 10, 4, 5])
@@ -104,6 +105,7 @@ extension TestServer {
         let readers = try (0..<24).map { _ in try test.open(streams: 1) }
         let other = try test.open(streams: 1)
 
+        // The readers nearly fill the budget for reservations, and none alone holds the 2 MB we ask for next.
         var ready: [HTTPExchange] = []
         for exchange in readers.flatMap(\.exchanges) {
             exchange.reserve(490_000, for: .responses) { ready.append(exchange) }
@@ -112,6 +114,7 @@ extension TestServer {
         other.exchanges[0].reserve(2 * megabyte, for: .responses) { isGranted = true }
         #expect(!isGranted && ready.count == 24)
 
+        // The readers take turns yielding their reservation and queuing for it again.
         let isServed = test.loop.run(forAtMost: 60) {
             if !ready.isEmpty, case let next = ready.removeFirst() { next.yieldReservation { ready.append(next) } }
             return isGranted

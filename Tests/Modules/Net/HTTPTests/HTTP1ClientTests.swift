@@ -23,6 +23,7 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
 }
 
 @Suite struct HTTP1ClientTests {
+    /// Makes a request and waits for the response. If the request fails, the status is 0.
     private func fetch(
         _ client: HTTPClient, _ test: TestServer, _ method: String, _ target: String, body: ByteSlice? = nil,
         timeout: UInt64 = 50_000_000_000
@@ -55,6 +56,7 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
     func source() throws {
         let test = try TestServer()
 
+        // 192.0.2.1 is reserved for documentation (RFC 5737), so this machine doesn't have it.
         for (host, status) in [("127.0.0.1", 200), ("192.0.2.1", 0)] {
             let client = HTTPClient(to: Endpoint("\(test.address)")!, on: test.loop)
             client.source = Endpoint.tcp(host: host, port: 0).numericAddress

@@ -9,11 +9,22 @@ internal import TLS
 internal import Testing
 
 /// A service whose paths respond in the different ways that the tests need.
+///
+///     /now, /nothing   respond at once, with 200 and 204
+///     /echo            returns the request body
+///     /parts           sends its body in two writes
+///     /endless         sends the head and leaves the body to the test
+///     /held            leaves the whole response to the test
+///     /switch          switches protocols and then echoes all bytes
 final class DemoService: HTTPService, HTTPReceiver {
+    /// The request body received so far, by exchange.
     var bodies: [ObjectIdentifier: [UInt8]] = [:]
+    /// The code that each exchange ended with.
     var ended: [HTTP2ErrorCode] = []
     var drained = 0
+    /// How many clients closed their connection before the response.
     var closed = 0
+    /// The exchanges that were left for the test to finish.
     var open: [HTTPExchange] = []
 
     func serve(_ exchange: HTTPExchange) {
@@ -298,6 +309,7 @@ final class TestServer {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
 
+        // A TLS handshake record (type 0x16) with a stub of a ClientHello.
         client.send([0x16, 3, 1, 0, 5, 1, 0, 0, 1, 0])
         #expect(test.loop.run { client.hasEnded })
         #expect(test.events.first?.limit == .tlsOnPlainPort)
@@ -322,6 +334,7 @@ final class TestServer {
         #expect(test.loop.run { exchange.isEnded })
         #expect(test.server.counters[.writeTime] == 1)
         #expect(test.service.ended == [.cancel])
+        // The bound is loose because the kernel's socket buffers absorb several megabytes.
         #expect(sent < 20_000_000)
     }
 

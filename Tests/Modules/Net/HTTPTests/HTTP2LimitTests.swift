@@ -2,6 +2,8 @@
 //
 // Each attack must end with a GOAWAY that has the right code, a counted limit and a line for the log. The normal
 // client, on a connection of its own, must not be affected.
+//
+// Frame.swift explains the flags and the HPACK bytes in the hand-written frames.
 
 internal import Bytes
 internal import EventLoop
@@ -43,6 +45,8 @@ struct ReceivedFrame: CustomStringConvertible {
     let payload: [UInt8]
     var description: String { "(\(type) \(flags) \(stream) \(payload.count) bytes)" }
 
+    /// Returns the complete frames in `bytes`. Each has a nine-byte header: three bytes of payload length, the type,
+    /// the flags, and four bytes of stream ID.
     static func parse(_ bytes: [UInt8]) -> [ReceivedFrame] {
         var frames: [ReceivedFrame] = []
         var offset = 0
@@ -71,7 +75,9 @@ struct ReceivedFrame: CustomStringConvertible {
     struct Attack: CustomTestStringConvertible, Sendable {
         let name: String
         let limit: HTTPLimit
+        /// The debug data that we expect in the GOAWAY.
         let debug: String
+        /// Builds one repetition of the attack, given an unused stream ID.
         let round: @Sendable (UInt32) -> [UInt8]
         var testDescription: String { name }
     }
@@ -224,6 +230,7 @@ struct ReceivedFrame: CustomStringConvertible {
         client.send(Frame.request(3, path: "/endless"))
         #expect(test.loop.run { test.service.open.count == 1 })
 
+        // This is more than half of the default window of 65,535 bytes.
         test.service.open[0].send { $0.append(zeros: 40_000) }
         #expect(test.loop.run(forAtMost: 1) { pingAcks().last == bandwidthProbe })
     }
@@ -349,6 +356,7 @@ struct ReceivedFrame: CustomStringConvertible {
         var burst = Frame.preface + Frame.settings
         for stream in stride(from: UInt32(1), to: 17, by: 2) { burst += Frame.request(stream, path: "/endless") }
 
+        // Three of the eight streams are over the limit, and are reset with REFUSED_STREAM (7).
         early.send(burst)
         #expect(test.loop.run { ReceivedFrame.parse(early.received).count { $0.type == FrameType.resetStream } == 3 })
         #expect(
@@ -411,6 +419,7 @@ struct ReceivedFrame: CustomStringConvertible {
         let test = try TestServer()
         let client = clientWithManyStreams(test)
 
+        // Wait for each acknowledgment. The first one was for the handshake's SETTINGS.
         for count in 2...6 {
             client.send(Frame.settings)
             #expect(

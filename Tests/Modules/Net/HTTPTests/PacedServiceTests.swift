@@ -59,15 +59,17 @@ private final class PacedServer {
 @Suite struct PacedServiceTests {
     enum BurstKind: CaseIterable { case pipelined, streams, connections }
 
+    /// Pipelined HTTP/1.1 requests.
     private static func get(_ path: String = "/now", times: Int = 1) -> [UInt8] {
         Array(String(repeating: "GET \(path) HTTP/1.1\r\nHost: x\r\n\r\n", count: times).utf8)
     }
 
+    /// An HTTP/2 handshake followed by `count` requests.
     private static func streams(_ count: UInt32) -> [UInt8] {
         Frame.preface + Frame.settings + (0..<count).flatMap { Frame.request(2 * $0 + 1) }
     }
 
-    /// A turn has two shares: one before it waits for sockets, and one after.
+    /// A turn gets its work budget twice, before and after polling the sockets, so it can start 20 requests.
     @Test(
         "a turn begins only some of many requests, but all without pacing", arguments: BurstKind.allCases,
         [true, false])
@@ -78,6 +80,7 @@ private final class PacedServer {
         case .pipelined: clients = [test.connect(sending: Self.get(times: 60))]
         case .streams: clients = [test.connect(sending: Self.streams(60))]
         case .connections:
+            // Establish the connections with a first request, so the measured requests all arrive together.
             clients = (0..<60).map { _ in test.connect(sending: Self.get()) }
             #expect(test.loop.run(forAtMost: 60) { clients.allSatisfy { $0.text.hasSuffix("now\n") } })
             for client in clients {
@@ -87,6 +90,7 @@ private final class PacedServer {
         }
         #expect((test.busiestTurn(until: test.paths.count + 60) <= 20) == isPaced)
 
+        // Count the response bodies. The dots keep the split from dropping an empty first or last piece.
         let responses = { clients.map { ("." + $0.text + ".").split(separator: "now\n").count - 1 }.reduce(0, +) }
         #expect(test.loop.run(forAtMost: 60) { responses() == 60 })
     }
@@ -100,6 +104,7 @@ private final class PacedServer {
         while test.paths.count < 2 { test.loop.runTurn() }
         other.send(Self.get("/nothing"))
         _ = test.busiestTurn(until: 3_002)
+        // The late request overtook some of the 3,000.
         #expect(test.paths.last == "/now")
     }
 
@@ -111,6 +116,7 @@ private final class PacedServer {
             "POST /echo HTTP/1.1\r\nHost: x\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n"
             + "\(String(count, radix: 16))\r\n\(body)\r\n0\r\nsum: 7\r\n\r\n"
 
+        // Ten requests use up the work budget, so the one behind them has to wait.
         let client = test.connect(sending: Self.get(times: 10) + post.utf8)
         #expect(test.loop.run(forAtMost: 60) { client.hasEnded })
         #expect(client.text.contains("X-Trailer: 7") && client.received.reversed().starts(with: body.utf8.reversed()))
@@ -121,6 +127,7 @@ private final class PacedServer {
         let test = try PacedServer()
         let upgrade = "GET /switch HTTP/1.1\r\nHost: x\r\nUpgrade: x\r\n\r\n"
 
+        // Ten requests use up the work budget, so the one behind them has to wait.
         let client = test.connect(sending: Self.get(times: 10) + upgrade.utf8)
         #expect(test.loop.run(forAtMost: 60) { client.text.contains("HTTP/1.1 101") })
         client.send("again")

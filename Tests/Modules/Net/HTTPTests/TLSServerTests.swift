@@ -40,6 +40,7 @@ final class Certificates {
 private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler {
     var connection: HTTP2ClientConnection!
     var ready = false
+    /// Why the connection was closed, or nil while it's open.
     var closed: String?
     /// The total size of all response bodies so far.
     var bodyBytes = 0
@@ -200,6 +201,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
         for round in 0..<50 {
             let client = RawClient(to: test.address, on: test.loop)
 
+            // Every other attempt starts like a TLS handshake record.
             client.send((round % 2 == 0 ? [0x16, 3, 1] : []) + (0..<600).map { _ in UInt8.random(in: 0...255) })
             _ = test.loop.run(forAtMost: 0.02) { client.hasEnded }
             client.close()

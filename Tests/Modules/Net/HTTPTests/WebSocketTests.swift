@@ -21,7 +21,7 @@ private enum CloseCode {
     static let messageTooBig: UInt16 = 1009
 }
 
-/// A frame of a client. The mask is part of the test, so that its bytes can be compared with the RFC.
+/// Builds a masked frame, as a client sends it. The default mask is the one in the RFC's examples.
 private func frame(
     _ opcode: UInt8, _ payload: [UInt8], isLast: Bool = true, mask: [UInt8] = [0x37, 0xFA, 0x21, 0x3D]
 ) -> [UInt8] {
@@ -80,6 +80,7 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
 
     @Test("messages of several frames, with control frames in between, in parts of any size", arguments: 1...40)
     func parts(size: Int) {
+        // The close frame's payload is code 1000 (normal closure) in big-endian order.
         let bytes =
             frame(Opcode.text, "{\"a\"", isLast: false) + frame(Opcode.ping, "beat")
             + frame(Opcode.continuation, "", isLast: false) + frame(Opcode.pong, "")

@@ -53,6 +53,7 @@ struct Recording: CustomTestStringConvertible, Sendable {
         return recordings
     }
 
+    /// Whether a line describes a link heartbeat, which keeps the stream alive and isn't passed to Raft.
     func isHeartbeat(_ frame: String) -> Bool { frame == "00" || frame.hasPrefix("MsgHeartbeat 0->0 ") }
 
     /// The messages of the recording, read in parts that begin at these offsets.
@@ -86,6 +87,7 @@ struct FrameTests {
         #expect(messages.count == expected.count)
         if recording.kind == .appends {
             for (message, line) in zip(messages, expected) {
+                // Each line starts with the frame type in hex and a space.
                 #expect(text(message) == line.dropFirst(3))
                 #expect(message.type == .app && message.from == recording.sender && message.to == recording.receiver)
             }
@@ -117,7 +119,8 @@ struct FrameTests {
         }
     }
 
-    /// Reads what a writer has written, and checks that it is the same. Returns the type bytes of the frames.
+    /// Reads what a writer has written, and checks that it is the same. Returns the type bytes of the frames:
+    /// 1 for the compact form with just entries and a commit index, and 2 for a full message.
     private func roundTrip(_ messages: [Message]) throws -> [UInt8] {
         var writer = FrameWriter(.appends)
         var reader = FrameReader(.appends, from: 1, to: 2)
@@ -133,6 +136,7 @@ struct FrameTests {
         return types
     }
 
+    /// An append with `count` entries, following the entry at `index` and `logTerm`.
     private func append(
         term: Term, after index: LogIndex, of logTerm: Term, _ count: Int = 0, commit: LogIndex = 0
     ) -> Message {
@@ -178,6 +182,7 @@ struct FrameTests {
         var logTerm: Term = 1
         var index: LogIndex = 1
 
+        // Most appends continue the previous one. The occasional jump or new term forces a full message.
         let messages = (0..<200).map { _ in
             if random.roll(10) == 0 { index = LogIndex(rawValue: UInt64(random.roll(1...50))) }
             if random.roll(10) == 0 { term = term.next } else { logTerm = term }

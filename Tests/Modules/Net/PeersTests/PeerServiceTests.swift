@@ -14,13 +14,14 @@ import Testing
 
 /// A request, and the response that etcd gives.
 struct Check: Sendable {
+    /// The method and path, such as "GET /version".
     let request: String
     var fields: [(String, String)] = []
     var body: ByteSlice?
     let status: Int
     let text: String
 
-    /// Replaces or adds one field.
+    /// Replaces or adds a header field, or removes it if `value` is empty.
     private static func with(_ name: String, _ value: String, in fields: [(String, String)]) -> [(String, String)] {
         fields.filter { $0.0 != name } + (value.isEmpty ? [] : [(name, value)])
     }
@@ -37,6 +38,7 @@ struct Check: Sendable {
         // This message is only used inside a member, and so it is ignored.
         let local = Message(type: .hup, to: own).encoded()
 
+        // A snapshot body with the wrong kind of message: protobuf field 1 (tag 8) holds type 5, a vote request.
         var vote = ByteBuffer()
         vote.append(bigEndian: UInt64(2))
         vote.append([8, 5])
@@ -112,6 +114,7 @@ struct Check: Sendable {
         for check in checks {
             let words = check.request.split(separator: " ").map(String.init)
 
+            // The status is -1 while we wait, and 0 if the request fails.
             var status = -1
             var text = ""
             client.fetch(words[0], words[1], fields: check.fields, body: check.body) { reply in
@@ -220,6 +223,7 @@ struct PeerServiceTests {
         #expect(Set(cluster[1].calls) == Set(paths.map(\.2)))
         client.close()
 
+        // Members can make these requests too. Member 3 doesn't exist, but even that failure is asynchronous.
         let pair = try Cluster(2)
         var replies: [String] = []
         for member in [MemberID(2), 3] {

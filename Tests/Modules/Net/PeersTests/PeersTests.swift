@@ -17,6 +17,7 @@ import Trace
 /// first connection, two bytes on the second, and so on.
 private final class TruncatingPeer: SocketHandler {
     private let message: Message
+    /// How often each stream has been opened, which is also the offset of the latest cut.
     private var connections: [StreamKind: Int] = [:]
     private var responses: [ObjectIdentifier: ByteSlice] = [:]
 
@@ -41,6 +42,7 @@ private final class TruncatingPeer: SocketHandler {
         let fullFrame = frame(on: kind)
         guard let cut = connections[kind], cut < fullFrame.count else { return }
 
+        // Announce a chunk with two frames, but close the connection partway through the second.
         var response = ByteBuffer()
         response.append("HTTP/1.1 200 OK\r\nX-Server-Version: 3.5.1\r\nTransfer-Encoding: chunked\r\n\r\n")
         response.append(String(2 * fullFrame.count, radix: 16) + "\r\n")
@@ -179,7 +181,7 @@ struct PeersTests {
         }
         cluster[1].peers.add(7, at: ["http://\(listener.address)"])
         #expect(cluster.loop.run { cluster[1].reports.contains(.connected(7)) })
-        // This peer has never made a request, but what it sends on the stream must be judged by its version.
+        // This peer has never made a request, but what it sends on the stream is interpreted by its version.
         #expect(cluster[1].peers.implementation(of: 7) == .etcd("3.5.1"))
         #expect(cluster[1].peers.implementation(of: 2) == .thisServer)
         #expect(cluster.loop.run { cluster[1].reports.contains(.disconnected(7)) })
@@ -205,7 +207,7 @@ struct PeersTests {
         listener.close()
     }
 
-    /// Its streams from this member stay open, because the kernel accepts some megabytes for them.
+    /// Our writes to a dead peer don't fail, because the kernel buffers several megabytes of them.
     @Test("a peer whose machine has lost power is disconnected, although its connections stay open")
     func powerFailure() throws {
         let cluster = try Cluster(1)
@@ -236,12 +238,14 @@ struct PeersTests {
             second.peers.send(message(.heartbeatResp, from: 2, to: 1))
         }
 
+        // Drop the messages to member 2. Those from it still arrive.
         let cut = faults.begin(Fault(.cut, peers: [2], direction: .to))
         exchange()
         #expect(cluster.loop.run { first.received.count == 1 })
         #expect(!cluster.loop.run(forAtMost: 0.1) { !second.received.isEmpty })
         #expect(faults.unreachable == [2] && faults.end(cut) != nil && faults.end(cut) == nil)
 
+        // Delay the messages from member 2 by 200 ms.
         let delay = faults.begin(Fault(.delay, amount: 200, peers: [2], direction: .from))
         exchange()
         exchange()
@@ -250,6 +254,7 @@ struct PeersTests {
         #expect(cluster.loop.run { first.received.count == 3 })
         _ = faults.end(delay)
 
+        // A fault for some other peer has no effect.
         _ = faults.begin(Fault(.cut, peers: [3]))
         exchange()
         #expect(cluster.loop.run { first.received.count == 4 && second.received.count == 3 })
@@ -262,6 +267,7 @@ struct PeersTests {
         cluster[1].peers.faults = faults
         _ = faults.begin(Fault(.delay, amount: 100, peers: [2], direction: .to))
 
+        // Spin until the loop's cached time is 80 ms out of date.
         while EventLoop.preciseNow < cluster.loop.now + 80_000_000 {}
         let start = EventLoop.preciseNow
         cluster[1].peers.send(message(.heartbeat, from: 1, to: 2))
@@ -291,6 +297,7 @@ struct PeersTests {
                 while member.peers.send(message(.prop, from: 1, to: 5, bytes: 64 * 1024)) != nil { accepted += 1 }
                 return member.reports.contains(.disconnected(5))
             }, "it reads nothing for too long")
+        // Our queue alone holds 16 of these messages. The upper bound leaves room for the kernel's buffers.
         #expect(accepted > 16 && accepted < 400, "\(accepted)")
         #expect(member.reports.contains(.unreachable(5)))
         #expect(member.peers.counters(of: 5).sendFailures > 3)
@@ -337,6 +344,7 @@ struct PeersTests {
         for _ in 0..<100 { cluster[1].peers.send(message(.heartbeat, from: 1, to: 5)) }
         #expect(!cluster[1].peers.checkCongestion(of: 5))
         let names = (0..<100).map { _ in cluster[1].peers.send(message(.vote, from: 1, to: 5)) }
+        // The queue has 64 slots, and that heartbeat takes one.
         #expect(names.filter { $0 != nil }.count == 63)
         #expect(!cluster.loop.run(forAtMost: 0.05) { cluster[1].reports.contains(.unreachable(5)) })
         listener.close()

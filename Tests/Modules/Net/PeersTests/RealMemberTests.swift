@@ -60,6 +60,7 @@ struct RealMemberTests {
         let ports = (own: ServerPorts(), real: ServerPorts())
         let urls = (own: ports.own.peerURL, real: ports.real.peerURL)
 
+        // etcd derives a member's ID from its peer URL and the cluster token, so we can compute all IDs up front.
         let token = "talk"
         let own = MemberID(rawValue: Self.id(ByteSlice(utf8: urls.own + token)))
         let realID = MemberID(rawValue: Self.id(ByteSlice(utf8: urls.real + token)))
@@ -82,6 +83,7 @@ struct RealMemberTests {
             loop.run(forAtMost: 20) { hasReceived(.preVote) && hasReceived(.vote) && hasReceived(.app) },
             "\(real.log.suffix(3000))")
 
+        // etcd's logs must show both kinds of stream, in both directions.
         for stream in ["reader", "writer"].flatMap({
             ["\($0)-type\":\"stream Message", "\($0)-type\":\"stream MsgApp v2"]
         }) {
@@ -109,7 +111,7 @@ struct RealMemberTests {
         #expect(loop.run { !health.isEmpty })
         #expect(health == #"{"health":"true","reason":""}"#)
 
-        // It stores the image before it notices that the term of the message is too old.
+        // Send a snapshot with a stale term. etcd saves the file before Raft ignores the message.
         let parts = (0..<20).map { number in ByteSlice([UInt8](repeating: UInt8(number), count: 300_000)) }
         let metadata = SnapshotMetadata(confState: ConfState(voters: [own, realID]), index: 700, term: 1)
         let snapshot = Message(
@@ -118,6 +120,7 @@ struct RealMemberTests {
         #expect(member.peers.sendSnapshot(snapshot, from: InMemorySnapshot(parts)) != nil)
         #expect(loop.run { member.reports.contains(.snapshotSent(to: realID, isDelivered: true)) }, "\(member.reports)")
 
+        // The file is named after the snapshot's index: 700 is 0x2bc.
         let stored = real.directory["data/member/snap/00000000000002bc.snap.db"]
         #expect(FileManager.default.contents(atPath: stored) == Data(parts.flatMap(\.array)))
 

@@ -33,7 +33,7 @@ private final class Source: SnapshotSource {
         return ByteSlice((0..<partBytes).map { _ in UInt8.random(in: 0...255, using: &random) })
     }()
 
-    /// The same random bytes, beginning at another offset.
+    /// The random bytes, rotated by a multiple of 997 (an arbitrary prime) so that each part is different.
     static func part(_ number: Int) -> ByteSlice {
         var bytes = ByteBuffer(capacity: partBytes)
         bytes.append(randomBytes.dropFirst(number * 997 % partBytes))
@@ -57,15 +57,18 @@ private final class Source: SnapshotSource {
 /// Compares the image with the source, and keeps nothing.
 private final class Sink: SnapshotSink {
     private let loop: EventLoop
+    /// The number of bytes received.
     private(set) var count = 0
     private(set) var largestPart = 0
     private(set) var matchesSource = true
     private(set) var isFinished = false
     private(set) var isAbandoned = false
     private(set) var isBusy = false
+    /// The source's part that incoming bytes are currently compared with.
     private var expected = ByteSlice()
     /// While true, a write doesn't complete. Clearing it completes the stalled write.
     var isStalled = false { didSet { if !isStalled, let stalledWrite { stalledWrite(nil) } } }
+    /// The error that writes fail with, if any.
     var failure: String?
     private var stalledWrite: ((String?) -> Void)?
 
@@ -91,6 +94,7 @@ private final class Sink: SnapshotSink {
         }
     }
 
+    /// Checks the next bytes against the source. They can straddle the boundaries between its parts.
     private func compare(_ part: ByteSlice) {
         var rest = part
         while !rest.isEmpty {
@@ -217,7 +221,7 @@ struct SnapshotTests {
         #expect(!sink.isFinished && cluster[1].received.isEmpty)
     }
 
-    /// With a large rest, the receiver stops reading, and notices the end of the connection only after the write.
+    /// The image is tiny. With a large backlog, the receiver would stop reading and miss the close during the write.
     @Test(
         "if the sender disappears during the last write, a complete image is used, and an incomplete one is deleted",
         arguments: [true, false])
@@ -238,7 +242,7 @@ struct SnapshotTests {
         client.send(body.view.array)
         #expect(cluster.loop.run { sink.count == 100 })
         client.close()
-        // After a complete request, the server takes the end of the input for a client that waits for the response.
+        // After a complete request, the server treats EOF as a half-close, so we have to close its side too.
         if isComplete { member.server.closeAll() }
         #expect(cluster.loop.run { member.server.counters.open == 0 })
         #expect(sink.isBusy && !sink.isAbandoned)
@@ -260,11 +264,12 @@ struct SnapshotTests {
         cluster[2].sink = sink
         cluster[1].reports = []
         cluster[1].peers.sendSnapshot(message(), from: Source(parts: 100, on: cluster.loop))
-        // One at a time.
+        // A second snapshot to the same peer is refused while the first is in flight.
         #expect(cluster[1].peers.sendSnapshot(message(), from: source) == nil)
         #expect(cluster.loop.run { cluster[1].reports.count { $0 == .snapshotSent(to: 2, isDelivered: false) } == 2 })
         #expect(cluster[1].hasLogged("no space left on device"))
         #expect(sink.isAbandoned && cluster[2].received.isEmpty)
+        // A snapshot for an unknown member is refused too.
         #expect(cluster[1].peers.sendSnapshot(message(to: 77), from: source) == nil)
     }
 
@@ -276,6 +281,7 @@ struct SnapshotTests {
         let cluster = try Cluster(1)
         let sink = Sink(on: cluster.loop)
 
+        // The member IDs, and the size and metadata below, come from the recording.
         let member = try TestMember(0x3434_baf8_ae54_254f, on: cluster.loop)
         cluster.members.append(member)
         member.sink = sink

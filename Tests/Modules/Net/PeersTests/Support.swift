@@ -34,7 +34,7 @@ final class TestMember: PeersDelegate {
 
     var id: MemberID { peers.identity.member }
 
-    /// The times are short, so that tests of timeouts are too.
+    /// Options with short intervals (in nanoseconds), which keep the timeout tests fast.
     static var quick: Peers.Options {
         var options = Peers.Options()
         options.redialInterval = 20_000_000
@@ -91,10 +91,12 @@ final class Cluster {
         members = try (0..<count).map { try TestMember(MemberID(rawValue: UInt64($0 + 1)), on: loop, options) }
         for member in members { for other in members where other !== member { member.add(other) } }
 
+        // There are four streams per peer: one for appends and one for other messages, in each direction.
         let isReady = loop.run { self.members.allSatisfy { $0.peers.openStreamCount == 4 * (count - 1) } }
         #expect(isReady)
     }
 
+    /// Members are numbered from 1.
     subscript(_ number: Int) -> TestMember { members[number - 1] }
 
     deinit {
@@ -150,6 +152,7 @@ final class UnresponsivePeer: SocketHandler {
 
 /// Requests as text, for clients that are not members.
 enum Request {
+    /// The header fields that a member identifies itself with.
     static func fields(
         from: MemberID, cluster: String = "\(TestMember.cluster)", version: String? = "3.5.1",
         minimum: String? = "3.0.0"
@@ -164,6 +167,7 @@ enum Request {
         "\(line) HTTP/1.1\r\nHost: x\r\n" + fields.map { "\($0.0): \($0.1)\r\n" }.joined() + "\r\n"
     }
 
+    /// The request that opens a stream.
     static func stream(_ kind: String, from: MemberID, to: MemberID) -> String {
         head("GET /raft/stream/\(kind)/\(from)", fields(from: from) + [("X-Raft-To", "\(to)")])
     }

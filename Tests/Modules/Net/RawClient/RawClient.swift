@@ -14,6 +14,7 @@ package final class RawClient: SocketHandler {
     package private(set) var hasEnded = false
     /// Whether the whole connection is closed.
     package private(set) var isClosed = false
+    /// Bytes that haven't been handed to the socket yet.
     private var waiting: [UInt8] = []
     private var socket: Socket!
 

@@ -22,6 +22,7 @@ struct BackupTests {
         var copy = try Self.copy(of: try #require(mapping))
         #expect(copy.read(upTo: firstReadBytes).count == firstReadBytes)
 
+        // Drop the server's reference partway through, as replacing the database does.
         mapping = nil
         try #require(oldMapping != nil, "the rest of the backup is no longer mapped")
         let rest = copy.read(upTo: 1 << 20)

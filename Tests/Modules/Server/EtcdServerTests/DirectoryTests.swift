@@ -16,12 +16,14 @@ extension Processes {
             try server.etcdctl("put", "r\(round)/key20", "back again")
         }
 
+        /// The current revision, taken from a response header.
         private func revision(_ server: ServerProcess) throws -> Int {
             let text = try server.etcdctl("get", "nothing", "-w", "json")
             let tail = try #require(text.range(of: "\"revision\":").map { text[$0.upperBound...] })
             return try #require(Int(tail.prefix { $0.isNumber }))
         }
 
+        /// Sequences of binaries that take turns running on one data directory.
         static let orders: [[String]] = [
             [Program.ours, Program.real, Program.ours, Program.real],
             [Program.real, Program.ours, Program.real, Program.ours],
@@ -65,6 +67,7 @@ extension Processes {
 
         @Test("leases and users are kept, in the log and in the database", arguments: commandsAndQueries)
         func kept(command: [String], query: [String]) throws {
+            // The 25 puts only trigger a snapshot with the lower count.
             for count in ["1000", "10"] {
                 let scratch = try TemporaryDirectory()
                 var expected: String?
@@ -156,6 +159,7 @@ extension Processes {
             let status = try server.etcdctl("snapshot", "status", scratch["saved.db"], "-w", "json")
             #expect(status.contains("\"revision\":21"), "\(status)")
             let size = try FileManager.default.attributesOfItem(atPath: scratch["saved.db"])[.size] as? Int ?? 0
+            // A snapshot is a whole number of pages followed by a 32-byte SHA-256 checksum.
             #expect(size > 2_000_000 && size % 512 == 32)
         }
     }

@@ -8,6 +8,7 @@ import ServerSettings
 import TestSupport
 import Testing
 
+/// Parses a command line, and returns what the server would do and its warnings.
 private func read(
     _ arguments: String..., environment: [(String, String)] = []
 ) -> (CommandLineAction, [String]) {
@@ -17,6 +18,7 @@ private func read(
     return (action, warnings)
 }
 
+/// Parses a command line, and throws unless the server would start.
 private func settings(_ arguments: String..., environment: [(String, String)] = []) throws -> Settings {
     var warnings: [String] = []
     let action = FlagParser.read(
@@ -428,6 +430,7 @@ struct FlagTests {
 
     @Test("the retention of automatic compactions is a number of hours, a duration or a number of revisions")
     func retention() throws {
+        // Periods are in milliseconds. In revision mode, a duration counts as one revision per nanosecond.
         let cases: [(mode: String, text: String, expected: HistoryRetention)] = [
             ("periodic", "0", .everything), ("periodic", "8", .period(28_800_000)),
             ("periodic", "30m", .period(1_800_000)),

@@ -39,7 +39,7 @@ extension Processes {
             #expect(backup.count > 30 && backup.allSatisfy { $0.hasPrefix(#"{"result":{"#) && $0.hasSuffix("}}") })
         }
 
-        /// Requests that count as different numbers of operations.
+        /// Requests that exercise the operation counters. Keys are in base64: "YQ==" is a, "Yg==" is b, and so on.
         static let operations: [(path: String, body: String)] = [
             ("kv/put", #"{"key":"YQ==","value":"MTIz"}"#), ("kv/put", #"{"key":"YQ==","value":"MTI=","prev_kv":true}"#),
             ("kv/put", #"{"key":"YQ==","ignore_value":true}"#), ("kv/put", #"{"key":"Yw=="}"#),
@@ -100,6 +100,7 @@ extension Processes {
         func metrics() throws {
             let servers = try [Program.ours, Program.real].map { try ServerProcess.atOldVersion($0) }
 
+            // Run the same workload on both servers, including a read that fails.
             for server in servers {
                 for number in 0..<5 { try server.etcdctl("put", "a", "\(number)") }
                 _ = try? server.etcdctl("get", "a", "--rev", "99")
@@ -121,6 +122,7 @@ extension Processes {
                         .map { $0.prefix(upTo: $0.lastIndex(of: " ")!) })
             }
 
+            // Every metric type and series of ours must exist in etcd, apart from the listed additions.
             let isType = { (line: Substring) in line.hasPrefix("# TYPE") }
             #expect(lines(ours, isType).count > 20)
             let onlyOurs = [

@@ -37,6 +37,7 @@ final class Client {
 
     deinit { loop.close() }
 
+    /// Makes a unary call, such as "KV/Put", and waits for the reply.
     func ask<Reply: WireMessage>(_ path: String, _ request: some WireMessage) throws -> Reply {
         var result: Result<Reply, GRPCStatus>?
         channel.unary("/etcdserverpb.\(path)", request) { result = $0 }
@@ -109,6 +110,7 @@ extension Processes {
             #expect(server.log.contains("sending database snapshot to client"))
             #expect(!server.log.contains("sent database snapshot to client"))
 
+            // If a backup still pinned its pages, the file would grow with every rewrite instead of leveling off.
             var sizes: [Int64] = []
             for _ in 0..<12 { sizes.append(try client.rewrite()) }
             #expect(sizes[11] < 2 * sizes[2], "\(sizes)")
@@ -123,7 +125,7 @@ extension Processes {
             client.hold("/grpc.health.v1.Health/Watch", HealthCheckRequest())
             let begin = ContinuousClock.now
             #expect(server.stop().status == SIGTERM)
-            // The time limit is 7 seconds.
+            // Waiting for the clients would have taken the whole shutdown timeout of 7 seconds.
             #expect(begin.duration(to: .now) < .seconds(6))
         }
 
@@ -139,7 +141,7 @@ extension Processes {
                 }
                 kilobytes.append(try server.anonymousKilobytes())
             }
-            // Each reply has 4 MB.
+            // Each reply is 4 MB, so a leak in just one kind of cancellation would add 80 MB over 20 rounds.
             #expect(kilobytes[20] < kilobytes[0] + 40_000, "\(kilobytes)")
         }
     }

@@ -12,6 +12,7 @@ import Testing
 struct InitialClusterTests {
     /// Any function that returns 20 bytes is good enough here. The real one is tested with real IDs in BootstrapTests.
     private static func hash(_ bytes: ByteView) -> ByteSlice {
+        // An FNV-style hash, whose eight bytes are repeated to reach SHA-1's length.
         var sum: UInt64 = 1469
         for byte in bytes.array { sum = (sum ^ UInt64(byte)) &* 1_099_511_628_211 }
         return ByteSlice((0..<20).map { UInt8(truncatingIfNeeded: sum >> ($0 % 8 * 8)) })
@@ -24,6 +25,7 @@ struct InitialClusterTests {
         return settings
     }
 
+    /// Bootstraps with these flags, and returns the error message or "" on success.
     private func error(_ arguments: [String], _ running: RunningMembers = RunningMembers()) throws -> String {
         let settings = try settings(arguments)
         do throws(SettingsError) {

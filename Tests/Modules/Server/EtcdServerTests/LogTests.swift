@@ -28,6 +28,7 @@ struct LogTests {
         try Data().write(to: URL(fileURLWithPath: directory["etcd-1.log"]))
         let log = try ServerLog(level: .info, settings)
 
+        // Logging 4.5 MB rotates the 1 MiB file four times, but only two backups may remain.
         let message = String(repeating: "m", count: 100_000)
         for number in 0..<45 {
             log.info(message) { $0.number("number", number) }
@@ -87,6 +88,7 @@ struct LogTests {
     func rejections() {
         var throttle = RejectionLogThrottle()
 
+        // Twenty attempts per second for three seconds. The first is logged at once.
         let times = stride(from: UInt64(5_000_000_000), to: 8_000_000_000, by: 50_000_000)
         let attemptCounts = times.compactMap { throttle.add(from: "10.0.0.2", "wrong name", at: $0) }
         #expect(attemptCounts == [1, 20, 20])
@@ -109,6 +111,7 @@ struct LogTests {
             let expected = formatter.string(from: Date(timeIntervalSince1970: Double(seconds)))
             #expect(RFC3339Time.text(seconds * 1_000_000_000 + 7_080_999) == expected + ".007080Z")
 
+            // Step by just under 37 days, so both the date and the time of day vary.
             seconds += 86_399 * 37
         }
         #expect(RFC3339Time.preciseText(1_000_000_120) == "1970-01-01T00:00:01.00000012Z")

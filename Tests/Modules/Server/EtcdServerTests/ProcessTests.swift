@@ -67,6 +67,7 @@ extension Processes {
             let real = try runCommand([Program.real] + arguments, in: directory.url)
             #expect(ours.status == real.status)
 
+            // Status 2 means the flags couldn't be parsed, and 1 means they failed validation.
             if real.status == 2 {
                 #expect(ours.errors.split(separator: "\n").first == real.errors.split(separator: "\n").first)
                 #expect(ours.errors.contains("\nUsage:\n"))
@@ -150,6 +151,7 @@ extension Processes {
                 }
             }
             #expect(replies[0] == replies[1])
+            // The first two requests both mean the current revision. The others fail, each in its own way.
             #expect(Set(replies[0]).count == 3)
         }
 
@@ -218,6 +220,7 @@ extension Processes {
             usleep(400_000)
             let file = try #require(FileHandle(forUpdatingAtPath: directory["data/member/snap/db"]))
 
+            // Keep only the two meta pages.
             try file.truncate(atOffset: 8192)
             for number in 0..<60 {
                 guard let output = try? server.etcdctl("get", "key\(number)", "--print-value-only") else { break }

@@ -40,6 +40,7 @@ extension OnRealFiles {
             }
         }
 
+        /// An entry's expected data, with padding of varying length. Must match the formula in CrashWriter.swift.
         private func data(_ index: UInt64, _ term: UInt64) -> ByteSlice {
             let text = "entry \(index) of term \(term) "
             return ByteSlice(Array(text.utf8) + [UInt8](repeating: UInt8(index & 0xFF), count: Int(index * 37 % 700)))
@@ -80,6 +81,7 @@ extension OnRealFiles {
         {
             let disk = FileSystem()
 
+            // From the newest snapshot on, the WAL must have every acknowledged entry, intact and without gaps.
             let recorded = try LogReader.survey(directory["member/wal"], on: disk)
             let newest = try SnapshotFiles.newest(among: recorded, in: directory["member/snap"], on: disk)
             let start = newest.map { LogPosition(term: $0.metadata.term, index: $0.metadata.index) } ?? LogPosition()
@@ -90,6 +92,7 @@ extension OnRealFiles {
                 #expect(entry.data == data(entry.index.rawValue, entry.term.rawValue), context)
             }
 
+            // The database must be consistent, and lie between what was acknowledged and the end of the WAL.
             let database = try DatabaseFile.open(directory["member/snap/db"], on: FileSystem(), reserving: 1 << 30)
                 .get()
             let version = try FrozenVersion(mapping: database.mapping.reserved, fileLength: database.mapping.count)

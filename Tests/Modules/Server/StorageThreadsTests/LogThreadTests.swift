@@ -29,6 +29,7 @@ extension OnRealFiles {
             let inbox = Inbox()
             let thread = try start(in: scratch, inbox)
 
+            // Submit 200 batches of three entries without waiting.
             for ticket in 1...200 as ClosedRange<UInt64> {
                 var writes = LogWrites.entries((ticket * 3 - 2)...(ticket * 3), ticket: ticket)
                 thread.submit(&writes)
@@ -96,6 +97,7 @@ extension OnRealFiles {
             let inbox = Inbox()
             let thread = try start(in: scratch, segmentBytes: 4096, inbox)
 
+            // Write 400 entries, which fill several of the small WAL segments.
             for ticket in 1...40 as ClosedRange<UInt64> {
                 var writes = LogWrites.entries((ticket * 10 - 9)...(ticket * 10), ticket: ticket)
                 writes.batch.add(HardState(term: 1, vote: 1, commit: LogIndex(rawValue: ticket * 10)))
@@ -112,6 +114,7 @@ extension OnRealFiles {
             thread.submit(&writes)
             #expect(try inbox.stored(41).ownSnapshot == 350)
 
+            // Add received databases for indexes 349 (0x15d) and 350. Only the first is obsolete.
             for name in ["000000000000015d.snap.db", "000000000000015e.snap.db"] {
                 _ = try FileSystem().open(scratch["member/snap/\(name)"], .creatingNew)
             }
@@ -122,6 +125,7 @@ extension OnRealFiles {
             thread.stop()
             let opened = try scratch.directory(segmentBytes: 4096).open()
             #expect(opened.snapshot == snapshot)
+            // Entries 351 to 402 follow the snapshot.
             #expect(opened.persistentState.entries.count == 52)
         }
 

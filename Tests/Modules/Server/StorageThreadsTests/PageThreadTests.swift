@@ -20,6 +20,7 @@ import WriteAheadLog
 extension OnRealFiles {
     @Suite("Page thread")
     struct PageThreadTests {
+        /// The offset gives all keys the same length, so they sort in numeric order.
         private func key(_ number: Int) -> ByteSlice { ByteSlice(utf8: "key \(1_000_000 + number)") }
 
         @Test("after many overlapping commits, a restart finds all data")
@@ -96,6 +97,7 @@ extension OnRealFiles {
                 let pages = PageThread(storage.database, in: files, report: inbox.reporter)
                 let log = LogThread(try storage.beginWriting(), report: inbox.reporter)
 
+                // Receive the leader's database, which is kept under the snapshot's index.
                 let incoming = files.incomingDatabase(1)
                 let content = try leadersDatabase(in: scratch)
                 try FileSystem().open(incoming, .creatingNew).write(content.view, at: 0)
@@ -103,6 +105,7 @@ extension OnRealFiles {
                 try inbox.wait { if case .databaseReceived = $0 { () } else { nil } }
                 #expect(try FileSystem().status(of: scratch["member/snap/0000000000000007.snap.db"]) != nil)
 
+                // Record the snapshot in the WAL. The simulated crash comes between this and installing the database.
                 var writes = LogWrites()
                 writes.saveSnapshot(snapshot)
                 writes.batch.add(HardState(term: 1, vote: 1, commit: 7))
@@ -118,6 +121,7 @@ extension OnRealFiles {
                 pages.stop()
             }
 
+            // Restart. An interrupted installation is completed when the member begins writing.
             var storage = try files.open()
             #expect(storage.persistentState.snapshot.index == 7)
             #expect(try storage.database.backend().applied.index == 7)
@@ -203,6 +207,7 @@ extension OnRealFiles {
             try file.put(last.view, value.view, in: bucket)
             let next = try #require(try file.freeze())
 
+            // Keep only the first four pages.
             try runCommand(["truncate", "-s", "16384", scratch["db"]]).checked()
             var failedReads = 0
             for number in 0..<5000 {
@@ -234,6 +239,7 @@ extension OnRealFiles {
             let before = disk.journal.last?.number ?? 0
             for step in CommitStep.allCases { try database.execute(step, of: batch) }
             let actions = disk.journal.filter { $0.number > before }
+            // The commit starts by growing the file.
             #expect(actions.map(\.operation).first == .truncate)
             let kinds = actions.dropFirst().map(\.operation)
             let pages = kinds.dropLast(3)

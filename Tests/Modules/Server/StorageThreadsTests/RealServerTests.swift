@@ -25,6 +25,7 @@ extension OnRealFiles {
     struct RealServerTests {
         /// A put as the data of a log entry: field 4 is the request, and field 100 is the header with its ID.
         private func put(_ key: String, _ value: String, id: UInt64) -> ByteSlice {
+            // Encodes a length-delimited protobuf field (wire type 2).
             func field(_ number: UInt64, _ bytes: ByteSlice) -> ByteSlice {
                 var buffer = ByteBuffer()
                 buffer.append(varint: number << 3 | 2)
@@ -37,6 +38,7 @@ extension OnRealFiles {
             keyValue.append(field(2, ByteSlice(utf8: value)))
             var header = ByteBuffer()
 
+            // Tag 8 is field 1 as a varint.
             header.append(varint: 8)
             header.append(varint: id)
             var request = ByteBuffer()
@@ -50,6 +52,7 @@ extension OnRealFiles {
         private struct GoldenContents {
             let contents: LogContents
             let snapshot: Snapshot
+            /// An empty bucket appears as one element with an empty key.
             let keyValues: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)]
         }
 
@@ -67,6 +70,7 @@ extension OnRealFiles {
             let database = try DatabaseFile.open(joinPath(snap, "db"), on: FileSystem(), reserving: 1 << 30).get()
             let version = try FrozenVersion(mapping: database.mapping.reserved, fileLength: database.mapping.count)
 
+            // Copy every key-value pair out of every bucket.
             var keyValues: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)] = []
             var buckets = version.root.cursor()
             try buckets.first()
@@ -108,6 +112,8 @@ extension OnRealFiles {
                 last = entry.index
             }
 
+            // Add our own puts, with varying sizes and distinct request IDs. They're committed in batches of 20, so
+            // `puts` must be a multiple of that.
             let term = parts.contents.last.term
             for number in 0..<puts {
                 last = last.next
@@ -125,6 +131,7 @@ extension OnRealFiles {
             return LogPosition(term: term, index: last)
         }
 
+        /// Writes the golden key-value pairs to the database in one commit.
         private func write(
             _ parts: GoldenContents, to database: DatabaseFile<FileSystem>, in files: DataDirectory<FileSystem>
         ) throws {

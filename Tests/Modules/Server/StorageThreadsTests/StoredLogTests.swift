@@ -145,6 +145,7 @@ struct StoredLogTests {
         #expect(outcome == expected, sourceLocation: sourceLocation)
     }
 
+    /// Creates a WAL at `path` with the given records, along with their files in the snapshot directory.
     private func write(_ stored: [Stored], to path: String, on disk: SimulatedDisk, member: MemberID = 1) throws {
         let snap = "/data/member/snap"
         let garbage: ByteSlice = "garbage"
@@ -172,6 +173,7 @@ struct StoredLogTests {
             case .receivedDatabase(let index):
                 try disk.replace("\(snap)/\(paddedHex(index.rawValue)).snap.db", with: garbage.view)
             case .tornWrite:
+                // The middle of the segment is well past the few records that these tests write.
                 try disk.open(joinPath(path, log.position.segment.description), .writing).write(garbage.view, at: 2048)
             }
             try log.append(batch)

@@ -83,16 +83,19 @@ final class Inbox: Sendable {
         }
     }
 
+    /// Waits until the WAL batch with this ticket is durable.
     func stored(_ ticket: UInt64) throws -> DurableWrites {
         try wait {
             if case .logDurable(let writes, _) = $0, writes.ticket?.rawValue ?? 0 >= ticket { writes } else { nil }
         }
     }
 
+    /// Waits until the database transactions up to `last` are durable.
     func durable(_ last: UInt64) throws {
         try wait { if case .pagesDurable(let transaction, _, _) = $0, transaction >= last { () } else { nil } }
     }
 
+    /// Waits for a thread to fail, and returns its message.
     func failure() throws -> String {
         try wait { if case .failed(let failure) = $0 { failure } else { nil } }
     }

@@ -39,6 +39,7 @@ struct CrashWriter {
 enum Contents {
     static let keys: UInt64 = 500
 
+    /// Text that identifies the entry, plus up to 699 bytes of padding so that records vary in size.
     static func data(_ index: UInt64, _ term: UInt64) -> ByteSlice {
         let text = "entry \(index) of term \(term) "
         return ByteSlice(Array(text.utf8) + [UInt8](repeating: UInt8(index & 0xFF), count: Int(index * 37 % 700)))
@@ -70,6 +71,7 @@ struct StubMember: ~Copyable {
     private let inbox: Inbox
     private let log: LogThread
     private let pages: PageThread
+    /// The file that tells the test what has been reported as durable.
     private let promised: OpenFile
     private var tree: BoltFile
     private let bucket: BucketHandle
@@ -90,7 +92,9 @@ struct StubMember: ~Copyable {
     private var appliedDurably: UInt64
     /// For each commit in progress, the last entry that it contains.
     private var effects: [UInt64: UInt64] = [:]
+    /// The index of the newest durable snapshot.
     private var snapshot: UInt64
+    /// Whether a snapshot has been submitted but isn't durable yet.
     private var snapshotWaits = false
 
     init(_ directory: String) throws {
@@ -105,6 +109,7 @@ struct StubMember: ~Copyable {
         let database = storage.database
         let log = LogThread(try storage.beginWriting()) { inbox.put($0) }
 
+        // The database records the last entry that it has applied.
         var tree = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
         let bucket = try Self.bucket(in: &tree)
         let key: ByteSlice = "applied"
@@ -118,6 +123,7 @@ struct StubMember: ~Copyable {
         self.tree = tree
         self.bucket = bucket
 
+        // Continue after the last recovered entry in a new term, as a newly elected leader would.
         let start = persistentState.snapshot
         let end = persistentState.entries.last.map { ($0.term, $0.index) } ?? (start.term, start.index)
         term = max(persistentState.hardState.term, end.0).rawValue + 1
@@ -136,10 +142,11 @@ struct StubMember: ~Copyable {
         return try tree.createBucket(name.view, in: .root)
     }
 
+    /// Appends, applies and commits entries until the process is killed.
     mutating func run() throws {
         var writes = LogWrites()
         while true {
-            // Submit at most 16 batches that are not durable yet.
+            // Keep 16 batches in flight, each with one to five entries.
             while ticket - stored < 16 {
                 for _ in 0..<(1 + ticket % 5) {
                     last += 1
@@ -166,6 +173,7 @@ struct StubMember: ~Copyable {
         }
     }
 
+    /// Records what a storage thread has made durable, and purges old files after a snapshot.
     private mutating func take(_ report: StorageReport) throws {
         switch report {
         case .logDurable(let writes, _):
@@ -194,6 +202,7 @@ struct StubMember: ~Copyable {
         }
     }
 
+    /// Commits the tree along with its applied index, unless two commits are already in flight.
     private mutating func commit() throws {
         guard effects.count < 2 else { return }
         let key: ByteSlice = "applied"
@@ -205,6 +214,7 @@ struct StubMember: ~Copyable {
         }
     }
 
+    /// Takes a snapshot once the database is more than 700 entries past the previous one.
     private mutating func snapshotIfDue() {
         // Recovery ignores snapshots above the commit index in the log.
         guard !snapshotWaits, appliedDurably > snapshot + 700, appliedDurably <= committed else { return }
