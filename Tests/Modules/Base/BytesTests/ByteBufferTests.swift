@@ -20,7 +20,7 @@ struct ByteBufferTests {
             case 3:
                 let number = UInt32(random.roll(1 << 30))
                 buffer.append(bigEndian: number)
-                model += withBytes(number)
+                model += bigEndianBytes(number)
             case 4:
                 let offset = buffer.skip(4)
                 #expect(offset == model.count)
@@ -29,9 +29,9 @@ struct ByteBufferTests {
                 model += [9, 8, 7, 6]
             case 5: buffer.shrink(to: 64)
             case 6 where random.roll(10) == 0:
-                let keep = random.roll(model.count + 1)
-                buffer.truncate(to: keep)
-                model = Array(model.prefix(keep))
+                let keptCount = random.roll(model.count + 1)
+                buffer.truncate(to: keptCount)
+                model = Array(model.prefix(keptCount))
             default:
                 let length = random.roll(model.count + 1)
                 buffer.consume(length)
@@ -42,7 +42,9 @@ struct ByteBufferTests {
         }
     }
 
-    func withBytes(_ number: UInt32) -> [UInt8] { (0..<4).map { UInt8(truncatingIfNeeded: number >> (24 - 8 * $0)) } }
+    func bigEndianBytes(_ number: UInt32) -> [UInt8] {
+        (0..<4).map { UInt8(truncatingIfNeeded: number >> (24 - 8 * $0)) }
+    }
 
     @Test("a buffer that is emptied regularly does not grow")
     func steady() {

@@ -36,8 +36,8 @@ struct ByteViewTests {
 
     @Test("a slice keeps its bytes alive after the original slice is gone")
     func lifetime() {
-        func cut() -> ByteSlice { ByteSlice(utf8: String(repeating: "x", count: 1000) + "tail").dropFirst(1000) }
-        #expect(cut() == "tail")
+        func makeTail() -> ByteSlice { ByteSlice(utf8: String(repeating: "x", count: 1000) + "tail").dropFirst(1000) }
+        #expect(makeTail() == "tail")
     }
 
     @Test("fixed-width numbers can be read at any alignment")

@@ -29,11 +29,13 @@ struct ChecksumTests {
         let bytes = ByteSlice((0..<600).map { _ in UInt8(random.roll(256)) })
         for length in 0..<560 {
             let part = bytes[(length % 17)..<(length % 17 + length)].view
-            let whole = CRC32C.checksum(part)
-            #expect(whole == CRC32C.checksumByTable(part))
-            let cut = random.roll(length + 1)
-            let joined = CRC32C.checksum(part.dropFirst(cut), continuing: CRC32C.checksum(part.prefix(cut)))
-            #expect(joined == whole)
+            let checksum = CRC32C.checksum(part)
+            #expect(checksum == CRC32C.checksumByTable(part))
+
+            // Checksumming the input in two pieces must give the same result.
+            let split = random.roll(length + 1)
+            let continued = CRC32C.checksum(part.dropFirst(split), continuing: CRC32C.checksum(part.prefix(split)))
+            #expect(continued == checksum)
         }
     }
 

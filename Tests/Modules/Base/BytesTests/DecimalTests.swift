@@ -12,13 +12,13 @@ struct DecimalTests {
         var power: UInt64 = 10
         while true {
             numbers += [power - 1, power, power + 1]
-            let (next, over) = power.multipliedReportingOverflow(by: 10)
-            if over { break }
+            let (next, didOverflow) = power.multipliedReportingOverflow(by: 10)
+            if didOverflow { break }
             power = next
         }
         var random = RandomGenerator(seed: 1)
-        for length in 0..<64 {
-            for _ in 0..<20 { numbers.append(random.next() >> UInt64(length)) }
+        for shift in 0..<64 {
+            for _ in 0..<20 { numbers.append(random.next() >> UInt64(shift)) }
         }
         // All numbers go to one buffer that has to grow, to check that existing content is preserved.
         var buffer = ByteBuffer(capacity: 16)
@@ -61,6 +61,7 @@ struct DecimalTests {
                 }
                 rest /= 10
             }
+
             guard rest == 0, buffer.view[0] != UInt8(ascii: "0") || number == 0 else {
                 Issue.record("\(number) became \(buffer.view.lossyText)")
                 return

@@ -30,7 +30,7 @@ struct HexTests {
             00001043
 
             """
-        let whole = ByteSlice(bytes + [0x68, 0x69, 0x0A])
-        #expect(whole.view.hexDump(from: 0x1000) == expected)
+        let input = ByteSlice(bytes + [0x68, 0x69, 0x0A])
+        #expect(input.view.hexDump(from: 0x1000) == expected)
     }
 }

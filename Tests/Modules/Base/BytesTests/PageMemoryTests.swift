@@ -8,12 +8,12 @@ struct PageMemoryTests {
     @Test("a block is found by its page number and keeps its address and content until it is dropped")
     func lifecycle() {
         var memory = PageMemory(pageSize: 128, slack: 16)
-        let three = memory.make(3)
-        three.store(littleEndian: UInt32(0xDEAD), at: 8)
+        let nearBlock = memory.make(3)
+        nearBlock.store(littleEndian: UInt32(0xDEAD), at: 8)
         // A much larger page number, so that the table has to grow.
-        let far = memory.make(5000, pages: 3)
-        #expect(three.count == 128 + 16)
-        #expect(far.count == 3 * 128 + 16)
+        let farBlock = memory.make(5000, pages: 3)
+        #expect(nearBlock.count == 128 + 16)
+        #expect(farBlock.count == 3 * 128 + 16)
         #expect(memory.lookup.bytes(of: 3)?.littleEndian(at: 8, as: UInt32.self) == 0xDEAD)
         #expect(memory.lookup.bytes(of: 3)?.count == 128)
         #expect(memory.lookup.bytes(of: 5000)?.count == 384)
@@ -37,12 +37,13 @@ struct PageMemoryTests {
     func spares() {
         var memory = PageMemory(pageSize: 64, slack: 0, spareLimit: 2)
         for page in 2..<12 { _ = memory.make(UInt64(page)) }
-        let full = memory.residentBytes
+        let tenBlocksBytes = memory.residentBytes
         for page in 2..<12 { memory.drop(UInt64(page)) }
-        #expect(memory.residentBytes * 5 == full)
+        // Two of the ten blocks are kept as spares, and the next two pages reuse them.
+        #expect(memory.residentBytes * 5 == tenBlocksBytes)
         _ = memory.make(2)
         _ = memory.make(3)
-        #expect(memory.residentBytes * 5 == full)
+        #expect(memory.residentBytes * 5 == tenBlocksBytes)
     }
 
     @Test("a page cannot have two blocks")

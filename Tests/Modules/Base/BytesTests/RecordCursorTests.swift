@@ -17,20 +17,20 @@ struct RecordCursorTests {
 
     /// Writes a record, again and again until it fits. Returns the number of attempts.
     private func write(_ block: inout RecordBlock, _ fields: (inout RecordCursor) -> Void) -> Int {
-        var tries = 1
+        var attempts = 1
         while true {
             var cursor = block.cursor
             fields(&cursor)
-            if block.keep(cursor) { return tries }
-            tries += 1
+            if block.keep(cursor) { return attempts }
+            attempts += 1
         }
     }
 
     @Test("numbers of every length are read back, at the end of the record and before other data")
     func numbers() throws {
         var block = RecordBlock(capacity: 8192)
-        let tries = write(&block) { cursor in for number in Self.numbers { cursor.append(number: number) } }
-        #expect(tries == 1)
+        let attempts = write(&block) { cursor in for number in Self.numbers { cursor.append(number: number) } }
+        #expect(attempts == 1)
         var offset = 0
         for number in Self.numbers { #expect(block.view.number(at: &offset) == number) }
         #expect(offset == block.count && block.view.number(at: &offset) == nil)
@@ -45,6 +45,7 @@ struct RecordCursorTests {
                 #expect(block.view.prefix(shorter).number(at: &offset) == nil && offset == 0, "incomplete number")
             }
         }
+
         let tooLong = ByteSlice([9, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
         offset = 0
         #expect(tooLong.view.number(at: &offset) == nil)
@@ -58,7 +59,7 @@ struct RecordCursorTests {
     func grows(length: Int) {
         let text = ByteSlice((0..<length).map { UInt8(truncatingIfNeeded: $0) })
         var block = RecordBlock(capacity: 1)
-        let tries = write(&block) { cursor in
+        let attempts = write(&block) { cursor in
             cursor.append(byte: 7)
             cursor.append(text.view)
             for number in 0..<UInt64(length) { cursor.append(number: number) }
@@ -66,7 +67,8 @@ struct RecordCursorTests {
             cursor.append(0x4847_4645_4443_4241, 0x4A49, 0, 0, 0, count: 10)
             cursor.append(byte: 1)
         }
-        #expect(length < 64 ? tries <= 2 : tries > 1)
+        #expect(length < 64 ? attempts <= 2 : attempts > 1)
+
         var offset = 1
         #expect(block.view[0] == 7)
         #expect(block.view.number(at: &offset) == UInt64(length))
@@ -102,16 +104,17 @@ struct RecordCursorTests {
         let text = ByteSlice((0..<200).map { UInt8(truncatingIfNeeded: $0 &* 7 &+ 1) })
         for count in 0...200 {
             let memory = StableBytes(zeros: 512)
-            var cursor = memory.cursor(8..<(8 + 2 + count + 64))
+            // Start at offset 8 with just enough room: 2 bytes for the length, the view's bytes and the slack.
+            var cursor = memory.cursor(8..<(8 + 2 + count + RecordCursor.slackBytes))
             cursor.append(text.view[0..<count])
             #expect(!cursor.isFull && memory.length(of: cursor, from: 8) == (count == 0 ? 1 : 2) + count)
             var offset = 0
             let written = memory[8..<(8 + memory.length(of: cursor, from: 8))]
             #expect(written.number(at: &offset) == UInt64(count))
             #expect(written.dropFirst(offset) == text.view.prefix(count))
-            #expect(memory.view.dropFirst(8 + 2 + count + 64).array.allSatisfy { $0 == 0 })
+            #expect(memory.view.dropFirst(8 + 2 + count + RecordCursor.slackBytes).array.allSatisfy { $0 == 0 })
             // With one byte less, the record does not fit.
-            var narrow = memory.cursor(8..<(8 + 1 + count + 64))
+            var narrow = memory.cursor(8..<(8 + 1 + count + RecordCursor.slackBytes))
             narrow.append(text.view[0..<count])
             #expect(narrow.isFull == (count > 0))
         }
@@ -144,12 +147,14 @@ struct RecordCursorTests {
             #expect(offset == end)
             start = (end + 7) / 8 * 8 + 16
         }
+
         #expect(memory.view.dropFirst(512).array.allSatisfy { $0 == 0 })
         await #expect(processExitsWith: .failure) {
             let memory = StableBytes(zeros: 1024)
             let other = StableBytes(zeros: 1024)
             _ = memory.length(of: other.cursor(0..<512), from: 0)
         }
+
         await #expect(processExitsWith: .failure) { _ = StableBytes(zeros: 64).cursor(0..<64) }
     }
 

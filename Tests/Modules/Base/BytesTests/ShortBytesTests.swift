@@ -39,18 +39,21 @@ struct ShortBytesTests {
                     add(changed, seed: 1)
                 }
             }
+
             #expect(seen.count == 3 + 8 * count)
         }
         // The fingerprints of consecutive keys are spread evenly, in their low and in their high bits.
-        var low = [Int](repeating: 0, count: 256)
-        var high = low
+        var lowByteCounts = [Int](repeating: 0, count: 256)
+        var highByteCounts = lowByteCounts
         for number in 0..<25_600 {
             let key = ByteSlice(utf8: "/registry/pods/default/web-\(number)")
-            let print = UInt32(truncatingIfNeeded: key.view.fingerprint(seed: 7))
-            low[Int(print & 255)] += 1
-            high[Int(print >> 24)] += 1
+            let fingerprint = UInt32(truncatingIfNeeded: key.view.fingerprint(seed: 7))
+            lowByteCounts[Int(fingerprint & 255)] += 1
+            highByteCounts[Int(fingerprint >> 24)] += 1
         }
-        #expect(low.allSatisfy { 50...160 ~= $0 } && high.allSatisfy { 50...160 ~= $0 })
+
+        // Each of the 256 buckets gets 100 keys on average, with a standard deviation of about 10.
+        #expect(lowByteCounts.allSatisfy { 50...160 ~= $0 } && highByteCounts.allSatisfy { 50...160 ~= $0 })
     }
 
     @Test("inserted bytes are in front of the existing ones")

@@ -8,17 +8,18 @@ import Testing
 @Suite("GradualDictionary")
 struct GradualDictionaryTests {
     /// A key that uses all 64 bits.
-    private struct Wide: NumericKey {
+    private struct WideKey: NumericKey {
         var number: UInt64
     }
 
     @Test("random changes have the same result as those of an ordinary dictionary")
     func model() {
-        var model: [Wide: Int] = [:]
-        var gradual = GradualDictionary<Wide, Int>()
+        var model: [WideKey: Int] = [:]
+        var gradual = GradualDictionary<WideKey, Int>()
         var random = RandomGenerator(seed: 7)
         for step in 0..<200_000 {
-            let key = Wide(number: UInt64(random.roll(50_000)) &* 0xF000_0000_0000_0001)
+            // Draw from 50,000 keys so they repeat. The multiplier makes them differ in their top bits too.
+            let key = WideKey(number: UInt64(random.roll(50_000)) &* 0xF000_0000_0000_0001)
             switch random.roll(8) {
             case 0...3:
                 model[key] = step
@@ -42,8 +43,8 @@ struct GradualDictionaryTests {
 
     @Test("no part is much larger than the others, whichever bits of the keys differ", arguments: 0...48)
     func parts(shift: Int) {
-        var gradual = GradualDictionary<Wide, Int>(seed: 0x1234_5678_9ABC_DEF1)
-        for number in 0..<20_000 as Range<UInt64> { gradual[Wide(number: number << shift)] = 0 }
+        var gradual = GradualDictionary<WideKey, Int>(seed: 0x1234_5678_9ABC_DEF1)
+        for number in 0..<20_000 as Range<UInt64> { gradual[WideKey(number: number << shift)] = 0 }
         #expect(gradual.keysInParts.allSatisfy { $0.count < 2_000 })
     }
 }

@@ -15,13 +15,17 @@ struct SlabTests {
         slab[12_345] += 1
         slab[UInt32(7)] = 9
         for number in 0..<20_000 {
-            let expected: UInt64 = number == 12_345 ? 37_036 : number == 7 ? 9 : UInt64(number) * 3
+            var expected = UInt64(number) * 3
+            if number == 12_345 { expected += 1 }
+            if number == 7 { expected = 9 }
             #expect(slab[number] == expected)
         }
+
         slab.move(from: 4096, to: 4100, count: 50)
         #expect(slab[4100] == 4096 * 3 && slab[4149] == 4145 * 3)
         slab.copy(from: 0, to: 8192, count: 4)
         #expect(slab[8195] == 9 && slab[8196] == 8196 * 3)
+
         #expect(slab.byteCount == 5 * 4096 * 8)
     }
 

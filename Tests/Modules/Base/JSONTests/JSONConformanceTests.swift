@@ -125,10 +125,12 @@ struct JSONConformanceTests {
     func depth() throws {
         /// `depth` arrays inside each other.
         func nested(_ depth: Int) -> ByteSlice {
-            ByteSlice([UInt8](repeating: 0x5B, count: depth) + [UInt8](repeating: 0x5D, count: depth))
+            ByteSlice(
+                [UInt8](repeating: UInt8(ascii: "["), count: depth)
+                    + [UInt8](repeating: UInt8(ascii: "]"), count: depth))
         }
         func error(at offset: Int) -> JSONError {
-            JSONError(byte: 0x5B, "exceeded max depth", at: offset, isTooDeep: true)
+            JSONError(byte: UInt8(ascii: "["), "exceeded max depth", at: offset, isTooDeep: true)
         }
         let fitting = nested(128)
         let tooDeep = nested(129)

@@ -147,24 +147,25 @@ struct JSONValueTests {
         _ = text
     }
 
-    /// A random tree.
-    private func tree(_ random: inout SystemRandomNumberGenerator, depth: Int) -> JSONValue {
+    /// A random value with at most `depth` levels of arrays and objects.
+    private func randomTree(_ random: inout SystemRandomNumberGenerator, depth: Int) -> JSONValue {
         switch Int.random(in: 0..<(depth == 0 ? 5 : 7), using: &random) {
         case 0: .null
         case 1: .bool(Bool.random(using: &random))
         case 2: .number("\(Int64.random(in: .min ... .max, using: &random))")
         case 3: .number("\(Double.random(in: -1e10...1e10, using: &random))")
-        case 4: .string(text(&random))
-        case 5: .array((0..<Int.random(in: 0..<4, using: &random)).map { _ in tree(&random, depth: depth - 1) })
+        case 4: .string(randomText(&random))
+        case 5: .array((0..<Int.random(in: 0..<4, using: &random)).map { _ in randomTree(&random, depth: depth - 1) })
         default:
             .object(
                 (0..<Int.random(in: 0..<4, using: &random)).map { _ in
-                    .init(text(&random), tree(&random, depth: depth - 1))
+                    .init(randomText(&random), randomTree(&random, depth: depth - 1))
                 })
         }
     }
 
-    private func text(_ random: inout SystemRandomNumberGenerator) -> String {
+    /// A short string made mostly of characters that need escaping or several bytes of UTF-8.
+    private func randomText(_ random: inout SystemRandomNumberGenerator) -> String {
         let letters = Array("a\"\\/\u{0}\u{1F}\n\u{7F}é€😀\u{2028}<")
         return String(
             (0..<Int.random(in: 0..<8, using: &random)).compactMap { _ in letters.randomElement(using: &random) })
@@ -175,23 +176,23 @@ struct JSONValueTests {
     func againstFoundation(escaping: JSONWriter.Escaping) throws {
         var random = SystemRandomNumberGenerator()
         for _ in 0..<500 {
-            let tree = JSONValue.array([tree(&random, depth: 5)])
+            let tree = JSONValue.array([randomTree(&random, depth: 5)])
             var json = JSONWriter(escaping: escaping)
             json.value(tree)
             let buffer = json.finish()
             #expect(try JSONValue(parsing: buffer.view) == tree)
             let theirs = try JSONSerialization.jsonObject(with: Data(buffer.view.array))
             // JSONReader must also accept what Foundation writes.
-            let again = try JSONSerialization.data(withJSONObject: theirs)
-            _ = try JSONValue(parsing: String(decoding: again, as: UTF8.self))
+            let rewritten = try JSONSerialization.data(withJSONObject: theirs)
+            _ = try JSONValue(parsing: String(decoding: rewritten, as: UTF8.self))
         }
     }
 
-    @Test("damaged JSON causes an error with a valid position and never a trap", arguments: 0..<40)
+    @Test("corrupt JSON causes an error with a valid position and never a trap", arguments: 0..<40)
     func corrupt(round: Int) throws {
         var random = SystemRandomNumberGenerator()
         var json = JSONWriter()
-        json.value(tree(&random, depth: 6))
+        json.value(randomTree(&random, depth: 6))
         let buffer = json.finish()
         for _ in 0..<200 {
             var bytes = buffer.view.array
@@ -202,7 +203,7 @@ struct JSONValueTests {
                 case 1: bytes.insert(Array("{}[],:\"\\0e-.u".utf8).randomElement(using: &random) ?? 0, at: offset)
                 default: bytes.remove(at: offset)
                 }
-                if bytes.isEmpty { bytes = [32] }
+                if bytes.isEmpty { bytes = [UInt8(ascii: " ")] }
             }
             let text = ByteSlice(bytes)
             withExtendedLifetime(text) {
@@ -210,8 +211,8 @@ struct JSONValueTests {
                     let tree = try JSONValue(parsing: text.view)
                     var json = JSONWriter()
                     json.value(tree)
-                    let again = json.finish()
-                    #expect((try? JSONValue(parsing: again.view)) == tree, "\(text)")
+                    let rewritten = json.finish()
+                    #expect((try? JSONValue(parsing: rewritten.view)) == tree, "\(text)")
                 } catch {
                     #expect((0...bytes.count).contains(error.offset), "\(text): \(error)")
                 }
@@ -221,12 +222,12 @@ struct JSONValueTests {
 
     @Test("bench: JSON")
     func bench() throws {
-        let full = benchmarksAreFull
-        let rounds = full ? 1_000_000 : 100
+        let isFullRun = benchmarksAreFull
+        let rounds = isFullRun ? 1_000_000 : 100
         var json = JSONWriter()
         var digest = 0
         let clock = ContinuousClock()
-        let writing = clock.measure {
+        let writeTime = clock.measure {
             for round in 0..<rounds {
                 json.removeAll()
                 json.object { json in
@@ -241,7 +242,7 @@ struct JSONValueTests {
             }
         }
         let text = json.buffer.slice()
-        let reading = try clock.measure {
+        let readTime = try clock.measure {
             for _ in 0..<rounds {
                 var reader = JSONReader(text.view)
                 while true {
@@ -253,9 +254,9 @@ struct JSONValueTests {
         }
         let last = rounds - 1
         #expect(text.view.lossyText == #"{"member":"8e9e05c52164694d","seq":\#(last),"causes":[\#(last)]}"#)
-        if full {
+        if isFullRun {
             print(
-                "bench: JSON of \(text.count) bytes: written in \(writing / rounds), read as tokens in \(reading / rounds); digest \(digest)"
+                "bench: JSON of \(text.count) bytes: written in \(writeTime / rounds), read as tokens in \(readTime / rounds); digest \(digest)"
             )
         }
     }

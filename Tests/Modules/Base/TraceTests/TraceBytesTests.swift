@@ -9,8 +9,8 @@ struct TraceBytesTests {
     @Test("keys of 0 to 100 bytes are stored without adjacent bytes", arguments: 0...100)
     func lengths(count: Int) {
         // Put 0xFF before and after the key, to detect a load that reads beyond its ends.
-        let around = ByteSlice([UInt8](repeating: 0xFF, count: 50) + (0..<count).map { UInt8($0 + 1) } + [0xFF, 0xFF])
-        let key = around[50..<(50 + count)]
+        let padded = ByteSlice([UInt8](repeating: 0xFF, count: 50) + (0..<count).map { UInt8($0 + 1) } + [0xFF, 0xFF])
+        let key = padded[50..<(50 + count)]
         let bytes = TraceBytes(key)
         #expect(bytes.count == count && bytes.isEmpty == (count == 0))
         #expect(bytes.slice == key)

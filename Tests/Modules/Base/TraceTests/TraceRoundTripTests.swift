@@ -201,14 +201,16 @@ struct TraceRoundTripTests {
 
     /// Compares `names` with the cases of every enum that an event uses.
     struct WordCollector: FieldVisiting {
-        var wrong: [String] = []
-        var words: Set<String> = []
+        var mismatches: [String] = []
+        var enumNames: Set<String> = []
         mutating func word<Word: TraceWord>(_ name: StaticString?, _ value: inout Word) {
-            words.insert("\(Word.self)")
+            enumNames.insert("\(Word.self)")
             for raw in UInt8.min...UInt8.max {
-                let found = Word(rawValue: raw).map { "\($0)" }
-                let known = Int(raw) < Word.names.count ? "\(Word.names[Int(raw)])" : nil
-                if found != known { wrong.append("\(Word.self), case \(raw): \(found ?? "-"), \(known ?? "-")") }
+                let caseName = Word(rawValue: raw).map { "\($0)" }
+                let listedName = Int(raw) < Word.names.count ? "\(Word.names[Int(raw)])" : nil
+                if caseName != listedName {
+                    mismatches.append("\(Word.self), case \(raw): \(caseName ?? "-"), \(listedName ?? "-")")
+                }
             }
         }
         mutating func unsigned(_ name: StaticString?, _ value: inout UInt64) {}
@@ -234,8 +236,10 @@ struct TraceRoundTripTests {
             var payload = row.blank
             payload.fields(&collector)
         }
-        #expect(collector.wrong.isEmpty)
-        #expect(collector.words.count >= 8)
+        #expect(collector.mismatches.isEmpty)
+
+        // Make sure the test didn't pass by visiting nothing.
+        #expect(collector.enumNames.count >= 8)
     }
 
     @Test(
@@ -253,30 +257,30 @@ struct TraceRoundTripTests {
             let strict = json.finish()
             var compact = CompactWriter()
             compact.write(record)
-            var quick = LineTranscoder(Self.origin)
-            #expect(try quick.line(compact.view, at: record.time) == record.sequence)
-            #expect(quick.buffer.view == strict.view, "\(row.kind.name)")
+            var fast = LineTranscoder(Self.origin)
+            #expect(try fast.line(compact.view, at: record.time) == record.sequence)
+            #expect(fast.buffer.view == strict.view, "\(row.kind.name)")
         }
     }
 
-    @Test("a damaged line never makes the reader trap", arguments: 0..<60)
+    @Test("a corrupt line never makes the reader trap", arguments: 0..<60)
     func corruptLines(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
-        let odd = Array("\"\\{}[],:0a-x ".utf8)
+        let syntaxBytes = Array("\"\\{}[],:0a-x ".utf8)
         for row in Event.table.rows {
             var record = try emitted(row, &filler)
             record.time = TraceTime(monotonic: filler.next(), wall: Int64(filler.next() >> 2))
             var json = JSONWriter()
             json.traceLine(record)
-            let whole = json.finish()
-            var bytes = whole.view.array
+            let validLine = json.finish()
+            var bytes = validLine.view.array
             bytes.removeLast()
             let offset = Int(filler.next() % UInt64(bytes.count))
             switch filler.next() % 4 {
             case 0: bytes[offset] = UInt8(truncatingIfNeeded: filler.next())
             case 1: bytes.removeSubrange(offset...)
-            case 2: bytes[offset] = odd[Int(filler.next() % UInt64(odd.count))]
-            default: bytes.insert(odd[Int(filler.next() % UInt64(odd.count))], at: offset)
+            case 2: bytes[offset] = syntaxBytes[Int(filler.next() % UInt64(syntaxBytes.count))]
+            default: bytes.insert(syntaxBytes[Int(filler.next() % UInt64(syntaxBytes.count))], at: offset)
             }
             let corrupt = ByteSlice(bytes)
             _ = try? TraceRecord(line: corrupt.view)
@@ -286,16 +290,16 @@ struct TraceRoundTripTests {
     @Test("frequent events are recorded identically by the inlined and the general form of `emit`", arguments: 0..<50)
     func frequentEvents(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
-        let quick = MemoryTraceSink()
-        let slow = MemoryTraceSink()
-        let tracers = [quick, slow].map { Tracer(to: TraceRecorder(Self.origin, sink: $0)) }
+        let fast = MemoryTraceSink()
+        let general = MemoryTraceSink()
+        let tracers = [fast, general].map { Tracer(to: TraceRecorder(Self.origin, sink: $0)) }
         for tracer in tracers { for _ in 0..<4 { tracer.emit(MemberStopped(reason: "earlier")) } }
         /// Calls the general form of `emit`.
         func emit<Payload: EventPayload>(_ payload: Payload, because cause: EventSequence) {
             tracers[1].emit(payload, because: cause)
         }
         /// The constraint selects the inlined form of `emit`.
-        func emitQuickly<Payload: FrequentEvent>(_ blank: Payload) {
+        func emitBothWays<Payload: FrequentEvent>(_ blank: Payload) {
             var payload = blank
             payload.fields(&filler)
             for tracer in tracers { tracer.cause = EventSequence(rawValue: filler.next() >> 62) }
@@ -303,14 +307,15 @@ struct TraceRoundTripTests {
             let other = EventSequence(rawValue: filler.next() >> 62)
             let sequence = tracers[0].emit(payload, because: other)
             emit(payload, because: other)
-            #expect(sequence.rawValue == UInt64(quick.records.count))
+            #expect(sequence.rawValue == UInt64(fast.records.count))
         }
-        emitQuickly(RequestReceived())
-        emitQuickly(RequestProposed())
-        emitQuickly(EntryApplied())
-        emitQuickly(RevisionWritten())
-        emitQuickly(RequestCompleted())
-        #expect(quick.records == slow.records && quick.records.count == 9)
+        emitBothWays(RequestReceived())
+        emitBothWays(RequestProposed())
+        emitBothWays(EntryApplied())
+        emitBothWays(RevisionWritten())
+        emitBothWays(RequestCompleted())
+        // Both sinks hold the four earlier events and the five frequent ones.
+        #expect(fast.records == general.records && fast.records.count == 9)
         #expect(Event.table.rows.filter { $0.blank is any FrequentEvent }.count == 5, "test every frequent event above")
     }
 
@@ -318,22 +323,22 @@ struct TraceRoundTripTests {
         "a key passed as a view is recorded like a copied one, without adjacent bytes",
         arguments: 0...70)
     func shownKeys(length: Int) {
-        let around = ByteSlice((0..<90).map { UInt8($0 + 1) })
-        let shown = around.view[3..<(3 + length)]
-        let other = around.view[length..<70]
+        let padded = ByteSlice((0..<90).map { UInt8($0 + 1) })
+        let key = padded.view[3..<(3 + length)]
+        let other = padded.view[length..<70]
         let memories = [MemoryTraceSink(), MemoryTraceSink()]
         let tracers = memories.map { Tracer(to: TraceRecorder(Self.origin, sink: $0)) }
-        tracers[0].emit(RequestReceivedOf<ByteView>(method: .range, call: 7, key: shown, rangeEnd: other, sizeBytes: 1))
+        tracers[0].emit(RequestReceivedOf<ByteView>(method: .range, call: 7, key: key, rangeEnd: other, sizeBytes: 1))
         tracers[1].emit(
             RequestReceived(
-                method: .range, call: 7, key: TraceBytes(shown), rangeEnd: TraceBytes(other), sizeBytes: 1))
+                method: .range, call: 7, key: TraceBytes(key), rangeEnd: TraceBytes(other), sizeBytes: 1))
         tracers[0].emit(
             RevisionWrittenOf<ByteView>(
-                key: shown, change: .put, main: 5, sub: 0, create: 5, version: 1, generation: 1, value: other,
+                key: key, change: .put, main: 5, sub: 0, create: 5, version: 1, generation: 1, value: other,
                 valueBytes: 300))
         tracers[1].emit(
             RevisionWritten(
-                key: TraceBytes(shown), change: .put, main: 5, sub: 0, create: 5, version: 1, generation: 1,
+                key: TraceBytes(key), change: .put, main: 5, sub: 0, create: 5, version: 1, generation: 1,
                 value: TraceBytes(other), valueBytes: 300))
         #expect(memories[0].records == memories[1].records && memories[0].records.count == 2)
     }
@@ -352,6 +357,7 @@ struct TraceRoundTripTests {
             tracer.emit(RequestReceived(method: .put, call: 1, key: key, sizeBytes: length))
             expected.append(.requestReceived(.init(method: .put, call: 1, key: key, sizeBytes: length)))
         }
+
         for causes in [126, 127, 128, 2000] {
             while expected.count < causes {
                 tracer.emit(Gap())
@@ -378,7 +384,7 @@ struct TraceRoundTripTests {
             nil, TraceTime(monotonic: 0, wall: 0), TraceTime(monotonic: 999_999, wall: -1),
             TraceTime(monotonic: 1_000_000, wall: 999_999), TraceTime(monotonic: .max, wall: .max),
         ]
-        var quick = LineTranscoder(Self.origin)
+        var fast = LineTranscoder(Self.origin)
         var strict = JSONWriter()
         for byte in UInt8.min...UInt8.max {
             var key = Array("exactly9.".utf8)
@@ -390,16 +396,16 @@ struct TraceRoundTripTests {
                 event: .requestReceived(.init(method: .put, call: 1, key: TraceBytes(ByteSlice(key)), sizeBytes: 1)))
             var compact = CompactWriter()
             compact.write(record)
-            try quick.line(compact.view, at: record.time)
+            try fast.line(compact.view, at: record.time)
             strict.traceLine(record)
         }
         let written = strict.finish()
-        #expect(quick.buffer.view == written.view)
+        #expect(fast.buffer.view == written.view)
     }
 
     @Test("both writers write the same times when one clock, both or neither changes, also backwards")
     func clocksInOneEpoch() throws {
-        var quick = LineTranscoder(Self.origin)
+        var fast = LineTranscoder(Self.origin)
         var strict = JSONWriter()
         let monotonics: [UInt64] = [
             0, 1, 999_999, 1_000_000, 1_000_001, 1_999_999, 2_000_000, 60_000_123_456, 60_000_123_457,
@@ -419,13 +425,13 @@ struct TraceRoundTripTests {
                         event: .memberStopped(.init(reason: "done")))
                     var compact = CompactWriter()
                     compact.write(record)
-                    try quick.line(compact.view, at: record.time)
+                    try fast.line(compact.view, at: record.time)
                     strict.traceLine(record)
                 }
             }
         }
         let written = strict.finish()
-        #expect(quick.buffer.view == written.view)
+        #expect(fast.buffer.view == written.view)
     }
 
     @Test("every type of field can be read back from JSON", arguments: 0..<50)
@@ -445,6 +451,7 @@ struct TraceRoundTripTests {
 
     @Test("field names are unique within an event and the envelope, and contain only lowercase letters, digits and `_`")
     func names() {
+        func isLowercaseOrDigit(_ byte: UInt8) -> Bool { "abcdefghijklmnopqrstuvwxyz0123456789".utf8.contains(byte) }
         for row in Event.table.rows {
             var collector = NameCollector()
             var payload = row.blank
@@ -453,10 +460,10 @@ struct TraceRoundTripTests {
             #expect(Set(collector.names).isDisjoint(with: envelopeNames), "\(row.kind.name): \(collector.names)")
             for name in collector.names {
                 #expect(
-                    name.utf8.allSatisfy { (97...122).contains($0) || (48...57).contains($0) || $0 == 95 }, "\(name)")
+                    name.utf8.allSatisfy { isLowercaseOrDigit($0) || $0 == UInt8(ascii: "_") }, "\(name)")
             }
             #expect(
-                "\(row.kind.name)".utf8.allSatisfy { (97...122).contains($0) || (48...57).contains($0) || $0 == 45 })
+                "\(row.kind.name)".utf8.allSatisfy { isLowercaseOrDigit($0) || $0 == UInt8(ascii: "-") })
         }
     }
 
@@ -504,19 +511,20 @@ struct TraceRoundTripTests {
         #expect(record?.member == 0xa)
         #expect(record?.event == .gap(Gap(first: .init(rawValue: 1), last: .init(rawValue: 2))))
         #expect(try lines.next() == nil)
+
         #expect(lines.unfinishedBytes == 5)
     }
 
     @Test("a line above the length limit is an error")
     func endlessLine() {
         var lines = TraceLines(lineLimitBytes: 100)
-        let input = ByteSlice([UInt8](repeating: 32, count: 101))
+        let input = ByteSlice([UInt8](repeating: UInt8(ascii: " "), count: 101))
         withExtendedLifetime(input) { lines.feed(input.view) }
         #expect(throws: TraceReadError.self) { try lines.next() }
         #expect(lines.unfinishedBytes == 0)
     }
 
-    @Test("damaged compact records cause errors, never traps", arguments: 0..<200)
+    @Test("corrupt compact records cause errors, never traps", arguments: 0..<200)
     func corruptRecords(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
         for row in Event.table.rows {
@@ -526,14 +534,14 @@ struct TraceRoundTripTests {
                     bytes = record.array
                 }
             }
-            let keeper = CapturingSink()
-            let tracer = Tracer(to: TraceRecorder(Self.origin, sink: keeper))
+            let sink = CapturingSink()
+            let tracer = Tracer(to: TraceRecorder(Self.origin, sink: sink))
             var payload = row.blank
             payload.fields(&filler)
             /// Makes the existential a concrete type.
             func emit<Payload: EventPayload>(_ payload: Payload) { tracer.emit(payload) }
             emit(payload)
-            var bytes = keeper.bytes
+            var bytes = sink.bytes
             let offset = Int(filler.next() % UInt64(bytes.count))
             switch filler.next() % 3 {
             case 0: bytes[offset] = UInt8(truncatingIfNeeded: filler.next())
@@ -546,7 +554,7 @@ struct TraceRoundTripTests {
                 var lines = LineTranscoder(Self.origin)
                 do {
                     try lines.line(corrupt.view, at: nil)
-                    #expect(record != nil, "a line was written for a damaged record")
+                    #expect(record != nil, "a line was written for a corrupt record")
                 } catch {
                     #expect(lines.buffer.view.isEmpty, "an incomplete line was left")
                     #expect(record == nil)

@@ -107,23 +107,23 @@ struct TracerTests {
 
     @Test("bench: a trace point")
     func bench() {
-        let full = benchmarksAreFull
-        let rounds = full ? 20_000_000 : 2_000
-        let nowhere = NullSink()
-        var times: [Duration] = []
+        let isFullRun = benchmarksAreFull
+        let rounds = isFullRun ? 20_000_000 : 2_000
+        let nullSink = NullSink()
+        var timesPerRound: [Duration] = []
         var digests: [UInt64] = []
         let tracers: [Tracer?] = [
-            nil, .off, Tracer(to: TraceRecorder(Self.origin, sink: nowhere)),
+            nil, .off, Tracer(to: TraceRecorder(Self.origin, sink: nullSink)),
         ]
         for tracer in tracers {
             let count = tracer?.isOn == true ? rounds / 10 : rounds
-            times.append(
+            timesPerRound.append(
                 ContinuousClock().measure { digests.append(tracer.map { work(count, $0) } ?? work(count)) } / count)
         }
-        #expect(digests[0] == digests[1] && nowhere.digest != 0)
-        guard full else { return }
+        #expect(digests[0] == digests[1] && nullSink.digest != 0)
+        guard isFullRun else { return }
         print(
-            "bench: trace point, ns an event: work alone \(times[0]), off \(times[1]), encoded \(times[2]); digest \(digests)"
+            "bench: trace point, ns an event: work alone \(timesPerRound[0]), off \(timesPerRound[1]), encoded \(timesPerRound[2]); digest \(digests)"
         )
     }
 }

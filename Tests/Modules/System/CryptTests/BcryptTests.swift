@@ -30,10 +30,10 @@ struct BcryptTests {
 
     @Test("a password matches its own hash, and the hash depends on the salt")
     func roundTrip() throws {
-        let one = ByteSlice([UInt8](repeating: 7, count: 16))
-        let two = ByteSlice([UInt8](repeating: 8, count: 16))
-        let first = try #require(Bcrypt.hash(ByteView("secret"), cost: 4, salt: one.view))
-        let second = try #require(Bcrypt.hash(ByteView("secret"), cost: 4, salt: two.view))
+        let firstSalt = ByteSlice([UInt8](repeating: 7, count: 16))
+        let secondSalt = ByteSlice([UInt8](repeating: 8, count: 16))
+        let first = try #require(Bcrypt.hash(ByteView("secret"), cost: 4, salt: firstSalt.view))
+        let second = try #require(Bcrypt.hash(ByteView("secret"), cost: 4, salt: secondSalt.view))
         #expect(first != second && first.hasPrefix("$2a$04$") && first.utf8.count == 60)
         #expect(Bcrypt.matches(ByteView("secret"), stored: first))
         #expect(!Bcrypt.matches(ByteView("Secret"), stored: first))

@@ -17,14 +17,14 @@ internal import Testing
         var fired: [String] = []
         let late = Timer(on: loop) { fired.append("late") }
         let early = Timer(on: loop) { fired.append("early") }
-        var beats = 0
-        let beat = Timer(on: loop) {
-            beats += 1
-            if beats == 3 { loop.stop() }
+        var ticks = 0
+        let ticker = Timer(on: loop) {
+            ticks += 1
+            if ticks == 3 { loop.stop() }
         }
         late.start(after: 20_000_000)
         early.start(after: 5_000_000)
-        beat.start(after: 15_000_000, repeating: 15_000_000)
+        ticker.start(after: 15_000_000, repeating: 15_000_000)
         loop.run()
         #expect(fired == ["early", "late"])
         loop.close()
@@ -34,13 +34,15 @@ internal import Testing
     func manyDeadlines() {
         let loop = EventLoop()
         var fired = 0
-        var before = 0
-        var most = 0
-        loop.reportTurns(every: 0) { _ in most = max(most, fired - exchange(&before, with: fired)) }
+        var countAtLastTurn = 0
+        var maxPerTurn = 0
+        // After every turn, work out how many deadlines fired in it.
+        loop.reportTurns(every: 0) { _ in maxPerTurn = max(maxPerTurn, fired - exchange(&countAtLastTurn, with: fired))
+        }
         for _ in 0..<5_500 { loop.deadlines.arm(Deadline { fired += 1 }, after: 20_000_000) }
         let end = EventLoop.preciseNow + 60_000_000_000
-        while before < 5_500, EventLoop.preciseNow < end { loop.runTurn() }
-        #expect(fired == 5_500 && most <= 500)
+        while countAtLastTurn < 5_500, EventLoop.preciseNow < end { loop.runTurn() }
+        #expect(fired == 5_500 && maxPerTurn <= 500)
         loop.close()
     }
 
@@ -56,19 +58,20 @@ internal import Testing
             }
         }
         let worker = Worker()
-        var before = 0
-        var most = 0
-        worker.loop.reportTurns(every: 0) { _ in most = max(most, worker.calls - exchange(&before, with: worker.calls))
+        var countAtLastTurn = 0
+        var maxPerTurn = 0
+        worker.loop.reportTurns(every: 0) { _ in
+            maxPerTurn = max(maxPerTurn, worker.calls - exchange(&countAtLastTurn, with: worker.calls))
         }
         worker.loop.atEndOfTurn(worker)
         worker.loop.run()
-        #expect(worker.calls == 100 && most <= 10)
+        #expect(worker.calls == 100 && maxPerTurn <= 10)
         worker.loop.close()
     }
 
     @Test("a long turn is reported without any participant, and the wait before it does not count")
     func longTurn() {
-        let begin = EventLoop.preciseNow
+        let startTime = EventLoop.preciseNow
         let loop = EventLoop()
         var turns: [Range<UInt64>] = []
         var busy: Range<UInt64> = 0..<0
@@ -85,7 +88,7 @@ internal import Testing
         withExtendedLifetime(starter) { loop.run() }
         let turn = turns.first { $0.contains(busy.lowerBound + 5_000_000) }
         #expect(turn?.upperBound ?? 0 >= busy.upperBound)
-        #expect(turn?.lowerBound ?? 0 > begin + 100_000_000)
+        #expect(turn?.lowerBound ?? 0 > startTime + 100_000_000)
         loop.close()
     }
 
@@ -97,8 +100,8 @@ internal import Testing
         stopped.start(after: 1_000_000)
         stopped.stop()
         do {
-            let forgotten = Timer(on: loop) { fired += 1 }
-            forgotten.start(after: 1_000_000)
+            let released = Timer(on: loop) { fired += 1 }
+            released.start(after: 1_000_000)
         }
         let end = Timer(on: loop) { loop.stop() }
         end.start(after: 10_000_000)
@@ -112,7 +115,7 @@ internal import Testing
     @Test("a deadline never fires early, and at most one slot and one turn late", arguments: [1, 7, 8, 9, 30, 100])
     func precision(milliseconds: Int) {
         let loop = EventLoop()
-        let begin = loop.now
+        let startTime = loop.now
         var firedAt: UInt64 = 0
         let deadline = Deadline {
             firedAt = loop.now
@@ -121,7 +124,7 @@ internal import Testing
         loop.deadlines.arm(deadline, after: UInt64(milliseconds) * 1_000_000)
         #expect(deadline.isArmed)
         loop.run()
-        #expect(firedAt - begin >= UInt64(milliseconds) * 1_000_000)
+        #expect(firedAt - startTime >= UInt64(milliseconds) * 1_000_000)
         #expect(!deadline.isArmed)
         #expect(loop.deadlines.count == 0)
         loop.close()
@@ -131,10 +134,10 @@ internal import Testing
     func rounds() {
         let loop = EventLoop()
         let wheel = TimingWheel(on: loop, slots: 4)  // one round takes 32 ms
-        let begin = loop.now
+        let startTime = loop.now
         var fired: [(Int, UInt64)] = []
         let all = [150, 10, 90, 40].map { time in
-            let deadline = Deadline { fired.append((time, loop.now - begin)) }
+            let deadline = Deadline { fired.append((time, loop.now - startTime)) }
             wheel.arm(deadline, after: UInt64(time) * 1_000_000)
             return deadline
         }
@@ -205,7 +208,7 @@ internal import Testing
     func cancelling() {
         let loop = EventLoop()
         var fired: [String] = []
-        let begin = loop.now
+        let startTime = loop.now
         let cancelled = Deadline { fired.append("cancelled") }
         let moved = Deadline { fired.append("moved") }
         let again = Deadline()
@@ -223,7 +226,7 @@ internal import Testing
         end.start(after: 1_000_000, repeating: 1_000_000)
         loop.run()
         #expect(fired.sorted() == ["again", "again", "again", "moved"])
-        #expect(loop.now - begin >= 90_000_000, "the moved deadline fired at its old time")
+        #expect(loop.now - startTime >= 90_000_000, "the moved deadline fired at its old time")
         loop.close()
     }
 }
@@ -232,54 +235,55 @@ internal import Testing
     @Test("messages from several threads arrive once, in the order of each sender and in batches")
     func order() {
         let loop = EventLoop()
-        let each = 20_000
-        var last = [-1, -1, -1]
+        let messagesPerSender = 20_000
+        var lastReceived = [-1, -1, -1]
         var total = 0
         var batches = 0
-        let box = Mailbox<(Int, Int)>(on: loop) { batch in
+        let mailbox = Mailbox<(Int, Int)>(on: loop) { batch in
             batches += 1
             for (sender, number) in batch {
-                #expect(number == last[sender] + 1)
-                last[sender] = number
+                #expect(number == lastReceived[sender] + 1)
+                lastReceived[sender] = number
                 total += 1
             }
-            if total == 3 * each { loop.stop() }
+            if total == 3 * messagesPerSender { loop.stop() }
         }
         let threads = (0..<3).map { sender in
-            WorkerThread(named: "sender") { for number in 0..<each { box.post((sender, number)) } }
+            WorkerThread(named: "sender") { for number in 0..<messagesPerSender { mailbox.post((sender, number)) } }
         }
         loop.run()
-        #expect(total == 3 * each)
+        #expect(total == 3 * messagesPerSender)
         #expect(batches < total)
         for thread in threads { thread.join() }
-        box.close()
-        box.post((0, 0))
+        mailbox.close()
+        // Posting to a closed mailbox must be harmless.
+        mailbox.post((0, 0))
         loop.close()
     }
 
     @Test("a mailbox released on another thread is closed on the loop's thread, which also releases its receiver")
     func forgottenElsewhere() {
         final class LifetimeProbe {
-            static let endedOn = Mutex<pthread_t?>(nil)
+            static let releasingThread = Mutex<pthread_t?>(nil)
             func receive(_ batch: [Int]) {}
-            deinit { Self.endedOn.withLock { $0 = pthread_self() } }
+            deinit { Self.releasingThread.withLock { $0 = pthread_self() } }
         }
         let loop = EventLoop()
         func thread() -> WorkerThread {
-            let witness = LifetimeProbe()
+            let probe = LifetimeProbe()
             // The job has the last reference to the mailbox and releases it on that thread.
-            let box = Mailbox<Int>(on: loop) { witness.receive($0) }
+            let mailbox = Mailbox<Int>(on: loop) { probe.receive($0) }
             return WorkerThread(named: "sender") {
                 usleep(20_000)
-                box.post(1)
+                mailbox.post(1)
             }
         }
         let sender = thread()
-        let endedOn = { LifetimeProbe.endedOn.withLock { $0 } }
-        let end = Timer(on: loop) { if endedOn() != nil { loop.stop() } }
+        let releasingThread = { LifetimeProbe.releasingThread.withLock { $0 } }
+        let end = Timer(on: loop) { if releasingThread() != nil { loop.stop() } }
         end.start(after: 1_000_000, repeating: 1_000_000)
         loop.run()
-        #expect(endedOn() == pthread_self())
+        #expect(releasingThread() == pthread_self())
         sender.join()
         loop.close()
     }
@@ -288,8 +292,8 @@ internal import Testing
     func offload() {
         let loop = EventLoop()
         var turnsMeanwhile = 0
-        let beat = Timer(on: loop) { turnsMeanwhile += 1 }
-        beat.start(after: 1_000_000, repeating: 1_000_000)
+        let ticker = Timer(on: loop) { turnsMeanwhile += 1 }
+        ticker.start(after: 1_000_000, repeating: 1_000_000)
         var sum = 0
         loop.offload {
             usleep(50_000)
@@ -315,6 +319,7 @@ internal import Testing
                 Issue.record("something waited for a hanging lookup")
             }
         }
+
         var answers: [Int?] = []
         for number in 1...3 { loop.lookUp("healthy", { number }, then: { answers.append($0) }) }
         loop.lookUp("healthy", { 4 }, then: { _ in loop.offload({}, then: { loop.stop() }) })

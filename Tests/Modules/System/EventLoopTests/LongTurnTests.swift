@@ -7,7 +7,7 @@ internal import Testing
 /// Calls a function for each message, and sends bytes when asked.
 private final class CallbackSocketHandler: SocketHandler {
     var onReceive: (Socket) -> Void
-    private(set) var bytes = 0
+    private(set) var receivedBytes = 0
     private var output: [UInt8] = []
 
     init(_ onReceive: @escaping (Socket) -> Void = { _ in }) { self.onReceive = onReceive }
@@ -18,7 +18,7 @@ private final class CallbackSocketHandler: SocketHandler {
     }
     func socketConnected(_ socket: Socket) { socket.startReading() }
     func socket(_ socket: Socket, received input: ByteView) {
-        bytes += input.count
+        receivedBytes += input.count
         onReceive(socket)
     }
     func socketReachedEnd(_ socket: Socket) { socket.close() }
@@ -35,39 +35,41 @@ private final class BusyServer {
     let loop = EventLoop()
     let receiver = CallbackSocketHandler()
     private(set) var accepted: [Socket] = []
-    private let clients = EventLoop()
+    private let clientLoop = EventLoop()
     private var senders: [(CallbackSocketHandler, Socket)] = []
 
     init() throws {
-        let port = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { [unowned self] socket in
+        let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { [unowned self] socket in
             accepted.append(socket)
             socket.handler = receiver
             socket.startReading()
         }
         senders = (0..<50).map { _ in CallbackSocketHandler() }.map {
-            ($0, .connect(to: port.address, on: clients, handler: $0))
+            ($0, .connect(to: listener.address, on: clientLoop, handler: $0))
         }
-        while accepted.count < 50 { for loop in [clients, loop] { loop.runTurn() } }
-        clients.runTurn()
+        while accepted.count < 50 { for loop in [clientLoop, loop] { loop.runTurn() } }
+        clientLoop.runTurn()
     }
 
     /// Lets each client send so many bytes. Returns the most that the server has read in one turn.
     func receive(_ count: Int) -> Int {
         for (sender, socket) in senders { sender.send(count, on: socket) }
-        var before = 0
-        var most = 0
+        var bytesAtLastTurn = 0
+        var maxPerTurn = 0
         loop.reportTurns(every: 0) { [receiver] _ in
-            most = max(most, receiver.bytes - before)
-            before = receiver.bytes
+            maxPerTurn = max(maxPerTurn, receiver.receivedBytes - bytesAtLastTurn)
+            bytesAtLastTurn = receiver.receivedBytes
         }
-        for _ in 0..<20 { clients.runTurn() }
-        while before < 50 * count { for loop in [clients, loop] { loop.runTurn() } }
-        for loop in [clients, loop] { loop.close() }
-        return most
+
+        // Let the clients write first, so the server finds all its sockets readable at once.
+        for _ in 0..<20 { clientLoop.runTurn() }
+        while bytesAtLastTurn < 50 * count { for loop in [clientLoop, loop] { loop.runTurn() } }
+        for loop in [clientLoop, loop] { loop.close() }
+        return maxPerTurn
     }
 }
 
-private func work(milliseconds: UInt64) {
+private func busyWait(milliseconds: UInt64) {
     let start = EventLoop.preciseNow
     while EventLoop.preciseNow < start + milliseconds * 1_000_000 {}
 }
@@ -84,21 +86,22 @@ struct LongTurnTests {
     @Test("a turn stops reading when its time is over, however little it has read")
     func slowRequests() throws {
         let server = try BusyServer()
-        server.receiver.onReceive = { _ in work(milliseconds: 3) }
+        server.receiver.onReceive = { _ in busyWait(milliseconds: 3) }
         #expect(server.receive(1) <= 6)
     }
 
     @Test("a member does not queue after the clients")
     func member() throws {
         let server = try BusyServer()
-        var order: [Bool] = []
+        var wasPeer: [Bool] = []
         server.accepted[49].isPeerConnection = true
-        server.receiver.onReceive = { order.append($0.isPeerConnection) }
+        server.receiver.onReceive = { wasPeer.append($0.isPeerConnection) }
         _ = server.receive(20_000)
-        #expect(order.prefix(30).contains(true))
+        // The peer was accepted last of the 50, but is among the first 30 to be read.
+        #expect(wasPeer.prefix(30).contains(true))
     }
 
-    @Test("EventLoop-L6: after a pause within a turn, the next input is not judged by the time before it")
+    @Test("EventLoop-L6: after a pause within a turn, the next input sees the current time")
     func pause() throws {
         let server = try BusyServer()
         var resumedAt: UInt64 = 0
@@ -106,7 +109,7 @@ struct LongTurnTests {
             // The loop's clock counts whole milliseconds, and may be a coarse one.
             #expect(socket.loop.now + 50_000_000 > resumedAt)
             guard resumedAt == 0 else { return }
-            work(milliseconds: 100)
+            busyWait(milliseconds: 100)
             resumedAt = EventLoop.preciseNow
         }
         _ = server.receive(1)

@@ -8,14 +8,15 @@ internal import Testing
 private final class EchoHandler: SocketHandler {
     var received: [UInt8] = []
     var toSend: [UInt8] = []
-    var produced = 0
+    var producedBytes = 0
     var flushes = 0
     var echoes = false
     var connected = false
     var sawEnd = false
-    var closed = 0
+    var closeCount = 0
     var error: SystemError?
-    var endless = false
+    /// If set, fills every write to the limit and always claims to have more.
+    var hasEndlessOutput = false
     var onReceive: ((Socket) -> Void)?
 
     func socketConnected(_ socket: Socket) {
@@ -36,18 +37,18 @@ private final class EchoHandler: SocketHandler {
     }
     func socket(_ socket: Socket, produce output: inout ByteBuffer, limit: Int) -> Bool {
         flushes += 1
-        if endless {
+        if hasEndlessOutput {
             output.append(zeros: limit)
-            produced += limit
+            producedBytes += limit
             return true
         }
         output.append(toSend)
-        produced += toSend.count
+        producedBytes += toSend.count
         toSend = []
         return false
     }
     func socketClosed(_ socket: Socket, error: SystemError?) {
-        closed += 1
+        closeCount += 1
         self.error = error
     }
 }
@@ -79,7 +80,7 @@ private final class EchoHandler: SocketHandler {
         run(loop) { client.received.count == 5 }
         #expect(client.received == Array("hello".utf8))
         socket.finish()
-        run(loop) { client.closed == 1 && server.closed == 1 }
+        run(loop) { client.closeCount == 1 && server.closeCount == 1 }
         #expect(server.sawEnd)
         #expect(client.error == nil)
         listener.close()
@@ -114,7 +115,7 @@ private final class EchoHandler: SocketHandler {
     func slowReader() throws {
         let loop = EventLoop()
         let server = EchoHandler()
-        server.endless = true
+        server.hasEndlessOutput = true
         var accepted: Socket?
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { socket in
             accepted = socket
@@ -127,24 +128,24 @@ private final class EchoHandler: SocketHandler {
             func socket(_ socket: Socket, produce output: inout ByteBuffer, limit: Int) -> Bool { false }
             func socketClosed(_ socket: Socket, error: SystemError?) {}
         }
-        let deaf = NonReadingHandler()
-        _ = Socket.connect(to: listener.address, on: loop, handler: deaf)
+        let nonReader = NonReadingHandler()
+        _ = Socket.connect(to: listener.address, on: loop, handler: nonReader)
         run(loop) { (accepted?.queuedBytes ?? 0) > 0 }
-        let produced = server.produced
+        let producedBytes = server.producedBytes
         let flushes = server.flushes
-        var waited = 0
+        var polls = 0
         run(loop) {
             // A producer may request a flush as often as it likes, but produces nothing while a write is in progress.
             accepted!.wantsFlush()
-            waited += 1
-            return waited > 50
+            polls += 1
+            return polls > 50
         }
         // The kernel's buffers are full, so the producer was not called again.
-        #expect(server.produced == produced)
+        #expect(server.producedBytes == producedBytes)
         #expect(server.flushes == flushes)
         #expect(accepted!.queuedBytes <= Socket.flushBytes)
         loop.close()
-        #expect(server.closed == 1)
+        #expect(server.closeCount == 1)
     }
 
     @Test("the last message arrives even if input from the peer was not read")
@@ -163,7 +164,7 @@ private final class EchoHandler: SocketHandler {
         client.toSend = [UInt8](repeating: 7, count: 1_000_000)
         let socket = Socket.connect(to: listener.address, on: loop, handler: client)
         socket.wantsFlush()
-        run(loop) { client.closed == 1 }
+        run(loop) { client.closeCount == 1 }
         #expect(client.received == Array("goodbye".utf8))
         #expect(client.sawEnd)
         loop.close()
@@ -192,7 +193,7 @@ private final class EchoHandler: SocketHandler {
         run(loop) { !client.received.isEmpty }
         let resume = Timer(on: loop) { socket.startReading() }
         resume.start(after: 1_500_000_000)
-        run(loop) { client.closed == 1 }
+        run(loop) { client.closeCount == 1 }
         #expect(client.received.count == 30_000_000)
         loop.close()
     }
@@ -205,7 +206,7 @@ private final class EchoHandler: SocketHandler {
         listener.close()
         let client = EchoHandler()
         _ = Socket.connect(to: address, on: loop, handler: client)
-        run(loop) { client.closed == 1 }
+        run(loop) { client.closeCount == 1 }
         #expect(client.error?.isConnectionRefused == true)
         #expect(client.error!.description.contains("connect \(address)"))
         #expect(client.error!.description.contains("check that it is running"))
@@ -222,7 +223,7 @@ private final class EchoHandler: SocketHandler {
         let socket = Socket.connect(to: listener.address, on: loop, handler: client)
         run(loop) { client.connected }
         socket.close()
-        run(loop) { client.closed == 1 }
+        run(loop) { client.closeCount == 1 }
         #expect(socket.queuedBytes == 0)
         socket.startReading()
         socket.pauseReading()
@@ -230,7 +231,7 @@ private final class EchoHandler: SocketHandler {
         socket.finish()
         socket.close()
         loop.close()
-        #expect(client.closed == 1)
+        #expect(client.closeCount == 1)
     }
 
     @Test("listening on an address that is in use causes an error with an explanation")

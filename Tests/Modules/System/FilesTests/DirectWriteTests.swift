@@ -38,8 +38,8 @@ struct DirectWriteTests {
             expected.replaceSubrange(offset..<min(offset + size, expected.count), with: bytes)
             offset += size - overlap
             // This also fills the page cache, which the next direct write must not leave out of date.
-            let found = try disk.contents(of: path, limit: 1 << 20)
-            let isSame = found == ByteSlice(expected)
+            let actual = try disk.contents(of: path, limit: 1 << 20)
+            let isSame = actual == ByteSlice(expected)
             #expect(isSame, "after write \(number)")
         }
         withExtendedLifetime(directory) {}

@@ -13,8 +13,8 @@ struct DiskContract<D: Disk> {
     let disk: D
     let root: String
 
-    /// The names of the checks are the arguments of the test.
-    static var sentences: [(name: String, check: (DiskContract) throws -> Void)] {
+    /// Every check, with the behavior it verifies. DiskContractTests runs each one on both disks.
+    static var checks: [(name: String, check: (DiskContract) throws -> Void)] {
         [
             ("a file contains what was written, with zeroes in gaps", { try $0.holdsWhatWasWritten() }),
             ("reading stops at the end of the file", { try $0.readingStopsAtTheEnd() }),
@@ -43,7 +43,8 @@ struct DiskContract<D: Disk> {
         return buffer.view.array
     }
 
-    private func kind(_ body: () throws -> Void) -> DiskError.Kind? {
+    /// The kind of `DiskError` that `body` throws, or nil if it doesn't throw one.
+    private func errorKind(_ body: () throws -> Void) -> DiskError.Kind? {
         do {
             try body()
             return nil
@@ -115,16 +116,16 @@ struct DiskContract<D: Disk> {
     }
 
     func obeysTheMode() throws {
-        #expect(kind { _ = try disk.open(path("a"), .reading) } == .notFound)
-        #expect(kind { _ = try disk.open(path("a"), .writing) } == .notFound)
+        #expect(errorKind { _ = try disk.open(path("a"), .reading) } == .notFound)
+        #expect(errorKind { _ = try disk.open(path("a"), .writing) } == .notFound)
         try write(try disk.open(path("a"), .creatingIfMissing), "abc", at: 0)
         #expect(try disk.open(path("a"), .creatingIfMissing).size() == 3)
-        #expect(kind { _ = try disk.open(path("a"), .creatingNew) } == .alreadyExists)
+        #expect(errorKind { _ = try disk.open(path("a"), .creatingNew) } == .alreadyExists)
         #expect(try disk.open(path("a"), .writing).size() == 3)
         #expect(try disk.open(path("a"), .replacing).size() == 0)
-        #expect(kind { _ = try disk.open(path("no/a"), .creatingNew) } == .notFound)
-        #expect(kind { _ = try disk.open(path("a/b"), .creatingNew) } == .notADirectory)
-        #expect(kind { _ = try disk.open(root, .reading) } == .isADirectory)
+        #expect(errorKind { _ = try disk.open(path("no/a"), .creatingNew) } == .notFound)
+        #expect(errorKind { _ = try disk.open(path("a/b"), .creatingNew) } == .notADirectory)
+        #expect(errorKind { _ = try disk.open(root, .reading) } == .isADirectory)
         let status = try disk.status(of: path("a"))
         #expect(status == FileStatus(size: 0, isDirectory: false, permissions: .private))
     }
@@ -132,9 +133,9 @@ struct DiskContract<D: Disk> {
     func readOnlyIsReadOnly() throws {
         try write(try disk.open(path("a"), .creatingNew), "abc", at: 0)
         let file = try disk.open(path("a"), .reading)
-        #expect(kind { try write(file, "x", at: 0) } == .readOnly)
-        #expect(kind { try file.truncate(to: 1) } == .readOnly)
-        #expect(kind { try file.preallocate(10) } == .readOnly)
+        #expect(errorKind { try write(file, "x", at: 0) } == .readOnly)
+        #expect(errorKind { try file.truncate(to: 1) } == .readOnly)
+        #expect(errorKind { try file.preallocate(10) } == .readOnly)
         #expect(try bytes(file, 0..<9) == Array("abc".utf8))
     }
 
@@ -147,17 +148,17 @@ struct DiskContract<D: Disk> {
         #expect(try disk.status(of: path("missing")) == nil)
         #expect(try disk.status(of: path("a/missing")) == nil)
         try disk.remove(path("a"))
-        #expect(kind { try disk.remove(path("a")) } == .notFound)
-        #expect(kind { try disk.remove(path("d")) } == .isADirectory)
-        #expect(kind { try disk.removeDirectory(path("b")) } == .notADirectory)
+        #expect(errorKind { try disk.remove(path("a")) } == .notFound)
+        #expect(errorKind { try disk.remove(path("d")) } == .isADirectory)
+        #expect(errorKind { try disk.removeDirectory(path("b")) } == .notADirectory)
         _ = try disk.open(path("d/x"), .creatingNew)
-        #expect(kind { try disk.removeDirectory(path("d")) } == .notEmpty)
+        #expect(errorKind { try disk.removeDirectory(path("d")) } == .notEmpty)
         try disk.remove(path("d/x"))
         try disk.removeDirectory(path("d"))
         #expect(try disk.list(root) == ["10", "9", "B", "b", "ä"])
-        #expect(kind { _ = try disk.list(path("d")) } == .notFound)
-        #expect(kind { _ = try disk.list(path("b")) } == .notADirectory)
-        #expect(kind { try disk.createDirectory(path("b"), permissions: .privateDirectory) } == .alreadyExists)
+        #expect(errorKind { _ = try disk.list(path("d")) } == .notFound)
+        #expect(errorKind { _ = try disk.list(path("b")) } == .notADirectory)
+        #expect(errorKind { try disk.createDirectory(path("b"), permissions: .privateDirectory) } == .alreadyExists)
     }
 
     func renames() throws {
@@ -166,19 +167,19 @@ struct DiskContract<D: Disk> {
         try disk.rename(path("old"), to: path("target"))
         #expect(try disk.list(root) == ["target"])
         #expect(try disk.status(of: path("target"))?.size == 9)
-        #expect(kind { try disk.rename(path("old"), to: path("target")) } == .notFound)
+        #expect(errorKind { try disk.rename(path("old"), to: path("target")) } == .notFound)
         try disk.rename(path("target"), to: path("target"))
         try disk.createDirectory(path("full"), permissions: .privateDirectory)
         try disk.createDirectory(path("empty"), permissions: .privateDirectory)
         try disk.rename(path("target"), to: path("full/moved"))
         #expect(try disk.list(path("full")) == ["moved"])
-        #expect(kind { try disk.rename(path("empty"), to: path("full")) } == .notEmpty)
-        #expect(kind { try disk.rename(path("full/moved"), to: path("empty")) } == .isADirectory)
-        #expect(kind { try disk.rename(path("empty"), to: path("full/moved")) } == .notADirectory)
-        #expect(kind { try disk.rename(path("full"), to: path("full/inner")) } == .notSupported)
+        #expect(errorKind { try disk.rename(path("empty"), to: path("full")) } == .notEmpty)
+        #expect(errorKind { try disk.rename(path("full/moved"), to: path("empty")) } == .isADirectory)
+        #expect(errorKind { try disk.rename(path("empty"), to: path("full/moved")) } == .notADirectory)
+        #expect(errorKind { try disk.rename(path("full"), to: path("full/inner")) } == .notSupported)
         try disk.rename(path("full"), to: path("empty"))
         #expect(try disk.list(path("empty")) == ["moved"])
-        #expect(kind { try disk.rename(path("empty"), to: path("no/where")) } == .notFound)
+        #expect(errorKind { try disk.rename(path("empty"), to: path("no/where")) } == .notFound)
     }
 
     func removedFilesLiveOn() throws {
@@ -217,18 +218,18 @@ struct DiskContract<D: Disk> {
         let mapping = try file.map(reserving: 1 << 20)
         #expect(mapping.count == 3)
         #expect(mapping.reservation == 1 << 20)
-        let early = mapping[0..<3]
-        #expect(early.array == Array("abc".utf8))
+        let earlyView = mapping[0..<3]
+        #expect(earlyView.array == Array("abc".utf8))
         try write(file, "X", at: 1)
-        #expect(early.array == Array("aXc".utf8), "a view shows what is written later")
+        #expect(earlyView.array == Array("aXc".utf8), "a view shows what is written later")
         let page = ByteSlice([UInt8](repeating: 7, count: 4096))
         for number in 1...100 { try write(file, page, at: number * 4096) }
         #expect(mapping.count == 3, "the new size is visible only after `updateCount`")
         #expect(try mapping.updateCount() == 101 * 4096)
         #expect(mapping[4096..<(101 * 4096)].array.allSatisfy { $0 == 7 })
-        #expect(early.array == Array("aXc".utf8), "the mapping has not moved")
+        #expect(earlyView.array == Array("aXc".utf8), "the mapping has not moved")
         #expect(mapping[3..<4096].array.allSatisfy { $0 == 0 })
-        #expect(kind { _ = try file.map(reserving: 100) } == .tooLarge)
+        #expect(errorKind { _ = try file.map(reserving: 100) } == .tooLarge)
     }
 
     func replaces() throws {
@@ -237,7 +238,7 @@ struct DiskContract<D: Disk> {
             #expect(try disk.contents(of: path("a"), limit: 100) == text)
         }
         #expect(try disk.list(root) == ["a"])
-        #expect(kind { _ = try disk.contents(of: path("a"), limit: 9) } == .tooLarge)
+        #expect(errorKind { _ = try disk.contents(of: path("a"), limit: 9) } == .tooLarge)
     }
 
     func createsDirectories() throws {
@@ -245,7 +246,7 @@ struct DiskContract<D: Disk> {
         try disk.createDirectories(path("x/y/z"))
         #expect(try disk.list(path("x/y")) == ["z"])
         _ = try disk.open(path("x/file"), .creatingNew)
-        #expect(kind { try disk.createDirectories(path("x/file")) } == .notADirectory)
+        #expect(errorKind { try disk.createDirectories(path("x/file")) } == .notADirectory)
     }
 
     func syncs() throws {
@@ -254,7 +255,7 @@ struct DiskContract<D: Disk> {
         try file.syncData()
         try file.sync()
         try disk.syncDirectory(root)
-        #expect(kind { try disk.syncDirectory(path("missing")) } == .notFound)
-        #expect(kind { try disk.syncDirectory(path("a")) } == .notADirectory)
+        #expect(errorKind { try disk.syncDirectory(path("missing")) } == .notFound)
+        #expect(errorKind { try disk.syncDirectory(path("a")) } == .notADirectory)
     }
 }

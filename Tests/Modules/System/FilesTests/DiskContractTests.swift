@@ -11,21 +11,21 @@ import Testing
 
 @Suite("Behavior of every disk")
 struct DiskContractTests {
-    static let numbers = DiskContract<FileSystem>.sentences.indices
+    static let checkIndices = DiskContract<FileSystem>.checks.indices
 
-    @Test("the real disk", arguments: numbers)
+    @Test("the real disk", arguments: checkIndices)
     func real(number: Int) throws {
         let directory = try TemporaryDirectory()
         try withExtendedLifetime(directory) {
-            try DiskContract<FileSystem>.sentences[number].check(DiskContract(disk: FileSystem(), root: directory.path))
+            try DiskContract<FileSystem>.checks[number].check(DiskContract(disk: FileSystem(), root: directory.path))
         }
     }
 
-    @Test("the simulated disk", arguments: numbers)
+    @Test("the simulated disk", arguments: checkIndices)
     func simulated(number: Int) throws {
         let disk = SimulatedDisk(random: RandomGenerator(seed: UInt64(number)))
         try disk.createDirectory("/root", permissions: .privateDirectory)
-        try DiskContract<SimulatedDisk>.sentences[number].check(DiskContract(disk: disk, root: "/root"))
+        try DiskContract<SimulatedDisk>.checks[number].check(DiskContract(disk: disk, root: "/root"))
     }
 
     @Test("random calls have the same results on both disks", arguments: 0..<40)
@@ -59,12 +59,12 @@ private struct RandomCalls<D: Disk> {
     }
 
     consuming func run(calls: Int) -> [String] {
-        var replies: [String] = []
-        for _ in 0..<calls { replies.append(call()) }
-        return replies
+        var results: [String] = []
+        for _ in 0..<calls { results.append(call()) }
+        return results
     }
 
-    private mutating func name() -> String {
+    private mutating func randomPath() -> String {
         let names = ["a", "b", "c", "d", "d/a", "d/b", "e", "e/a", "d/e", "d/e/a"]
         return joinPath(root, random.pick(names))
     }
@@ -73,11 +73,11 @@ private struct RandomCalls<D: Disk> {
     /// after an error.
     private mutating func call() -> String {
         let choice = random.roll(16)
-        let first = name()
-        let second = name()
+        let first = randomPath()
+        let second = randomPath()
         let offset = random.roll(5000)
         let length = random.roll(2000)
-        let letter = UInt8(97 + random.roll(26))
+        let letter = UInt8(ascii: "a") + UInt8(random.roll(26))
         let file = files.isEmpty ? nil : files[random.roll(files.count)]
         do {
             switch choice {

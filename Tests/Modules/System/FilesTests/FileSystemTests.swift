@@ -57,13 +57,13 @@ struct FileSystemTests {
         let directory = try TemporaryDirectory()
         let file = try disk.open(directory.path + "/a", .creatingNew)
         let manager = FileManager.default
-        let numbers = try manager.contentsOfDirectory(atPath: "/proc/self/fd").filter {
+        let descriptors = try manager.contentsOfDirectory(atPath: "/proc/self/fd").filter {
             (try? manager.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)")) == directory.path + "/a"
         }
-        let number = try #require(numbers.first)
-        let facts = try String(contentsOfFile: "/proc/self/fdinfo/\(number)", encoding: .utf8)
+        let number = try #require(descriptors.first)
+        let descriptorInfo = try String(contentsOfFile: "/proc/self/fdinfo/\(number)", encoding: .utf8)
         let flags = try #require(
-            facts.split(separator: "\n").first { $0.hasPrefix("flags:") }?.split(separator: "\t").last)
+            descriptorInfo.split(separator: "\n").first { $0.hasPrefix("flags:") }?.split(separator: "\t").last)
         #expect(try #require(Int(flags, radix: 8)) & 0o2_000_000 != 0, "O_CLOEXEC is missing in \(flags)")
         _ = file
     }
@@ -129,19 +129,19 @@ struct FileSystemTests {
         let file = try disk.open(directory.path + "/a", .creatingNew)
         let mapping = try file.map(reserving: 1 << 20)
         let semaphore = BinarySemaphore()
-        let seen = Atomic(0)
+        let intactPages = Atomic(0)
         let pages = 64
         let readers = (0..<3).map { number in
             WorkerThread(named: "reader \(number)") {
-                var known = 0
-                while known < pages {
+                var pagesChecked = 0
+                while pagesChecked < pages {
                     let count = mapping.count / 4096
                     // A page is written before it becomes readable, so readers always see a complete page.
-                    for page in known..<count
+                    for page in pagesChecked..<count
                     where mapping[(page * 4096)..<((page + 1) * 4096)].array.allSatisfy({ $0 == UInt8(page) }) {
-                        seen.add(1, ordering: .relaxed)
+                        intactPages.add(1, ordering: .relaxed)
                     }
-                    known = count
+                    pagesChecked = count
                     _ = semaphore.wait(upTo: 100_000)
                 }
             }
@@ -153,7 +153,7 @@ struct FileSystemTests {
             semaphore.signal()
         }
         for reader in readers { reader.join() }
-        #expect(seen.load(ordering: .relaxed) == 3 * pages)
+        #expect(intactPages.load(ordering: .relaxed) == 3 * pages)
     }
 
     @Test("several signals wake a thread once, and without a signal the wait times out")

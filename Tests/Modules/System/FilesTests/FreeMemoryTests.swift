@@ -33,17 +33,18 @@ struct FreeMemoryTests {
         var lower = allocate(megabytes: 100)
         var upper = allocate(megabytes: 100)
         #expect(FreeMemory.take() == nil)
-        let full = residentMegabytes
+        let peakMegabytes = residentMegabytes
         upper.removeAll()
         let memory = FreeMemory.take()
-        #expect(residentMegabytes > full - 20)
+        #expect(residentMegabytes > peakMegabytes - 20)
+
         memory?.discard()
-        let discarded = residentMegabytes
-        #expect(discarded < full - 60)
+        let megabytesAfterDiscard = residentMegabytes
+        #expect(megabytesAfterDiscard < peakMegabytes - 60)
         #expect(lower.enumerated().allSatisfy { $1.first == UInt8(1 + $0 % 100) && $1.last == $1.first })
         // These are freed too late for this round. Up to 32 MB are too little to be taken.
         lower.removeAll()
         memory?.release()
-        #expect(residentMegabytes > discarded - 50)
+        #expect(residentMegabytes > megabytesAfterDiscard - 50)
     }
 }

@@ -5,14 +5,15 @@ internal import HTTP2Session
 internal import Testing
 
 /// One side of a connection. Records its events and responds as the test requires.
-final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
+final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
     var session: HTTP2Session!
     var log: [String] = []
     var streams: [HTTP2Stream] = []
     var heads: [HeaderList] = []
     var body: [UInt8] = []
-    var drained = 0
-    var holds = false
+    var drainCount = 0
+    /// Whether new streams hold their flow-control window, like a handler that has stopped reading.
+    var holdsNewWindows = false
     /// Whether this object keeps references to closed streams. The session cannot reuse those.
     var keepsStreams = true
     var whenOpened: ((HTTP2Stream) -> Void)?
@@ -23,7 +24,7 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
 
     func session(_ session: HTTP2Session, opened stream: HTTP2Stream, head: HeaderList) {
         stream.handler = self
-        if holds { stream.holdsWindow = true }
+        if holdsNewWindows { stream.holdsWindow = true }
         if keepsStreams { streams.append(stream) }
         heads.append(head)
         log.append("open \(stream.id)")
@@ -48,7 +49,7 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
     func stream(_ stream: HTTP2Stream, receivedEnd trailers: HeaderList?) {
         log.append("end" + (trailers?.pairs.map { " \($0.name)=\($0.value)" }.joined() ?? ""))
     }
-    func streamDrained(_ stream: HTTP2Stream) { drained += 1 }
+    func streamDrained(_ stream: HTTP2Stream) { drainCount += 1 }
     func stream(_ stream: HTTP2Stream, closed code: HTTP2ErrorCode) { log.append("closed \(code)") }
 }
 
@@ -62,13 +63,13 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
 
     func pair(
         client: (inout HTTP2Session.Options) -> Void = { _ in }, server: (inout HTTP2Session.Options) -> Void = { _ in }
-    ) -> (End, End) {
+    ) -> (SessionPeer, SessionPeer) {
         var clientOptions = HTTP2Session.Options()
         clientOptions.isClient = true
         client(&clientOptions)
         var serverOptions = HTTP2Session.Options()
         server(&serverOptions)
-        let ends = (End(clientOptions), End(serverOptions))
+        let ends = (SessionPeer(clientOptions), SessionPeer(serverOptions))
         exchange(ends.0, ends.1)
         ends.0.log = []
         ends.1.log = []
@@ -76,15 +77,15 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
     }
 
     /// Transfers bytes in both directions until neither side has more to send.
-    func exchange(_ one: End, _ other: End) {
-        var moved = true
-        while moved {
-            moved = false
+    func exchange(_ one: SessionPeer, _ other: SessionPeer) {
+        var didTransfer = true
+        while didTransfer {
+            didTransfer = false
             for (from, to) in [(one, other), (other, one)] {
                 var wire = ByteBuffer()
                 _ = from.session.produce(into: &wire, limit: 1 << 20)
                 if !wire.isEmpty {
-                    moved = true
+                    didTransfer = true
                     do { try to.session.receive(wire.view) } catch { to.log.append("\(error)") }
                 }
             }
@@ -102,7 +103,7 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
         exchange(client, server)
         #expect(server.heads[0].text(":path") == "/x" && server.heads[0].text("k") == "v")
         #expect(server.log == ["open 1", "end"])
-        #expect(server.drained == 1)
+        #expect(server.drainCount == 1)
         server.streams[0].send { $0.append(literal: "world") }
         server.streams[0].finish(trailers: HeaderList([("grpc-status", "0")]))
         exchange(client, server)
@@ -111,6 +112,7 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
         #expect(server.log.last == "closed NO_ERROR")
         #expect(stream.isClosed && server.streams[0].isClosed && server.session.openStreams == 0)
         #expect(server.session.outgoingBytes == 0)
+
         server.streams[0].send { $0.append(literal: "late") }
         server.streams[0].reset(.cancel)
     }
@@ -140,10 +142,12 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
 
     /// Makes two calls on one connection. Returns what both ends recorded during the second one, and whether the server
     /// used the same stream object for both.
-    private func seen(of second: Ending, after first: Ending, reusing: Bool) throws -> (log: [String], reused: Bool) {
+    private func recordCall(of second: Ending, after first: Ending, reusing: Bool) throws -> (
+        log: [String], reused: Bool
+    ) {
         let (client, server) = pair(client: { $0.streamWindowBytes = 100 }, server: { $0.streamWindowBytes = 100 })
         server.keepsStreams = !reusing
-        var used: [ObjectIdentifier] = []
+        var streamObjects: [ObjectIdentifier] = []
         for ending in [first, second] {
             for end in [client, server] {
                 end.log = []
@@ -151,10 +155,11 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
             }
             weak var replying: HTTP2Stream?
             server.whenOpened = { stream in
-                used.append(ObjectIdentifier(stream))
+                streamObjects.append(ObjectIdentifier(stream))
                 replying = stream
                 if ending == .unreadRequest { stream.holdsWindow = true }
             }
+
             let call = try client.session.request(Self.get, hasBody: true, handler: client)
             call.holdsWindow = ending == .unreadResponse
             call.send { $0.append(zeros: 300) }
@@ -172,13 +177,16 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
             exchange(client, server)
         }
         #expect(server.session.outgoingBytes == 0 && server.session.openStreams == 0)
-        return (client.log + server.log + ["\(client.body.count) \(server.body.count)"], used[0] == used[1])
+        return (
+            client.log + server.log + ["\(client.body.count) \(server.body.count)"],
+            streamObjects[0] == streamObjects[1]
+        )
     }
 
     @Test("a reused stream object keeps nothing of the previous call", arguments: Ending.allCases, Ending.allCases)
     func leftovers(first: Ending, second: Ending) throws {
-        let reused = try seen(of: second, after: first, reusing: true)
-        let new = try seen(of: second, after: first, reusing: false)
+        let reused = try recordCall(of: second, after: first, reusing: true)
+        let new = try recordCall(of: second, after: first, reusing: false)
         #expect(reused.reused && !new.reused)
         #expect(reused.log == new.log)
     }
@@ -186,19 +194,22 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
     @Test("a handler that holds its window stops the sender of that stream only")
     func backpressure() throws {
         let (client, server) = pair(server: { $0.streamWindowBytes = 100_000 })
-        server.holds = true
+        server.holdsNewWindows = true
         let stream = try client.session.request(Self.get, hasBody: true, handler: client)
         stream.send { $0.append(zeros: 300_000) }
         stream.finish()
         exchange(client, server)
         #expect(server.body.count == 100_000)
         #expect(stream.outgoingBytes == 200_000)
-        server.holds = false
+
+        // The first stream is stuck after one window, but a second one can still send everything.
+        server.holdsNewWindows = false
         let other = try client.session.request(Self.get, hasBody: true, handler: client)
         other.send { $0.append(zeros: 2_000_000) }
         other.finish()
         exchange(client, server)
         #expect(server.body.count == 2_100_000)
+
         server.streams[0].consume(100_000)
         exchange(client, server)
         #expect(server.body.count == 2_200_000)
@@ -248,9 +259,9 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
     @Test("a header list above the limit is not delivered, and the connection continues")
     func headerLimit() throws {
         let (client, server) = pair(server: { $0.maxHeaderListBytes = 1000 })
-        let fat = HeaderList([(":method", "GET"), (":scheme", "http"), (":authority", "t"), (":path", "/")])
-        for index in 0..<30 { fat.append("field-\(index)", String(repeating: "x", count: 100)) }
-        _ = try client.session.request(fat, hasBody: false, handler: client)
+        let oversized = HeaderList([(":method", "GET"), (":scheme", "http"), (":authority", "t"), (":path", "/")])
+        for index in 0..<30 { oversized.append("field-\(index)", String(repeating: "x", count: 100)) }
+        _ = try client.session.request(oversized, hasBody: false, handler: client)
         exchange(client, server)
         #expect(server.log.contains("too large"))
         #expect(server.heads.isEmpty)
@@ -312,6 +323,7 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
         #expect(list.count == 3)
         #expect(list.text("a") == "1" && list.text("b") == "" && list["c"] == nil)
         #expect(list.pairs.map(\.name) == ["a", "b", "a"])
+
         #expect(list.listBytes == 3 * 32 + 3 + 2)
         for index in 0..<200 { list.append("name\(index)", String(repeating: "v", count: index)) }
         #expect(list.count == 203 && list.pairs[202].value.count == 199)

@@ -12,21 +12,25 @@ internal import Testing
 
     /// A client and a server. Only the server caches heads. Its allocator reuses memory immediately, so a test fails if
     /// the cache uses freed memory.
-    private static func pair(maxHeaderListBytes: Int = 64 * 1024) -> (client: End, server: End, memory: SessionMemory) {
+    private static func pair(maxHeaderListBytes: Int = 64 * 1024) -> (
+        client: SessionPeer, server: SessionPeer, memory: SessionMemory
+    ) {
         var options = HTTP2Session.Options()
         options.isClient = true
-        let client = End(options)
+        let client = SessionPeer(options)
         options.isClient = false
         options.maxHeaderListBytes = maxHeaderListBytes
         let memory = SessionMemory()
-        let server = End(options, memory: memory)
+        let server = SessionPeer(options, memory: memory)
         server.whenOpened = { server.session.respond(on: $0, HTTP2SessionTests.ok, isEnd: true) }
         HTTP2SessionTests().exchange(client, server)
         return (client, server, memory)
     }
 
     /// Sends a request and returns the head that the server received, or nil if it rejected the request.
-    private static func ask(_ fields: [(String, String)], _ ends: (client: End, server: End, memory: SessionMemory))
+    private static func sendRequest(
+        _ fields: [(String, String)], _ ends: (client: SessionPeer, server: SessionPeer, memory: SessionMemory)
+    )
         throws
         -> HeaderList?
     {
@@ -44,60 +48,62 @@ internal import Testing
     @Test("a repeated head is the same list, even after other requests")
     func again() throws {
         let ends = Self.pair()
-        let first = try Self.ask(Self.fields, ends)
+        let first = try Self.sendRequest(Self.fields, ends)
         #expect(first != nil && first?.isRepeated == false)
-        #expect(try Self.ask(Self.fields, ends) === first && first?.isRepeated == true)
+        #expect(try Self.sendRequest(Self.fields, ends) === first && first?.isRepeated == true)
         for path in ["/b", "/c", "/d"] {
             var other = Self.fields
             other[3].1 = path
-            #expect(try Self.ask(other, ends) !== first)
+            #expect(try Self.sendRequest(other, ends) !== first)
         }
-        #expect(try Self.ask(Self.fields, ends) === first)
+        #expect(try Self.sendRequest(Self.fields, ends) === first)
         // Idle connections have no cached heads.
         ends.server.session.trim()
-        let later = try Self.ask(Self.fields, ends)
+        let later = try Self.sendRequest(Self.fields, ends)
         #expect(later !== first && Self.text(later) == Self.text(first))
     }
 
     @Test("a head that is shorter than a cached one, longer or different is a new list, and is validated")
     func unlike() throws {
         let ends = Self.pair()
-        let known = try Self.ask(Self.fields, ends)
-        #expect(Self.text(try Self.ask(Array(Self.fields.prefix(4)), ends))?.count == 4)
-        #expect(try Self.ask(Array(Self.fields.prefix(3)), ends) == nil, "a request needs a path")
-        #expect(Self.text(try Self.ask(Self.fields + [("k", "v")], ends))?.last == "k: v")
-        #expect(try Self.ask(Self.fields + [("connection", "close")], ends) == nil)
-        #expect(try Self.ask(Self.fields + [(":path", "/b")], ends) == nil, "a path is given once")
+        let cached = try Self.sendRequest(Self.fields, ends)
+        #expect(Self.text(try Self.sendRequest(Array(Self.fields.prefix(4)), ends))?.count == 4)
+        #expect(try Self.sendRequest(Array(Self.fields.prefix(3)), ends) == nil, "a request needs a path")
+        #expect(Self.text(try Self.sendRequest(Self.fields + [("k", "v")], ends))?.last == "k: v")
+        #expect(try Self.sendRequest(Self.fields + [("connection", "close")], ends) == nil)
+        #expect(try Self.sendRequest(Self.fields + [(":path", "/b")], ends) == nil, "a path is given once")
         for index in Self.fields.indices {
-            for isName in [true, false] {
+            for changesName in [true, false] {
                 var other = Self.fields
-                if isName { other[index].0 += "x" } else { other[index].1 += "x" }
+                if changesName { other[index].0 += "x" } else { other[index].1 += "x" }
                 // An unknown pseudo-header field, or `te` with another value, makes the request malformed.
-                let isProper = isName ? index == 4 : index < 4
-                let received = try Self.ask(other, ends)
+                let isValid = changesName ? index == 4 : index < 4
+                let received = try Self.sendRequest(other, ends)
                 #expect(
-                    Self.text(received) == (isProper ? other.map { "\($0.0): \($0.1)" } : nil), "\(index) \(isName)")
+                    Self.text(received) == (isValid ? other.map { "\($0.0): \($0.1)" } : nil), "\(index) \(changesName)"
+                )
             }
-            #expect(Self.text(try Self.ask(Self.fields, ends)) == Self.text(known))
+            #expect(Self.text(try Self.sendRequest(Self.fields, ends)) == Self.text(cached))
         }
     }
 
     @Test("a head that begins like a cached one and becomes too large is rejected, and the cached one remains")
     func tooLarge() throws {
         let ends = Self.pair(maxHeaderListBytes: 600)
-        let known = try Self.ask(Self.fields, ends)
-        #expect(try Self.ask(Self.fields + [("large", String(repeating: "x", count: 600))], ends) == nil)
+        let cached = try Self.sendRequest(Self.fields, ends)
+        #expect(try Self.sendRequest(Self.fields + [("large", String(repeating: "x", count: 600))], ends) == nil)
         #expect(ends.server.log.contains("too large"))
-        #expect(try Self.ask(Self.fields, ends) === known)
+        #expect(try Self.sendRequest(Self.fields, ends) === cached)
     }
 
     @Test("the content-length of one head does not apply to another")
     func lengths() throws {
         let ends = Self.pair()
         for _ in 0..<2 {
-            #expect(try Self.ask(Self.fields + [("content-length", "0")], ends) != nil)
-            #expect(try Self.ask(Self.fields + [("content-length", "3")], ends) == nil, "three bytes are missing")
-            #expect(try Self.ask(Self.fields, ends) != nil)
+            #expect(try Self.sendRequest(Self.fields + [("content-length", "0")], ends) != nil)
+            #expect(
+                try Self.sendRequest(Self.fields + [("content-length", "3")], ends) == nil, "three bytes are missing")
+            #expect(try Self.sendRequest(Self.fields, ends) != nil)
         }
     }
 
@@ -105,13 +111,13 @@ internal import Testing
     func trailers() throws {
         let ends = Self.pair()
         ends.server.whenOpened = { _ in }
-        let known = try Self.ask(Self.fields, ends)
+        let cached = try Self.sendRequest(Self.fields, ends)
         ends.server.log = []
         let stream = try ends.client.session.request(HeaderList(Self.fields), hasBody: true, handler: ends.client)
         stream.send(ByteView("abc"))
         stream.finish(trailers: HeaderList([("te", "trailers"), ("k", "v")]))
         HTTP2SessionTests().exchange(ends.client, ends.server)
-        #expect(ends.server.log.contains("end te=trailers k=v") && ends.server.heads.last === known)
+        #expect(ends.server.log.contains("end te=trailers k=v") && ends.server.heads.last === cached)
         ends.client.log = []
         let second = try ends.client.session.request(HeaderList(Self.fields), hasBody: true, handler: ends.client)
         second.send(ByteView("abc"))
@@ -133,9 +139,11 @@ internal import Testing
             if random.roll(4) == 0 { fields[3].1 = "/\(random.roll(6))" }
             for _ in 0..<random.roll(5) { fields.append(pool[random.roll(pool.count)]) }
             if random.roll(10) == 0 { ends.server.session.trim() }
-            let isProper = random.roll(12) != 0
-            if !isProper { fields.append(("upgrade", "x")) }
-            #expect(Self.text(try Self.ask(fields, ends)) == (isProper ? fields.map { "\($0.0): \($0.1)" } : nil))
+            let isValid = random.roll(12) != 0
+            // HTTP/2 forbids this field, so the server must reject the request.
+            if !isValid { fields.append(("upgrade", "x")) }
+            #expect(
+                Self.text(try Self.sendRequest(fields, ends)) == (isValid ? fields.map { "\($0.0): \($0.1)" } : nil))
         }
     }
 
@@ -161,6 +169,7 @@ internal import Testing
             ends.server.session = nil
         }
         #expect(memory?.usedBlocks == 0)
+
         #expect(memory!.freeBlocks > 0 && memory!.freeBlocks <= 8 * 256)
     }
 }

@@ -5,15 +5,16 @@ internal import HTTP2Session
 internal import Testing
 
 extension HTTP2SessionTests {
-    private static func head(_ more: [(String, String)] = [], without: String = "", authority: String = "t")
+    /// A valid request head, plus `extraFields` and minus the field named by `without`.
+    private static func head(_ extraFields: [(String, String)] = [], without: String = "", authority: String = "t")
         -> HeaderList
     {
         let fields = [(":method", "POST"), (":scheme", "http"), (":authority", authority), (":path", "/a")]
-        return HeaderList(fields.filter { $0.0 != without } + more)
+        return HeaderList(fields.filter { $0.0 != without } + extraFields)
     }
 
     /// The number of requests that the server's delegate received, and how the stream ended for the client.
-    private func ask(_ head: HeaderList, body: String? = nil) throws -> (accepted: Int, end: String) {
+    private func sendRequest(_ head: HeaderList, body: String? = nil) throws -> (accepted: Int, end: String) {
         let (client, server) = pair()
         server.whenOpened = { server.session.respond(on: $0, Self.ok, isEnd: true) }
         let stream = try client.session.request(head, hasBody: body != nil, handler: client)
@@ -30,12 +31,12 @@ extension HTTP2SessionTests {
         "any :authority is accepted",
         arguments: ["127.0.0.1:2379", "http://127.0.0.1:2379", "etcd-1,etcd-2", "", "a b"])
     func authority(name: String) throws {
-        #expect(try ask(Self.head(authority: name)).accepted == 1)
+        #expect(try sendRequest(Self.head(authority: name)).accepted == 1)
     }
 
     @Test("a request without a required pseudo-header field is malformed", arguments: [":method", ":scheme", ":path"])
     func missing(field: String) throws {
-        let (accepted, end) = try ask(Self.head(without: field))
+        let (accepted, end) = try sendRequest(Self.head(without: field))
         #expect(accepted == 0 && end == "closed PROTOCOL_ERROR")
     }
 
@@ -48,7 +49,7 @@ extension HTTP2SessionTests {
         ])
     func words(name: String, value: String) throws {
         let fields = [(":method", "POST"), (":scheme", "http"), (":authority", "t"), (":path", "/a")]
-        let (accepted, end) = try ask(HeaderList(fields.map { $0.0 == name ? (name, value) : $0 }))
+        let (accepted, end) = try sendRequest(HeaderList(fields.map { $0.0 == name ? (name, value) : $0 }))
         #expect(accepted == 0 && end == "closed PROTOCOL_ERROR", "\(name): \(value)")
     }
 
@@ -56,7 +57,7 @@ extension HTTP2SessionTests {
         "any other path is passed to the service", arguments: ["/", "*", "/%20", "/ü?a=b#c", "/etcdserverpb.KV/Range"])
     func paths(path: String) throws {
         let fields = [(":method", "OPTIONS"), (":scheme", "http"), (":authority", "t"), (":path", path)]
-        #expect(try ask(HeaderList(fields)).accepted == 1)
+        #expect(try sendRequest(HeaderList(fields)).accepted == 1)
     }
 
     @Test(
@@ -69,7 +70,7 @@ extension HTTP2SessionTests {
             ("content-length", "-1"), ("content-length", "5"),
         ])
     func forbidden(name: String, value: String) throws {
-        let (accepted, end) = try ask(Self.head([("a", "b"), (name, value)]))
+        let (accepted, end) = try sendRequest(Self.head([("a", "b"), (name, value)]))
         #expect(accepted == 0 && end == "closed PROTOCOL_ERROR", "\(name): \(value)")
     }
 
@@ -77,12 +78,12 @@ extension HTTP2SessionTests {
         "unusual but valid fields are accepted",
         arguments: [("te", "trailers"), ("x", "a\tb"), ("content-length", "0"), ("!#$%&'*+-.^_`|~9z", "ü")])
     func allowed(name: String, value: String) throws {
-        #expect(try ask(Self.head([(name, value)])).accepted == 1)
+        #expect(try sendRequest(Self.head([(name, value)])).accepted == 1)
     }
 
     @Test(
         "the body must be exactly as long as content-length says", arguments: [("3", true), ("2", false), ("4", false)])
-    func lengths(announced: String, isRight: Bool) throws {
+    func lengths(announced: String, matchesBody: Bool) throws {
         let (client, server) = pair()
         let stream = try client.session.request(
             Self.head([("content-length", announced)]), hasBody: true, handler: client)
@@ -90,6 +91,6 @@ extension HTTP2SessionTests {
         stream.finish()
         server.whenOpened = { _ in }
         exchange(client, server)
-        #expect(client.log.contains("closed PROTOCOL_ERROR") != isRight)
+        #expect(client.log.contains("closed PROTOCOL_ERROR") != matchesBody)
     }
 }

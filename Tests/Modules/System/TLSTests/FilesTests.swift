@@ -12,7 +12,8 @@ struct TLSFilesTests {
 
     init() throws { authority = try CertificateAuthority() }
 
-    func failure(_ files: TLSFiles) -> TLSError? {
+    /// The error from loading `files` into a server context, or nil if they load.
+    func loadError(_ files: TLSFiles) -> TLSError? {
         do throws(TLSError) {
             _ = try TLSContext(.server, files: files)
             return nil
@@ -25,17 +26,17 @@ struct TLSFilesTests {
         try authority.issue("b", commonName: "b")
         let pem = authority.path("a.pem")
         let key = authority.path("a.key")
-        let missing = try #require(failure(TLSFiles(certificate: "/nowhere/cert.pem", key: key)))
+        let missing = try #require(loadError(TLSFiles(certificate: "/nowhere/cert.pem", key: key)))
         #expect(missing.kind == .unreadableFile && missing.description.contains("/nowhere/cert.pem"))
-        let swapped = try #require(failure(TLSFiles(certificate: key, key: pem)))
+        let swapped = try #require(loadError(TLSFiles(certificate: key, key: pem)))
         #expect(swapped.kind == .malformedFile && swapped.description.contains("is it the key"))
-        let mixed = try #require(failure(TLSFiles(certificate: pem, key: authority.path("b.key"))))
+        let mixed = try #require(loadError(TLSFiles(certificate: pem, key: authority.path("b.key"))))
         #expect(
             mixed.kind == .keyMismatch && mixed.description.contains("a.pem") && mixed.description.contains("b.key"))
         try authority.openssl("ec -in a.key -aes256 -passout pass:secret -out locked.key")
-        let locked = try #require(failure(TLSFiles(certificate: pem, key: authority.path("locked.key"))))
+        let locked = try #require(loadError(TLSFiles(certificate: pem, key: authority.path("locked.key"))))
         #expect(locked.description.contains("passphrase"))
-        let list = try #require(failure(TLSFiles(certificate: pem, key: key, revocationList: pem)))
+        let list = try #require(loadError(TLSFiles(certificate: pem, key: key, revocationList: pem)))
         #expect(list.description.contains("revocation list"))
     }
 
@@ -48,14 +49,16 @@ struct TLSFilesTests {
             Issue.record("nothing has changed")
             return
         }
-        let before = try context.makeSession()
+
+        // Renew the certificate after a session has been created with the old one.
+        let earlierSession = try context.makeSession()
         try authority.issue("server", commonName: "second", alternatives: "DNS:server.test")
         guard case .reloaded = context.refresh() else {
             Issue.record("the renewal was not seen")
             return
         }
         #expect(context.certificate?.commonName == "second")
-        _ = before
+        _ = earlierSession
 
         // For a moment, there is a new certificate with the old key.
         try authority.issue("third", commonName: "third")

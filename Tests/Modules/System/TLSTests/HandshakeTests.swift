@@ -11,11 +11,12 @@ import Testing
 final class Connection {
     var client: TLSSession
     var server: TLSSession
-    var atClient = ByteBuffer()
-    var atServer = ByteBuffer()
+    /// What each side has received and decrypted.
+    var clientPlaintext = ByteBuffer()
+    var serverPlaintext = ByteBuffer()
     var clientError: TLSError?
     var serverError: TLSError?
-    var exchanged = 0
+    var exchangedBytes = 0
 
     init(_ client: TLSContext, _ server: TLSContext, host: String = "server.test") throws {
         self.client = try client.makeSession(host: host)
@@ -26,17 +27,18 @@ final class Connection {
     func run(chunk: Int = .max) {
         var toServer = ByteBuffer()
         var toClient = ByteBuffer()
-        do throws(TLSError) { try client.receive(ByteView(), plaintext: &atClient, output: &toServer) } catch {
+        // Empty input prompts the client to send its ClientHello.
+        do throws(TLSError) { try client.receive(ByteView(), plaintext: &clientPlaintext, output: &toServer) } catch {
             clientError = error
         }
         while !toServer.isEmpty || !toClient.isEmpty {
-            exchanged += toServer.count + toClient.count
+            exchangedBytes += toServer.count + toClient.count
             var reply = ByteBuffer()
             while !toServer.isEmpty {
                 let part = ByteSlice(copying: toServer.view.prefix(min(chunk, toServer.count)))
                 toServer.consume(part.count)
                 guard serverError == nil else { continue }
-                do { try server.receive(part.view, plaintext: &atServer, output: &reply) } catch {
+                do { try server.receive(part.view, plaintext: &serverPlaintext, output: &reply) } catch {
                     serverError = error
                 }
             }
@@ -45,7 +47,7 @@ final class Connection {
                 let part = ByteSlice(copying: toClient.view.prefix(min(chunk, toClient.count)))
                 toClient.consume(part.count)
                 guard clientError == nil else { continue }
-                do { try client.receive(part.view, plaintext: &atClient, output: &toServer) } catch {
+                do { try client.receive(part.view, plaintext: &clientPlaintext, output: &toServer) } catch {
                     clientError = error
                 }
             }
@@ -96,12 +98,12 @@ struct HandshakeTests {
         while !wire.isEmpty {
             let part = ByteSlice(copying: wire.view.prefix(min(chunk == .max ? wire.count : chunk * 97, wire.count)))
             wire.consume(part.count)
-            try connection.server.receive(part.view, plaintext: &connection.atServer, output: &reply)
+            try connection.server.receive(part.view, plaintext: &connection.serverPlaintext, output: &reply)
         }
-        #expect(connection.atServer.slice() == text)
+        #expect(connection.serverPlaintext.slice() == text)
 
         connection.server.close(output: &reply)
-        try connection.client.receive(reply.view, plaintext: &connection.atClient, output: &wire)
+        try connection.client.receive(reply.view, plaintext: &connection.clientPlaintext, output: &wire)
         #expect(connection.client.state == .closed)
     }
 
@@ -163,10 +165,13 @@ struct HandshakeTests {
         var required = TLSPolicy()
         required.clientCertificate = .required
         var alert = ""
-        func outcome(_ rules: TLSPolicy, client name: String?, crl: String = "", old: Bool = false) throws -> String {
-            var mine = TLSPolicy()
-            if old { mine.maximumVersion = .tls12 }
-            let connection = try Connection(clientContext(mine, name: name), serverContext(rules, crl: crl))
+        /// Runs a handshake and returns the server's error or "open". Leaves the client's error in `alert`.
+        func outcome(_ rules: TLSPolicy, client name: String?, crl: String = "", usesTLS12: Bool = false) throws
+            -> String
+        {
+            var clientSide = TLSPolicy()
+            if usesTLS12 { clientSide.maximumVersion = .tls12 }
+            let connection = try Connection(clientContext(clientSide, name: name), serverContext(rules, crl: crl))
             connection.run()
             // In TLS 1.3, a client is rejected only after its own part of the handshake is complete. No plaintext has
             // been exchanged by then.
@@ -180,7 +185,7 @@ struct HandshakeTests {
         }
         #expect(try outcome(required, client: "client") == "open")
         #expect(try outcome(required, client: nil).contains("--trusted-ca-file"))
-        #expect(try outcome(required, client: nil, old: true).contains("sent no certificate"))
+        #expect(try outcome(required, client: nil, usesTLS12: true).contains("sent no certificate"))
         var optional = required
         optional.clientCertificate = .optional
         #expect(try outcome(optional, client: nil) == "open")
@@ -202,7 +207,7 @@ struct HandshakeTests {
         hosts.allowedHostNames = ["alice.test"]
         #expect(try outcome(hosts, client: "client") == "open")
         hosts.allowedHostNames = ["bob.test"]
-        #expect(try outcome(hosts, client: "client", old: true).contains("not valid for any of the hosts"))
+        #expect(try outcome(hosts, client: "client", usesTLS12: true).contains("not valid for any of the hosts"))
 
         try authority.issue("late", commonName: "late", days: 0)
         #expect(try outcome(required, client: "late").contains("expired"))
@@ -223,13 +228,13 @@ struct HandshakeTests {
     func replacedAuthority() throws {
         let replacement = try CertificateAuthority()
         try replacement.issue("client", commonName: "alice", namesKeyOfCA: false)
-        let mine = TLSFiles(
+        let clientSide = TLSFiles(
             certificate: replacement.path("client.pem"), key: replacement.path("client.key"),
             trustedCA: authority.path("ca.pem"))
         var required = TLSPolicy()
         required.clientCertificate = .required
         let connection = try Connection(
-            TLSContext(.client, files: mine, rules: TLSPolicy()), serverContext(required))
+            TLSContext(.client, files: clientSide, rules: TLSPolicy()), serverContext(required))
         connection.run()
         #expect(connection.serverError?.description.contains("one has the right name: its key is different") == true)
         #expect(connection.clientError?.description.contains("our certificate, but a different key") == true)
@@ -268,8 +273,8 @@ struct HandshakeTests {
         if seed % 2 == 0 { connection.run() }
         let bytes = ByteSlice((0..<300).map { _ in UInt8.random(in: 0...255, using: &generator) })
         var output = ByteBuffer()
-        try? connection.server.receive(bytes.view, plaintext: &connection.atServer, output: &output)
-        #expect(connection.server.state != .open || connection.atServer.isEmpty)
+        try? connection.server.receive(bytes.view, plaintext: &connection.serverPlaintext, output: &output)
+        #expect(connection.server.state != .open || connection.serverPlaintext.isEmpty)
         #expect(output.count < 1000)
     }
 

@@ -37,6 +37,7 @@ struct SignatureTests {
         #expect(Data(signature.array).base64EncodedString() == "dBjftJeZ4CVP+mB92K27uhbUJU1p1r/wW1gFWFOEjXk=")
         #expect(signer.isValid(signature.view, for: text.view))
         #expect(!signer.isValid(signature.view.prefix(31), for: text.view))
+
         for offset in 0..<signature.count {
             for bit in 0..<8 {
                 var corrupt = signature.array
@@ -53,41 +54,41 @@ struct SignatureTests {
         "the public key accepts only signatures of its private key", .needsOtherPrograms,
         arguments: SignatureTests.keyPairMethods)
     func pairs(method: SignatureMethod) throws {
-        let directory = try CertificateAuthority()
+        let authority = try CertificateAuthority()
         switch method {
-        case .es256: try directory.openssl("ecparam -name prime256v1 -genkey -noout -out k.pem")
-        case .es384: try directory.openssl("ecparam -name secp384r1 -genkey -noout -out k.pem")
-        case .es512: try directory.openssl("ecparam -name secp521r1 -genkey -noout -out k.pem")
-        default: try directory.openssl("genrsa -out k.pem 2048")
+        case .es256: try authority.openssl("ecparam -name prime256v1 -genkey -noout -out k.pem")
+        case .es384: try authority.openssl("ecparam -name secp384r1 -genkey -noout -out k.pem")
+        case .es512: try authority.openssl("ecparam -name secp521r1 -genkey -noout -out k.pem")
+        default: try authority.openssl("genrsa -out k.pem 2048")
         }
-        try directory.openssl("pkey -in k.pem -pubout -out p.pem")
-        let signer = try Signer(method, privateKey: directory.path("k.pem"))
-        let checker = try Signer(method, publicKey: directory.path("p.pem"))
+        try authority.openssl("pkey -in k.pem -pubout -out p.pem")
+        let signer = try Signer(method, privateKey: authority.path("k.pem"))
+        let verifier = try Signer(method, publicKey: authority.path("p.pem"))
         let text = ByteSlice("header.payload")
         let signature = try #require(signer.sign(text.view))
-        #expect(checker.isValid(signature.view, for: text.view))
-        #expect(!checker.isValid(signature.view, for: ByteView("header.Payload")))
-        try directory.openssl("req -x509 -new -key k.pem -subj /CN=tokens -out c.pem")
-        #expect(try Signer(method, publicKey: directory.path("c.pem")).isValid(signature.view, for: text.view))
-        // Without its first byte, one RSA signature in 256 would still be the same number.
-        #expect(!checker.isValid(signature.view.prefix(signature.count - 1), for: text.view))
-        #expect(checker.sign(text.view) == nil)
+        #expect(verifier.isValid(signature.view, for: text.view))
+        #expect(!verifier.isValid(signature.view, for: ByteView("header.Payload")))
+        try authority.openssl("req -x509 -new -key k.pem -subj /CN=tokens -out c.pem")
+        #expect(try Signer(method, publicKey: authority.path("c.pem")).isValid(signature.view, for: text.view))
+        // Truncate at the end. One RSA signature in 256 starts with a zero byte and is the same number without it.
+        #expect(!verifier.isValid(signature.view.prefix(signature.count - 1), for: text.view))
+        #expect(verifier.sign(text.view) == nil)
         if method.rawValue.hasPrefix("ES") {
             #expect([64, 96, 132].contains(signature.count))
         } else if method == .rs256 {
-            try Data(signature.array).write(to: URL(fileURLWithPath: directory.path("sig")))
-            try Data(text.array).write(to: URL(fileURLWithPath: directory.path("text")))
-            let reply = try directory.openssl("dgst -sha256 -verify p.pem -signature sig text")
+            try Data(signature.array).write(to: URL(fileURLWithPath: authority.path("sig")))
+            try Data(text.array).write(to: URL(fileURLWithPath: authority.path("text")))
+            let reply = try authority.openssl("dgst -sha256 -verify p.pem -signature sig text")
             #expect(reply.contains("Verified OK"))
         }
     }
 
     @Test("a key of the wrong type is rejected", .needsOtherPrograms)
     func wrongKind() throws {
-        let directory = try CertificateAuthority()
-        #expect(throws: TLSError.self) { try Signer(.rs256, privateKey: directory.path("ca.key")) }
+        let authority = try CertificateAuthority()
+        #expect(throws: TLSError.self) { try Signer(.rs256, privateKey: authority.path("ca.key")) }
         #expect(throws: TLSError.self) { try Signer(.es256, secret: "secret") }
-        #expect(throws: TLSError.self) { try Signer(.es256, publicKey: directory.path("ca.key")) }
+        #expect(throws: TLSError.self) { try Signer(.es256, publicKey: authority.path("ca.key")) }
     }
 
     @Test("random bytes are different each time")

@@ -37,10 +37,10 @@ struct TraceFilesTests {
         let files = try TraceFiles(TraceSettings(directory: directory.path), member: Self.member)
         let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
         let memory = MemoryTraceSink()
-        let twin = Tracer(to: TraceRecorder(files.origin, sink: memory))
+        let memoryTracer = Tracer(to: TraceRecorder(files.origin, sink: memory))
         let before = SystemClock.wallNanoseconds
         for number in 0..<5000 {
-            for tracer in [tracer, twin] {
+            for tracer in [tracer, memoryTracer] {
                 tracer.cause = EventSequence(rawValue: UInt64(number / 2))
                 tracer.emit(
                     VoteDecided(candidate: .init(rawValue: UInt64(number)), term: 5, vote: .none, granted: false),
@@ -52,6 +52,7 @@ struct TraceFilesTests {
         let times = written.compactMap(\.time)
         #expect(times.count == 5000)
         #expect(zip(times, times.dropFirst()).allSatisfy { $0.monotonic <= $1.monotonic })
+
         #expect(times.allSatisfy { $0.wall > before - 1_000_000_000 && $0.wall < before + 60_000_000_000 })
         for index in written.indices { written[index].time = nil }
         #expect(written == memory.records)
@@ -80,18 +81,19 @@ struct TraceFilesTests {
     func epochSurvivesCrashes() throws {
         let simulated = SimulatedDisk(random: RandomGenerator(seed: 1))
         let names = TraceFileNames(member: Self.member, directory: "trace")
-        var given = BootEpoch(rawValue: 0)
-        var checked = 0
+        var latestEpoch = BootEpoch(rawValue: 0)
+        var crashesChecked = 0
         simulated.atCrashPoint = { [unowned simulated] _ in
-            for (index, survival) in CrashMode.all.enumerated() {
+            for (index, crashMode) in CrashMode.all.enumerated() {
                 var random = RandomGenerator(seed: UInt64(index))
-                let next = try? names.startEpoch(on: simulated.afterCrash(survival, random: &random))
-                #expect(next.map { $0 > given } == true, "\(survival)")
-                checked += 1
+                let next = try? names.startEpoch(on: simulated.afterCrash(crashMode, random: &random))
+                #expect(next.map { $0 > latestEpoch } == true, "\(crashMode)")
+                crashesChecked += 1
             }
         }
-        for _ in 0..<5 { given = try names.startEpoch(on: simulated) }
-        #expect(given.rawValue == 5 && checked > 60)
+        for _ in 0..<5 { latestEpoch = try names.startEpoch(on: simulated) }
+        // The lower bound makes sure the crash points were actually exercised.
+        #expect(latestEpoch.rawValue == 5 && crashesChecked > 60)
     }
 
     /// With the large ring, the thread finds more events than fit into one file.
@@ -140,15 +142,17 @@ struct TraceFilesTests {
         files.close()
         let paths = try TraceFileNames(member: Self.member, directory: directory.path).traceFiles(on: disk)
         #expect(paths.count == 6, "the two files with other events, one for each idle stretch, and the two newest")
-        var numbers: Set<Int> = [1]
+        var keptSequences: Set<Int> = [1]
         var next: UInt64 = 2
         for record in try records(directory.path) where record.sequence.rawValue > 1 {
             let removed = IdleRemoved.payload(of: record.event)
             #expect((removed?.first ?? record.sequence).rawValue == next, "every removed event is accounted for")
             next = record.sequence.rawValue + 1
-            if removed == nil { numbers.insert(Int(record.sequence.rawValue)) }
+            if removed == nil { keptSequences.insert(Int(record.sequence.rawValue)) }
         }
-        #expect(numbers.isSuperset(of: [1, 2, 1500, count]) && numbers.isDisjoint(with: 103..<1400))
+
+        // The notable events and the newest one survive. Routine events over 100 lines from a notable one are gone.
+        #expect(keptSequences.isSuperset(of: [1, 2, 1500, count]) && keptSequences.isDisjoint(with: 103..<1400))
     }
 
     /// Checks that sequence numbers are missing only where a `gap` event lists them.
@@ -221,20 +225,20 @@ struct TraceFilesTests {
         }
         files.close()
         let records = try records(directory.path)
-        var whole = 0
+        var writtenCount = 0
         for record in records {
             guard case .memberStopped(let stopped) = record.event else { continue }
             #expect(stopped.reason == reason(record.sequence.rawValue))
-            whole += 1
+            writtenCount += 1
         }
-        #expect(whole > 1_000, "most were dropped")
+        #expect(writtenCount > 1_000, "most were dropped")
         try checkComplete(records, through: count, fromTheBeginning: true)
     }
 
     @Test("bench: the cost of an event for the member and for the trace thread")
     func bench() throws {
-        let full = benchmarksAreFull
-        let rounds = full ? 1_000_000 : 2_000
+        let isFullRun = benchmarksAreFull
+        let rounds = isFullRun ? 1_000_000 : 2_000
         let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
         settings.ringBytes = 256 << 20
@@ -242,7 +246,7 @@ struct TraceFilesTests {
         let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
         let clock = ContinuousClock()
         let start = clock.now
-        let owner = clock.measure {
+        let emitTime = clock.measure {
             for round in 0..<rounds {
                 tracer.emit(
                     VoteDecided(
@@ -250,13 +254,13 @@ struct TraceFilesTests {
             }
         }
         files.close()
-        let all = clock.now - start
+        let totalTime = clock.now - start
         let paths = try TraceFileNames(member: Self.member, directory: directory.path).traceFiles(on: disk)
         let sizes = try paths.map { try disk.status(of: $0)?.size ?? 0 }.reduce(0, +)
         #expect(sizes > rounds * 100)
-        if full {
+        if isFullRun {
             print(
-                "bench: trace point into the ring: \(owner / rounds) an event for the owner; with the thread \(all / rounds); \(sizes / rounds) bytes a line"
+                "bench: trace point into the ring: \(emitTime / rounds) an event for the owner; with the thread \(totalTime / rounds); \(sizes / rounds) bytes a line"
             )
         }
     }

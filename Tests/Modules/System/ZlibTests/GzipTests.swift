@@ -13,7 +13,7 @@ struct GzipTests {
         ByteSlice((0..<100_000).map { UInt8(truncatingIfNeeded: $0 &* 2_654_435_761 >> 11) }),
     ]
 
-    func packed(_ text: ByteSlice) -> ByteSlice {
+    func compressed(_ text: ByteSlice) -> ByteSlice {
         var output = ByteBuffer()
         Gzip.compress(text.view, into: &output)
         return output.slice()
@@ -23,7 +23,7 @@ struct GzipTests {
     func roundTrip(text: ByteSlice) throws {
         var output = ByteBuffer()
         output.append(literal: "before ")
-        let bytes = packed(text)
+        let bytes = compressed(text)
         try Gzip.decompress(bytes.view, into: &output, limit: text.count)
         #expect(output.slice() == ByteSlice(Array("before ".utf8) + text.array))
     }
@@ -31,7 +31,8 @@ struct GzipTests {
     @Test("the gzip program can read our output, and we can read its output")
     func realGzip() throws {
         let text = GzipTests.texts[2]
-        #expect(try runCommand(["gzip", "-dc"], input: Data(packed(text).array)).checked().output == Data(text.array))
+        #expect(
+            try runCommand(["gzip", "-dc"], input: Data(compressed(text).array)).checked().output == Data(text.array))
         // Two gzip members, as in the output of `cat a.gz b.gz`.
         let once = try runCommand(["gzip", "-c"], input: Data(text.array)).checked().output
         let twice = ByteSlice([UInt8](once + once))
@@ -42,26 +43,27 @@ struct GzipTests {
 
     @Test("data that expands beyond the limit is rejected at the limit")
     func bomb() {
-        let bomb = packed(ByteSlice([UInt8](repeating: 0, count: 50_000_000)))
+        let bomb = compressed(ByteSlice([UInt8](repeating: 0, count: 50_000_000)))
         #expect(bomb.count < 100_000)
         var output = ByteBuffer()
         #expect(throws: GzipError.tooLarge(limit: 1_000_000)) {
             try Gzip.decompress(bomb.view, into: &output, limit: 1_000_000)
         }
+
         #expect(output.capacity < 4_000_000)
     }
 
-    @Test("truncated data and plain text are rejected, and damaged data never traps")
+    @Test("truncated data and plain text are rejected, and corrupt data never traps")
     func corruption() {
-        let whole = packed("some text that is long enough to be packed, packed, packed")
-        for length in 0..<whole.count {
+        let intact = compressed("some text that is long enough to be packed, packed, packed")
+        for length in 0..<intact.count {
             var output = ByteBuffer()
             #expect(throws: GzipError.truncated) {
-                try Gzip.decompress(whole.view.prefix(length), into: &output, limit: 1000)
+                try Gzip.decompress(intact.view.prefix(length), into: &output, limit: 1000)
             }
         }
-        for index in 0..<whole.count {
-            var corrupt = whole.array
+        for index in 0..<intact.count {
+            var corrupt = intact.array
             corrupt[index] ^= 0x55
             let bytes = ByteSlice(corrupt)
             var output = ByteBuffer()

@@ -25,8 +25,8 @@ struct EveryMessageTests {
     @Test("random messages are decoded and encoded without a change, and protoc agrees", .needsOtherPrograms)
     func roundTrip() throws {
         for (seed, schema) in EtcdAPISchema.messages.enumerated() {
-            var maker = RandomMessages(seed: UInt64(seed))
-            let messages = (0..<rounds).map { _ in maker.message(schema.name) }
+            var generator = RandomMessages(seed: UInt64(seed))
+            let messages = (0..<rounds).map { _ in generator.message(schema.name) }
             let codec = try #require(EtcdAPISchema.codec(schema.name))
             for message in messages {
                 #expect(try codec.recode(message) == message, "\(schema.name): \(message.hex)")
@@ -41,9 +41,10 @@ struct EveryMessageTests {
     @Test("random messages are converted to JSON and back without a change")
     func json() throws {
         for (seed, schema) in EtcdAPISchema.messages.enumerated() {
-            var maker = RandomMessages(seed: UInt64(seed) + 1000)
+            // Each test offsets its seeds, so it gets different messages.
+            var generator = RandomMessages(seed: UInt64(seed) + 1000)
             for _ in 0..<rounds {
-                let message = maker.message(schema.name)
+                let message = generator.message(schema.name)
                 var text = ByteBuffer()
                 try GatewayJSON.api.write(message, as: schema.name, into: &text)
                 #expect(try GatewayJSON.api.read(text.slice(), as: schema.name) == message, "\(text.view.lossyText)")
@@ -51,17 +52,18 @@ struct EveryMessageTests {
         }
     }
 
-    @Test("truncated or damaged messages are decoded or rejected without a crash")
+    @Test("truncated or corrupt messages are decoded or rejected without a crash")
     func corruption() throws {
         for (seed, schema) in EtcdAPISchema.messages.enumerated() {
-            var maker = RandomMessages(seed: UInt64(seed) + 2000)
+            var generator = RandomMessages(seed: UInt64(seed) + 2000)
             let codec = try #require(EtcdAPISchema.codec(schema.name))
             for _ in 0..<rounds {
-                var bytes = maker.message(schema.name).array
+                var bytes = generator.message(schema.name).array
                 guard !bytes.isEmpty else { continue }
-                if maker.random.roll(2) == 0 { bytes.removeLast(maker.random.roll(bytes.count) + 1) }
-                for _ in 0..<maker.random.roll(4) where !bytes.isEmpty {
-                    bytes[maker.random.roll(bytes.count)] = UInt8(truncatingIfNeeded: maker.random.next())
+                // Truncate half of the messages, then overwrite up to three bytes.
+                if generator.random.roll(2) == 0 { bytes.removeLast(generator.random.roll(bytes.count) + 1) }
+                for _ in 0..<generator.random.roll(4) where !bytes.isEmpty {
+                    bytes[generator.random.roll(bytes.count)] = UInt8(truncatingIfNeeded: generator.random.next())
                 }
                 let corrupt = ByteSlice(bytes)
                 // A message that was decoded has a canonical encoding, which is decoded to the same message.

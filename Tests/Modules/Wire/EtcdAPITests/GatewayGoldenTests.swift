@@ -29,15 +29,17 @@ struct GatewayGoldenTests {
                 count += 1
                 continue
             }
+
             for line in request.reply.split(separator: "\n") {
-                let inside = String(line.dropFirst("{\"result\":".count).dropLast())
+                let resultJSON = String(line.dropFirst("{\"result\":".count).dropLast())
                 var text = ByteBuffer()
-                let message = try GatewayJSON.api.read(ByteSlice(utf8: inside), as: call.response)
+                let message = try GatewayJSON.api.read(ByteSlice(utf8: resultJSON), as: call.response)
                 try GatewayJSON.api.write(result: message, as: call.response, into: &text)
                 #expect(text.view.lossyText == line + "\n")
                 count += 1
             }
         }
+
         #expect(count > 80)
     }
 
@@ -117,8 +119,8 @@ struct GatewayGoldenTests {
 
     private func rewritten(_ text: String, as name: String) throws -> String {
         let message = try GatewayJSON.api.read(ByteSlice(utf8: text), as: name)
-        var again = ByteBuffer()
-        try GatewayJSON.api.write(message, as: name, into: &again)
-        return again.view.lossyText
+        var output = ByteBuffer()
+        try GatewayJSON.api.write(message, as: name, into: &output)
+        return output.view.lossyText
     }
 }

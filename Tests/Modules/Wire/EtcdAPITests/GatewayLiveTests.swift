@@ -35,44 +35,46 @@ struct GatewayLiveTests {
         arguments: [InstalledEtcd.reference, .old])
     func requests(_ version: InstalledEtcd) throws {
         let etcd = try ServerProcess(version.server)
-        var maker = RandomMessages(seed: 7, isTame: true)
+        var generator = RandomMessages(seed: 7, onlyKnownEnums: true)
         var requests: [(path: String, body: ByteSlice)] = []
         for path in calls {
             let call = try #require(EtcdAPISchema.call(path))
             for _ in 0..<rounds {
-                requests.append((path, try json(maker.message(call.request), as: call.request)))
+                requests.append((path, try json(generator.message(call.request), as: call.request)))
             }
         }
-        var taken = 0
-        for (request, reply) in zip(requests, try etcd.ask(requests)) {
+        var succeeded = 0
+        for (request, reply) in zip(requests, try etcd.postToGateway(requests)) {
             let call = try #require(EtcdAPISchema.call(request.path))
             if reply.status == 200 {
                 let message = try GatewayJSON.api.read(reply.text, as: call.response)
                 #expect(try json(message, as: call.response).lossyText == escaped(reply.text), "\(reply.text)")
-                taken += 1
+                succeeded += 1
             } else {
                 // If the request fails, the error must come from the server and not from its gateway.
-                let words = try words(of: reply)
-                #expect(isFromServer(words), "\(request.path) \(request.body.lossyText): \(words)")
+                let reason = try errorMessage(of: reply)
+                #expect(isFromServer(reason), "\(request.path) \(request.body.lossyText): \(reason)")
             }
         }
-        #expect(taken > requests.count / 3)
+
+        // Many random requests fail, but enough must succeed to exercise the response conversion.
+        #expect(succeeded > requests.count / 3)
     }
 
     @Test("values sent as JSON are stored correctly", arguments: [InstalledEtcd.reference, .old])
     func values(_ version: InstalledEtcd) throws {
         let etcd = try ServerProcess(version.server)
-        var maker = RandomMessages(seed: 8)
+        var generator = RandomMessages(seed: 8)
         var puts: [PutRequest] = []
         for number in 0..<rounds {
-            let bytes = (0..<maker.random.roll(300)).map { _ in UInt8(truncatingIfNeeded: maker.random.next()) }
+            let bytes = (0..<generator.random.roll(300)).map { _ in UInt8(truncatingIfNeeded: generator.random.next()) }
             puts.append(
                 PutRequest(key: ByteSlice([UInt8(number & 0xFF), 0xFF] + bytes.prefix(9)), value: ByteSlice(bytes)))
         }
         var requests = try puts.map { ("/v3/kv/put", try json($0.encoded(), as: "etcdserverpb.PutRequest")) }
         let all = RangeRequest(key: [0], rangeEnd: [0])
         requests.append(("/v3/kv/range", try json(all.encoded(), as: "etcdserverpb.RangeRequest")))
-        let last = try #require(try etcd.ask(requests).last)
+        let last = try #require(try etcd.postToGateway(requests).last)
         let reply = try RangeResponse(decoding: GatewayJSON.api.read(last.text, as: "etcdserverpb.RangeResponse"))
         #expect(reply.kvs.map(\.key) == puts.map(\.key).sorted())
         #expect(Set(reply.kvs.map(\.value)) == Set(puts.map(\.value)))
@@ -80,12 +82,12 @@ struct GatewayLiveTests {
         #expect(try json(reply.encoded(), as: "etcdserverpb.RangeResponse") == last.text)
     }
 
-    /// Debian builds the reference with a newer library for the gateway, which has other messages than that of etcd itself.
-    @Test("damaged JSON is accepted or rejected as by etcd, with the same message")
+    /// Only uses the old release: Debian builds the reference with a newer gateway library, whose messages differ.
+    @Test("corrupt JSON is accepted or rejected as by etcd, with the same message")
     func corruption() throws {
         let etcd = try ServerProcess(InstalledEtcd.old.server)
-        var maker = RandomMessages(seed: 9)
-        let sound = [
+        var generator = RandomMessages(seed: 9)
+        let validRequests = [
             ("/v3/kv/txn", #"{"compare":[{"key":"YQ==","result":"GREATER","target":"MOD","mod_revision":"12"}]}"#),
             ("/v3/kv/txn", #"{"success":[{"request_put":{"key":"YQ==","value":"YmFy"}},{"requestTxn":{}}]}"#),
             ("/v3/kv/put", #"{"key":"Zm9vYmFy","value":"YmF6YmF6","lease":"0","prev_kv":true,"ignoreLease":false}"#),
@@ -95,16 +97,16 @@ struct GatewayLiveTests {
         let bytes = Array(#"{}[]:,"\ue0-19.+truefalsn=/AZ"#.utf8) + [0, 0x20, 0x0A, 0x7F, 0xC3, 0xE2, 0xFF]
         var requests: [(path: String, body: ByteSlice)] = []
         for _ in 0..<(rounds * 15) {
-            let (path, text) = sound[maker.random.roll(sound.count)]
+            let (path, text) = validRequests[generator.random.roll(validRequests.count)]
             var body = Array(text.utf8)
-            for _ in 0...maker.random.roll(3) where !body.isEmpty {
-                let offset = maker.random.roll(body.count)
-                switch maker.random.roll(4) {
+            for _ in 0...generator.random.roll(3) where !body.isEmpty {
+                let offset = generator.random.roll(body.count)
+                switch generator.random.roll(4) {
                 case 0: body.remove(at: offset)
-                case 1: body.insert(bytes[maker.random.roll(bytes.count)], at: offset)
-                case 2: body[offset] = bytes[maker.random.roll(bytes.count)]
+                case 1: body.insert(bytes[generator.random.roll(bytes.count)], at: offset)
+                case 2: body[offset] = bytes[generator.random.roll(bytes.count)]
                 default:
-                    if maker.random.roll(4) == 0 {
+                    if generator.random.roll(4) == 0 {
                         body.removeLast(body.count - offset)
                     } else {
                         body.swapAt(offset, 0)
@@ -113,21 +115,22 @@ struct GatewayLiveTests {
             }
             requests.append((path, ByteSlice(body)))
         }
+
         var rejected = 0
-        for (request, reply) in zip(requests, try etcd.ask(requests)) {
+        for (request, reply) in zip(requests, try etcd.postToGateway(requests)) {
             let call = try #require(EtcdAPISchema.call(request.path))
             do throws(GatewayRejection) {
                 _ = try GatewayJSON.api.read(request.body, as: call.request)
                 if reply.status != 200 {
-                    let words = (try? words(of: reply)) ?? ""
-                    #expect(isFromServer(words), "\(request.body) is accepted; etcd replies \(words)")
+                    let reason = (try? errorMessage(of: reply)) ?? ""
+                    #expect(isFromServer(reason), "\(request.body) is accepted; etcd replies \(reason)")
                 }
             } catch {
                 var body = ByteBuffer()
                 GatewayError(error, inStream: false).write(into: &body)
-                let ours = try words(of: ServerProcess.Reply(status: reply.status, text: body.slice()))
+                let ours = try errorMessage(of: ServerProcess.Reply(status: reply.status, text: body.slice()))
                 // The library of etcd 3.4 gives another name to the type of an unknown value.
-                let theirs = try words(of: reply)
+                let theirs = try errorMessage(of: reply)
                 #expect(
                     ours == theirs || ours.contains(" for enum ") && theirs.contains(" for enum "), "\(request.body)")
                 #expect(reply.status == 400)
@@ -155,11 +158,12 @@ struct GatewayLiveTests {
         var message: String
     }
 
-    private func words(of reply: ServerProcess.Reply) throws -> String {
+    private func errorMessage(of reply: ServerProcess.Reply) throws -> String {
         try JSONDecoder().decode(Failure.self, from: Data(reply.text.array)).message
     }
 
-    private func isFromServer(_ words: String) -> Bool {
-        ["etcdserver: ", "election: ", "auth: "].contains { words.hasPrefix($0) }
+    /// Whether an error came from the server behind the gateway, which means the JSON was accepted.
+    private func isFromServer(_ reason: String) -> Bool {
+        ["etcdserver: ", "election: ", "auth: "].contains { reason.hasPrefix($0) }
     }
 }

@@ -13,26 +13,29 @@ extension ServerProcess {
     }
 
     /// Sends all requests, one after the other, over one connection.
-    func ask(_ requests: [(path: String, body: ByteSlice)]) throws -> [Reply] {
-        let work = try TemporaryDirectory()
-        var script: [String] = []
+    func postToGateway(_ requests: [(path: String, body: ByteSlice)]) throws -> [Reply] {
+        let directory = try TemporaryDirectory()
+        // Build a curl config that saves each response body to a file and prints its status code.
+        var configLines: [String] = []
         for (number, request) in requests.enumerated() {
-            let body = work.url.appendingPathComponent("\(number).body")
+            let body = directory.url.appendingPathComponent("\(number).body")
             try Data(request.body.array).write(to: body)
-            script += [
+            configLines += [
                 "url = \"\(endpoint)\(request.path)\"", "data-binary = \"@\(body.path)\"",
-                "output = \"\(work.path)/\(number).reply\"", "write-out = \"%{http_code}\\n\"", "max-time = 5",
+                "output = \"\(directory.path)/\(number).reply\"", "write-out = \"%{http_code}\\n\"", "max-time = 5",
                 "silent",
                 "next",
             ]
         }
-        let config = Data(script.dropLast().joined(separator: "\n").utf8)
+
+        // "next" separates requests, so drop the last one.
+        let config = Data(configLines.dropLast().joined(separator: "\n").utf8)
         let output = try runCommand(["curl", "--config", "-"], input: config).checked().text
         let statuses = output.split(separator: "\n").compactMap { Int($0) }
         try #require(statuses.count == requests.count)
         return statuses.enumerated().map { number, status in
             // curl creates no file for an empty response body.
-            let reply = (try? Data(contentsOf: work.url.appendingPathComponent("\(number).reply"))) ?? Data()
+            let reply = (try? Data(contentsOf: directory.url.appendingPathComponent("\(number).reply"))) ?? Data()
             return Reply(status: status, text: ByteSlice(InstalledEtcd.withoutSpaces([UInt8](reply))))
         }
     }

@@ -59,7 +59,10 @@ struct GoldenRequest: Decodable {
     var bytes: ByteSlice {
         if let body_hex, let bytes = ByteSlice(hex: body_hex) { return bytes }
         let body = body ?? ""
-        guard body.hasSuffix(" brackets"), let count = Int(body.dropLast(9)) else { return ByteSlice(utf8: body) }
+        // Deeply nested bodies are recorded as "N brackets" to save space, so rebuild them here.
+        guard body.hasSuffix(" brackets"), let count = Int(body.dropLast(" brackets".count)) else {
+            return ByteSlice(utf8: body)
+        }
         let brackets = String(repeating: "[", count: count) + String(repeating: "]", count: count)
         return ByteSlice(utf8: "{\"a\":" + brackets + (count < 10_000 ? ",\"key\":\"YQ==\"}" : "}"))
     }

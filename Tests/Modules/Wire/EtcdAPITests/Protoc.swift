@@ -30,8 +30,8 @@ enum Protoc {
         let imports = try files().map { "import \"\($0)\";\n" }.joined()
         let text = "syntax = \"proto3\";\npackage batch;\n\(imports)message Batch { repeated .\(name) all = 1; }\n"
         try Data(text.utf8).write(to: directory.url.appendingPathComponent("batch.proto"))
-        let decoded = try run("--decode=batch.Batch", Data(batch), also: directory.path)
-        let encoded = try run("--encode=batch.Batch", decoded, also: directory.path)
+        let decoded = try run("--decode=batch.Batch", Data(batch), batchDirectory: directory.path)
+        let encoded = try run("--encode=batch.Batch", decoded, batchDirectory: directory.path)
         #expect([UInt8](encoded) == batch, "protoc reads or writes \(name) in another way")
         return batch
     }
@@ -42,7 +42,8 @@ enum Protoc {
         try FileManager.default.contentsOfDirectory(atPath: directory).filter { $0.hasSuffix(".proto") }.sorted()
     }
 
-    private static func run(_ action: String, _ input: Data, also path: String? = nil) throws -> Data {
+    /// Runs protoc on `input`, using the batch schema in `path` if it's given and the API's own files otherwise.
+    private static func run(_ action: String, _ input: Data, batchDirectory path: String? = nil) throws -> Data {
         let options = checkout.appendingPathComponent("Sources/Wire/Protobuf/Protos").path
         var arguments = ["protoc", action, "-I", directory, "-I", options]
         if let path { arguments += ["-I", path, "batch.proto"] } else { arguments += try files() }

@@ -13,13 +13,12 @@ struct RandomMessages {
     var random: RandomGenerator
     private let messages = Dictionary(uniqueKeysWithValues: EtcdAPISchema.messages.map { ($0.name, $0) })
     private let enums = Dictionary(uniqueKeysWithValues: EtcdAPISchema.enums.map { ($0.name, $0) })
-    /// Restricts the values to those that JSON can represent without loss: valid UTF-8, defined enum values and TTLs of
-    /// 32 bits.
-    private let isTame: Bool
+    /// Whether enum fields are limited to the values that the schema defines.
+    private let onlyKnownEnums: Bool
 
-    init(seed: UInt64, isTame: Bool = false) {
+    init(seed: UInt64, onlyKnownEnums: Bool = false) {
         random = RandomGenerator(seed: seed)
-        self.isTame = isTame
+        self.onlyKnownEnums = onlyKnownEnums
     }
 
     /// A random message in canonical encoding.
@@ -43,15 +42,15 @@ struct RandomMessages {
     private mutating func append(_ field: FieldSchema, levels: Int, to bytes: inout ByteBuffer) {
         if case .message = field.kind, levels == 0, field.presence != .required { return }
         switch field.presence {
-        case .required, .emptyWhenAbsent: one(field, mayBeZero: true, levels: levels, to: &bytes)
-        case .optional: if random.roll(2) == 0 { one(field, mayBeZero: true, levels: levels, to: &bytes) }
+        case .required, .emptyWhenAbsent: appendValue(field, mayBeZero: true, levels: levels, to: &bytes)
+        case .optional: if random.roll(2) == 0 { appendValue(field, mayBeZero: true, levels: levels, to: &bytes) }
         case .implicit:
             if field.oneof != nil {
-                one(field, mayBeZero: true, levels: levels, to: &bytes)
+                appendValue(field, mayBeZero: true, levels: levels, to: &bytes)
             } else if random.roll(2) == 0 {
-                one(field, mayBeZero: false, levels: levels, to: &bytes)
+                appendValue(field, mayBeZero: false, levels: levels, to: &bytes)
             }
-        case .repeated: for _ in 0..<random.roll(4) { one(field, mayBeZero: true, levels: levels, to: &bytes) }
+        case .repeated: for _ in 0..<random.roll(4) { appendValue(field, mayBeZero: true, levels: levels, to: &bytes) }
         case .packed:
             var numbers = ByteBuffer()
             for _ in 0..<random.roll(4) { numbers.append(varint: number(field.kind, mayBeZero: true)) }
@@ -59,7 +58,8 @@ struct RandomMessages {
         }
     }
 
-    private mutating func one(_ field: FieldSchema, mayBeZero: Bool, levels: Int, to bytes: inout ByteBuffer) {
+    /// Appends the field's tag and one random value.
+    private mutating func appendValue(_ field: FieldSchema, mayBeZero: Bool, levels: Int, to bytes: inout ByteBuffer) {
         switch field.kind {
         case .message(let name): append(message(name, levels: max(levels - 1, 0)), field.number, to: &bytes)
         case .string: append(text(mayBeEmpty: mayBeZero), field.number, to: &bytes)
@@ -89,17 +89,21 @@ struct RandomMessages {
     /// Random bits for a number: small, large and negative ones, and the limits of its range.
     private mutating func number(_ kind: FieldSchema.Kind, mayBeZero: Bool) -> UInt64 {
         if mayBeZero, random.roll(4) == 0 { return 0 }
-        let wide = max(random.next() >> UInt64(random.roll(64)), 1)
+        // The random shift produces varints of every length. Signed kinds are negated a quarter of the time.
+        let nonzero = max(random.next() >> UInt64(random.roll(64)), 1)
         switch kind {
         case .bool: return 1
-        case .uint64: return wide
-        case .int64: return random.roll(4) == 0 ? 0 &- wide : wide
-        case .uint32: return max(wide & 0xFFFF_FFFF, 1)
-        case .int32: return UInt64(bitPattern: max(Int64(wide & 0x7FFF_FFFF), 1) * (random.roll(4) == 0 ? -1 : 1))
+        case .uint64: return nonzero
+        case .int64: return random.roll(4) == 0 ? 0 &- nonzero : nonzero
+        case .uint32: return max(nonzero & 0xFFFF_FFFF, 1)
+        case .int32: return UInt64(bitPattern: max(Int64(nonzero & 0x7FFF_FFFF), 1) * (random.roll(4) == 0 ? -1 : 1))
         case .enumeration(let name):
             let known = (enums[name]?.values ?? []).map(\.number).filter { $0 != 0 || mayBeZero }
-            if isTame || random.roll(4) > 0 { return UInt64(bitPattern: Int64(known[random.roll(known.count)])) }
-            return UInt64(bitPattern: Int64(Int32(truncatingIfNeeded: wide | 1)))
+            if onlyKnownEnums || random.roll(4) > 0 {
+                return UInt64(bitPattern: Int64(known[random.roll(known.count)]))
+            }
+            // Otherwise pick any nonzero 32-bit value, which the enum probably doesn't define.
+            return UInt64(bitPattern: Int64(Int32(truncatingIfNeeded: nonzero | 1)))
         case .string, .bytes, .message: preconditionFailure("\(kind) is not a number")
         }
     }

@@ -8,21 +8,21 @@ import Testing
 
 /// An invalid message and the expected error.
 struct BadInput: Sendable, CustomTestStringConvertible {
-    let what: String
+    let summary: String
     let hex: String
     let kind: WireError.Kind
     let offset: Int
     let path: [UInt32]
 
-    init(_ what: String, _ hex: String, _ kind: WireError.Kind, at offset: Int, _ path: UInt32...) {
-        self.what = what
+    init(_ summary: String, _ hex: String, _ kind: WireError.Kind, at offset: Int, _ path: UInt32...) {
+        self.summary = summary
         self.hex = hex
         self.kind = kind
         self.offset = offset
         self.path = path
     }
 
-    var testDescription: String { what }
+    var testDescription: String { summary }
 }
 
 @Suite("Decoding untrusted messages")
@@ -120,6 +120,7 @@ struct WireReaderTests {
         let record = try Record(decoding: try #require(ByteSlice(hex: "08 ffffffff1f 10 8180808020")))
         #expect(record.type == .unrecognized(-1))
         #expect(record.crc == 1)
+
         #expect(try Message(decoding: ByteSlice([0x50, 2])).reject)
         #expect(record.encoded().hex == "08ffffffffffffffffff01" + "1001")
     }
@@ -158,16 +159,16 @@ struct WireReaderTests {
         var message = Message(type: .app, to: 1, from: 2, term: 300, entries: [Entry(data: "payload"), Entry()])
         message.context = "context"
         message.responses = [Message(type: .appResp)]
-        let whole = message.encoded()
-        var read = 0
-        for length in 0..<whole.count {
-            if let part = try? Message(decoding: whole.prefix(length)) {
-                read += 1
+        let encoded = message.encoded()
+        var validPrefixes = 0
+        for length in 0..<encoded.count {
+            if let part = try? Message(decoding: encoded.prefix(length)) {
+                validPrefixes += 1
                 #expect(part != message)
             }
         }
         // A truncated message is valid only if it ends between two fields, that is, in front of one of the 14 fields.
-        #expect(read == 14)
+        #expect(validPrefixes == 14)
     }
 
     @Test("300 levels of nested messages are read, and one more is an error instead of a stack overflow")

@@ -8,13 +8,13 @@ import Testing
 
 /// A message and its encoding.
 struct Example: Sendable, CustomTestStringConvertible {
-    let what: String
+    let summary: String
     let hex: String
     let encode: @Sendable () -> ByteSlice
     let recode: @Sendable (ByteSlice) throws -> ByteSlice
 
-    init<Message: WireMessage>(_ what: String, _ hex: String, _ message: Message) {
-        self.what = what
+    init<Message: WireMessage>(_ summary: String, _ hex: String, _ message: Message) {
+        self.summary = summary
         self.hex = hex
         encode = { message.encoded() }
         recode = { bytes in
@@ -24,13 +24,13 @@ struct Example: Sendable, CustomTestStringConvertible {
         }
     }
 
-    var testDescription: String { what }
+    var testDescription: String { summary }
 }
 
 @Suite("Encoding of single messages")
 struct ExampleTests {
     static let emptySnapshot = "4a0a12080a0228001000 1800"
-    static let name = ByteSlice([1, 2, 3, 4, 5, 6, 7, 8])
+    static let readID = ByteSlice([1, 2, 3, 4, 5, 6, 7, 8])
 
     static let examples: [Example] = [
         Example("an empty entry: zeros are written, no data is not", "080010001800", Entry()),
@@ -66,7 +66,7 @@ struct ExampleTests {
         Example(
             "a read request: term 0, and its ID in an entry",
             "080f 1002 1801 2000 2800 3000 3a10 080010001800 2208 0102030405060708 4000 \(emptySnapshot) 5000 5800",
-            Message(type: .readIndex, to: 2, from: 1, entries: [Entry(data: name)])),
+            Message(type: .readIndex, to: 2, from: 1, entries: [Entry(data: readID)])),
         Example(
             "a rejected append", "0804 1002 1801 2003 2802 3016 4000 \(emptySnapshot) 5001 5805",
             Message(type: .appResp, to: 2, from: 1, term: 3, logTerm: 2, index: 22, reject: true, rejectHint: 5)),

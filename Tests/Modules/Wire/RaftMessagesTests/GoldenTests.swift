@@ -83,32 +83,32 @@ struct GoldenTests {
 
     @Test("log records are decoded correctly")
     func records() throws {
-        var kinds: [RecordType: Int] = [:]
+        var countsByType: [RecordType: Int] = [:]
         for line in try Golden.lines("wal-records.txt") {
             let bytes = try #require(ByteSlice(hex: line))
             let record = try Record(decoding: bytes)
-            kinds[record.type, default: 0] += 1
+            countsByType[record.type, default: 0] += 1
             #expect(record.encoded() == bytes)
-            let again: ByteSlice
+            let reencoded: ByteSlice
             switch record.type {
             case .metadata:
                 let metadata = try Metadata(decoding: record.data)
                 #expect(metadata.nodeID == 0xa3e8_3f3a_1a14_fb1f && metadata.clusterID == 0x74d6_63e0_11ff_db78)
-                again = metadata.encoded()
+                reencoded = metadata.encoded()
             case .entry:
                 let entry = try Entry(decoding: record.data)
                 if entry.type == .confChange {
                     #expect(try ConfChange(decoding: entry.data).encoded() == entry.data)
                 }
-                again = entry.encoded()
-            case .state: again = try HardState(decoding: record.data).encoded()
-            case .snapshot: again = try SnapshotRecord(decoding: record.data).encoded()
-            case .crc: again = ByteSlice()
-            case .invalid, .unrecognized: again = "no such record"
+                reencoded = entry.encoded()
+            case .state: reencoded = try HardState(decoding: record.data).encoded()
+            case .snapshot: reencoded = try SnapshotRecord(decoding: record.data).encoded()
+            case .crc: reencoded = ByteSlice()
+            case .invalid, .unrecognized: reencoded = "no such record"
             }
-            #expect(again == record.data)
+            #expect(reencoded == record.data)
         }
-        #expect(kinds == [.metadata: 1, .crc: 1, .snapshot: 5, .entry: 29, .state: 28])
+        #expect(countsByType == [.metadata: 1, .crc: 1, .snapshot: 5, .entry: 29, .state: 28])
     }
 
     @Test("a snapshot file is decoded correctly")

@@ -14,13 +14,13 @@ import Testing
 /// Creates random messages in canonical encoding. The same seed gives the same messages.
 private struct RandomMessages {
     var random: RandomGenerator
-    let tables = Dictionary(uniqueKeysWithValues: RaftMessagesSchema.messages.map { ($0.name, $0.fields) })
+    let fieldsByMessage = Dictionary(uniqueKeysWithValues: RaftMessagesSchema.messages.map { ($0.name, $0.fields) })
     let enums = Dictionary(uniqueKeysWithValues: RaftMessagesSchema.enums.map { ($0.name, $0.values) })
 
     /// With `isZero`, all required fields are zero and all others are omitted.
     mutating func message(_ name: String, levels: Int = 3, isZero: Bool = false) -> ByteSlice {
         var bytes = ByteBuffer()
-        for field in tables[name] ?? [] {
+        for field in fieldsByMessage[name] ?? [] {
             var count = 1
             switch field.presence {
             case .required, .emptyWhenAbsent: break
@@ -44,6 +44,7 @@ private struct RandomMessages {
             value = ByteSlice((0...random.roll(20)).map { _ in UInt8(truncatingIfNeeded: random.next()) })
         default: break
         }
+
         if let value {
             bytes.append(varint: UInt64(field.number) << 3 | 2)
             bytes.append(varint: UInt64(value.count))
@@ -55,12 +56,12 @@ private struct RandomMessages {
     }
 
     private mutating func number(_ kind: FieldSchema.Kind) -> UInt64 {
-        let wide = max(random.next() >> random.roll(64), 1)
+        let nonzero = max(random.next() >> random.roll(64), 1)
         switch kind {
         case .bool: return 1
-        case .uint32, .int32: return max(wide & 0x7FFF_FFFF, 1)
-        case .enumeration(let name): return UInt64(enums[name]?.last?.number ?? 0) == 0 ? 0 : wide % 3
-        default: return wide
+        case .uint32, .int32: return max(nonzero & 0x7FFF_FFFF, 1)
+        case .enumeration(let name): return UInt64(enums[name]?.last?.number ?? 0) == 0 ? 0 : nonzero % 3
+        default: return nonzero
         }
     }
 }
@@ -94,7 +95,7 @@ struct ProtocTests {
         #expect(RaftMessagesSchema.codecs.count == 13)
         try Data((proto + "}\n").utf8).write(to: directory.url.appendingPathComponent("batch.proto"))
         let text = try protoc("--decode=batch.Batch", Data(batch.view.array), in: directory)
-        let again = [UInt8](try protoc("--encode=batch.Batch", text, in: directory))
-        #expect(again.count == batch.count && again == batch.view.array)
+        let reencoded = [UInt8](try protoc("--encode=batch.Batch", text, in: directory))
+        #expect(reencoded.count == batch.count && reencoded == batch.view.array)
     }
 }
