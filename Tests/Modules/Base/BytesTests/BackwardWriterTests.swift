@@ -15,6 +15,7 @@ struct BackwardWriterTests {
         backward.append(backward: varintSize(number)) { writer in writer.prepend(varint: number) }
         #expect(backward.view == forward.view)
         // With free space in front of it, so that the fast path is used.
+        // The 12 extra bytes are padding: 11 before the varint and 1 after it.
         let padded = ByteSlice(backward: 12 + varintSize(number)) { writer in
             writer.prepend(0xEE)
             writer.prepend(varint: number)

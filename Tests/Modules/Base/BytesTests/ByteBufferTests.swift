@@ -12,6 +12,7 @@ struct ByteBufferTests {
         var buffer = ByteBuffer(capacity: random.roll(40))
         var model: [UInt8] = []
         for _ in 0..<400 {
+            // Apply one random operation to both the buffer and the model, then compare them.
             switch random.roll(8) {
             case 0...2:
                 let bytes = (0..<random.roll(60)).map { _ in UInt8(random.roll(256)) }
@@ -22,6 +23,7 @@ struct ByteBufferTests {
                 buffer.append(bigEndian: number)
                 model += bigEndianBytes(number)
             case 4:
+                // Reserve four bytes and fill them in afterwards, as an encoder does with a length prefix.
                 let offset = buffer.skip(4)
                 #expect(offset == model.count)
                 buffer.overwrite(at: offset, with: [9, 8, 0, 0].span)

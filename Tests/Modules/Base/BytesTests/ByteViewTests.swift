@@ -62,6 +62,7 @@ struct ByteViewTests {
         await #expect(processExitsWith: .failure) {
             let slice: ByteSlice = "abc"
             let other: ByteSlice = "abc"
+            // The bytes are equal, but the view points into another slice's memory.
             _ = slice.slice(of: other.view)
         }
     }

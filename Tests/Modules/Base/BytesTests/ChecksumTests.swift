@@ -28,6 +28,7 @@ struct ChecksumTests {
         var random = RandomGenerator(seed: 7)
         let bytes = ByteSlice((0..<600).map { _ in UInt8(random.roll(256)) })
         for length in 0..<560 {
+            // Vary the starting offset too, so the input has every alignment.
             let part = bytes[(length % 17)..<(length % 17 + length)].view
             let checksum = CRC32C.checksum(part)
             #expect(checksum == CRC32C.checksumByTable(part))

@@ -53,6 +53,7 @@ struct DecimalTests {
         for number: UInt64 in 0..<1_000_000 {
             buffer.removeAll()
             buffer.append(decimal: number)
+            // Check the digits from right to left.
             var rest = number
             for offset in stride(from: buffer.count - 1, through: 0, by: -1) {
                 guard buffer.view[offset] == UInt8(ascii: "0") + UInt8(rest % 10) else {
@@ -62,6 +63,7 @@ struct DecimalTests {
                 rest /= 10
             }
 
+            // No digit may be missing, and only 0 itself may start with a zero.
             guard rest == 0, buffer.view[0] != UInt8(ascii: "0") || number == 0 else {
                 Issue.record("\(number) became \(buffer.view.lossyText)")
                 return
@@ -75,6 +77,7 @@ struct DecimalTests {
         var expected = ""
         for number: UInt32 in [0, 9, 10, 99, 100, 9_999, 10_000, 123_456, 999_999] {
             buffer.append(literal: "<______>")
+            // The six underscores start 7 bytes from the end.
             buffer.overwrite(sixDigits: number, at: buffer.count - 7)
             expected += "<" + String(repeating: "0", count: 6 - "\(number)".count) + "\(number)>"
         }

@@ -15,7 +15,7 @@ struct RecordCursorTests {
         return numbers
     }()
 
-    /// Writes a record, again and again until it fits. Returns the number of attempts.
+    /// Writes a record, retrying until the block has grown enough. Returns the number of attempts.
     private func write(_ block: inout RecordBlock, _ fields: (inout RecordCursor) -> Void) -> Int {
         var attempts = 1
         while true {
@@ -37,6 +37,7 @@ struct RecordCursorTests {
         // Each number alone, so that it is at the end of the readable memory.
         for number in Self.numbers {
             _ = write(&block) { $0.append(number: number) }
+            // The encoding is a length byte followed by the number's significant bytes.
             #expect(block.count == 1 + (64 - number.leadingZeroBitCount + 7) / 8)
             var offset = 0
             #expect(block.view.number(at: &offset) == number && offset == block.count)
@@ -46,6 +47,7 @@ struct RecordCursorTests {
             }
         }
 
+        // A length of 9 bytes and a negative offset are both invalid.
         let tooLong = ByteSlice([9, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
         offset = 0
         #expect(tooLong.view.number(at: &offset) == nil)
@@ -64,11 +66,13 @@ struct RecordCursorTests {
             cursor.append(text.view)
             for number in 0..<UInt64(length) { cursor.append(number: number) }
             cursor.append(fixed: 0x0102_0304_0506_0708)
+            // "ABCDEFGHIJ", packed into little-endian words.
             cursor.append(0x4847_4645_4443_4241, 0x4A49, 0, 0, 0, count: 10)
             cursor.append(byte: 1)
         }
         #expect(length < 64 ? attempts <= 2 : attempts > 1)
 
+        // Read the fields back in the order they were written.
         var offset = 1
         #expect(block.view[0] == 7)
         #expect(block.view.number(at: &offset) == UInt64(length))
@@ -126,6 +130,8 @@ struct RecordCursorTests {
         var cursor = memory.cursor(16..<512)
         var start = 16
         var ends: [Int] = []
+        // Write records until one doesn't fit. Record n has n fields and a 16-byte header that holds n + 1. Each header
+        // starts at a multiple of 8.
         while !cursor.isFull {
             for number in 0..<UInt64(ends.count) { cursor.append(number: number, bytes: 0x0201) }
             if cursor.isFull { break }
@@ -136,6 +142,7 @@ struct RecordCursorTests {
         }
         #expect(ends.count > 5)
         start = 16
+        // Read back every complete record and its header.
         for (record, end) in ends.enumerated() {
             #expect(memory.view.littleEndian(at: start - 16, as: UInt64.self) == UInt64(record + 1))
             var offset = start
@@ -148,13 +155,16 @@ struct RecordCursorTests {
             start = (end + 7) / 8 * 8 + 16
         }
 
+        // Nothing was written beyond the cursor's range.
         #expect(memory.view.dropFirst(512).array.allSatisfy { $0 == 0 })
         await #expect(processExitsWith: .failure) {
             let memory = StableBytes(zeros: 1024)
             let other = StableBytes(zeros: 1024)
+            // This cursor belongs to different memory.
             _ = memory.length(of: other.cursor(0..<512), from: 0)
         }
 
+        // This range has no room for anything but the slack.
         await #expect(processExitsWith: .failure) { _ = StableBytes(zeros: 64).cursor(0..<64) }
     }
 

@@ -16,6 +16,7 @@ struct ShortBytesTests {
         #expect(ShortBytes().withView { $0.count } == 0)
         await #expect(processExitsWith: .failure) {
             var bytes = ShortBytes()
+            // The capacity is 24 bytes.
             for _ in 0..<25 { bytes.append(0) }
         }
     }
@@ -40,6 +41,7 @@ struct ShortBytesTests {
                 }
             }
 
+            // There are no collisions among the first three inputs and all the single-bit flips.
             #expect(seen.count == 3 + 8 * count)
         }
         // The fingerprints of consecutive keys are spread evenly, in their low and in their high bits.

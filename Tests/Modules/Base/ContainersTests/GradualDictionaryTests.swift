@@ -45,6 +45,7 @@ struct GradualDictionaryTests {
     func parts(shift: Int) {
         var gradual = GradualDictionary<WideKey, Int>(seed: 0x1234_5678_9ABC_DEF1)
         for number in 0..<20_000 as Range<UInt64> { gradual[WideKey(number: number << shift)] = 0 }
+        // No part holds as much as a tenth of the keys.
         #expect(gradual.keysInParts.allSatisfy { $0.count < 2_000 })
     }
 }

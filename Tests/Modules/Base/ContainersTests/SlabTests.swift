@@ -21,11 +21,13 @@ struct SlabTests {
             #expect(slab[number] == expected)
         }
 
+        // A chunk holds 4096 elements. Move an overlapping run within one chunk, then copy between two chunks.
         slab.move(from: 4096, to: 4100, count: 50)
         #expect(slab[4100] == 4096 * 3 && slab[4149] == 4145 * 3)
         slab.copy(from: 0, to: 8192, count: 4)
         #expect(slab[8195] == 9 && slab[8196] == 8196 * 3)
 
+        // 20,000 elements of 8 bytes each need five chunks.
         #expect(slab.byteCount == 5 * 4096 * 8)
     }
 
@@ -39,6 +41,7 @@ struct SlabTests {
         await #expect(processExitsWith: .failure) {
             var slab = Slab<UInt32>()
             slab.append(repeating: 1, count: 8192)
+            // The destination crosses the chunk boundary at 4096.
             slab.move(from: 4090, to: 4095, count: 2)
         }
     }
@@ -48,12 +51,14 @@ struct SlabTests {
         var arena = KeyArena()
         var keys: [(handle: UInt64, bytes: ByteSlice)] = []
         var random = RandomGenerator(seed: 1)
+        // Insert and remove keys at random, once the arena holds 200 of them.
         for round in 0..<20_000 {
             if keys.count > 200, random.roll(2) == 0 {
                 let (handle, bytes) = keys.remove(at: random.roll(keys.count))
                 #expect(arena.view(handle) == bytes.view)
                 arena.remove(handle)
             } else {
+                // Most keys are short. One in 50 is long, usually enough to get its own chunk (over 512 bytes).
                 let count =
                     random.roll(50) == 0 ? 500 + random.roll(300_000) / (1 + random.roll(40)) : 1 + random.roll(30)
                 let bytes = ByteSlice([UInt8](repeating: UInt8(truncatingIfNeeded: round), count: count))
@@ -77,6 +82,7 @@ struct SlabTests {
     func stray() async {
         await #expect(processExitsWith: .failure) {
             let arena = KeyArena()
+            // A made-up handle for a 5-byte key far outside the arena.
             _ = arena.view(1 << 60 | 5)
         }
         await #expect(processExitsWith: .failure) {

@@ -91,6 +91,7 @@ struct JSONConformanceTests {
     func replacesBadUTF8(bytes: [UInt8]) throws {
         // One of the examples ends with a quote, which would end the string.
         let text = ByteSlice([0x22, 0x61] + bytes.filter { $0 != 0x22 } + [0x22])
+        // Every byte is invalid except for the two quotes (0x22) and the "a" (0x61).
         let count = text.count - 3
         #expect(try JSONValue(parsing: text.view).string == "a" + String(repeating: "\u{FFFD}", count: count))
     }

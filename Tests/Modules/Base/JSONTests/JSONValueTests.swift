@@ -149,6 +149,7 @@ struct JSONValueTests {
 
     /// A random value with at most `depth` levels of arrays and objects.
     private func randomTree(_ random: inout SystemRandomNumberGenerator, depth: Int) -> JSONValue {
+        // The first five cases are scalars, which are all that's allowed at the deepest level.
         switch Int.random(in: 0..<(depth == 0 ? 5 : 7), using: &random) {
         case 0: .null
         case 1: .bool(Bool.random(using: &random))
@@ -196,6 +197,7 @@ struct JSONValueTests {
         let buffer = json.finish()
         for _ in 0..<200 {
             var bytes = buffer.view.array
+            // Replace, insert or remove up to three bytes.
             for _ in 0...Int.random(in: 0...2, using: &random) {
                 let offset = Int.random(in: 0..<bytes.count, using: &random)
                 switch Int.random(in: 0..<3, using: &random) {
@@ -207,6 +209,7 @@ struct JSONValueTests {
             }
             let text = ByteSlice(bytes)
             withExtendedLifetime(text) {
+                // If the text is still valid JSON, it must survive a round trip.
                 do throws(JSONError) {
                     let tree = try JSONValue(parsing: text.view)
                     var json = JSONWriter()
@@ -225,6 +228,7 @@ struct JSONValueTests {
         let isFullRun = benchmarksAreFull
         let rounds = isFullRun ? 1_000_000 : 100
         var json = JSONWriter()
+        // Accumulating the results keeps the optimizer from removing the loops.
         var digest = 0
         let clock = ContinuousClock()
         let writeTime = clock.measure {
@@ -266,10 +270,12 @@ struct JSONValueTests {
         let depth = 5000
         let brackets = (String(repeating: "[[1],", count: depth), String(repeating: "]", count: depth))
         let text = ByteSlice(utf8: brackets.0 + "7" + brackets.1)
+        // The text is [[1],[[1],...7]]. A first pass records the extents: where nested values end.
         var outline = JSONReader(text.view, notesExtents: true)
         #expect(try outline.skipValue() == text.view)
         var offset = 0
         var tokens = 0
+        // Descend one level at a time with a new reader. Each level strips 6 bytes: "[[1]," and "]".
         for level in 1...depth {
             var reader = JSONReader(text.view, at: offset, knowing: outline.extents)
             #expect(try reader.next() == .beginArray)
@@ -280,7 +286,7 @@ struct JSONValueTests {
             offset = inner.offset(in: text.view)
             tokens += reader.tokenCount
         }
-        // Without the extents, these would be 50 million.
+        // Without the extents, the total would be quadratic in the depth: 50 million tokens.
         #expect(tokens < 200 * depth)
     }
 }

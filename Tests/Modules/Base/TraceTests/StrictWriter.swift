@@ -23,6 +23,7 @@ extension JSONWriter {
         buffer.append(UInt8(ascii: "\n"))
     }
 
+    /// Writes the fields that are common to all kinds of event.
     private mutating func envelope(
         _ origin: TraceOrigin, _ sequence: EventSequence, _ causes: [EventSequence], _ message: MessageName?,
         _ time: TraceTime?
@@ -51,6 +52,7 @@ extension JSONWriter {
         }
     }
 
+    /// Writes a field's key. List elements have no name, so they don't get one.
     private mutating func name(_ name: StaticString?) {
         if let name { key(name) }
     }

@@ -13,6 +13,7 @@ struct RandomFiller: FieldVisiting {
 
     init(seed: UInt64) { random = RandomGenerator(seed: seed) }
 
+    /// 64 random bits. Callers shift them for a smaller range: by 63 for a coin flip, by 60 for 0 to 15.
     mutating func next() -> UInt64 { random.next() }
 
     /// Numbers of all sizes, often the smallest and largest ones.
@@ -38,6 +39,7 @@ struct RandomFiller: FieldVisiting {
         value = String((0..<(next() >> 60)).map { _ in letters[Int(next() >> 20) % letters.count] })
     }
     mutating func word<Word: TraceWord>(_ name: StaticString?, _ value: inout Word) {
+        // Draw raw values until one is a case of the enum.
         while true {
             guard let word = Word(rawValue: UInt8(truncatingIfNeeded: next() >> 20)) else { continue }
             value = word
@@ -53,6 +55,7 @@ struct RandomFiller: FieldVisiting {
     mutating func group(_ name: StaticString?, _ body: (inout Self) -> Void) { body(&self) }
 }
 
+/// Collects the names of an event's top-level fields.
 struct NameCollector: FieldVisiting {
     var names: [String] = []
     private mutating func add(_ name: StaticString?) { if let name { names.append("\(name)") } }
@@ -103,6 +106,7 @@ struct AllFieldTypes: FieldGroup {
     static func == (left: AllFieldTypes, right: AllFieldTypes) -> Bool { left.line == right.line }
     func hash(into hasher: inout Hasher) { hasher.combine(line) }
 
+    /// The fields as a JSON object.
     var line: String {
         var json = JSONWriter()
         var copy = self
@@ -157,6 +161,7 @@ struct TraceRoundTripTests {
     private func emitted(_ row: EventRow, _ filler: inout RandomFiller) throws -> TraceRecord {
         let memory = MemoryTraceSink()
         let tracer = Tracer(to: TraceRecorder(Self.origin, sink: memory))
+        // A cause must be an earlier event, so emit events 1 to 4 for ours to refer to.
         for _ in 0..<4 { tracer.emit(MemberStopped(reason: "earlier")) }
         if filler.next() >> 63 == 1 { tracer.cause = EventSequence(rawValue: 2) }
         let message =
@@ -274,6 +279,7 @@ struct TraceRoundTripTests {
             json.traceLine(record)
             let validLine = json.finish()
             var bytes = validLine.view.array
+            // Drop the newline, then overwrite a byte, truncate the line or insert a byte.
             bytes.removeLast()
             let offset = Int(filler.next() % UInt64(bytes.count))
             switch filler.next() % 4 {
@@ -348,6 +354,7 @@ struct TraceRoundTripTests {
         let memory = MemoryTraceSink()
         let tracer = Tracer(to: TraceRecorder(Self.origin, sink: memory))
         var expected: [Event] = []
+        // Emit longer and longer events, so the block has to grow and the record is written again.
         for length in [0, 900, 960, 961, 1000, 1024, 3000, 3000, 100_000, 5] {
             let reason = String(repeating: "x", count: length)
             tracer.emit(MemberStopped(reason: reason))
@@ -358,6 +365,7 @@ struct TraceRoundTripTests {
             expected.append(.requestReceived(.init(method: .put, call: 1, key: key, sizeBytes: length)))
         }
 
+        // Causes must be earlier events, so pad the trace with gaps until there are enough of them.
         for causes in [126, 127, 128, 2000] {
             while expected.count < causes {
                 tracer.emit(Gap())
@@ -389,6 +397,7 @@ struct TraceRoundTripTests {
         for byte in UInt8.min...UInt8.max {
             var key = Array("exactly9.".utf8)
             key[offset] = byte
+            // Surround the byte with spaces or "#", which are next to the values that need escaping.
             for number in 1..<9 where number != offset { key[number] = byte % 3 == 0 ? 0x20 : 0x23 }
             let record = TraceRecord(
                 member: Self.origin.member, epoch: Self.origin.epoch, sequence: .init(rawValue: 1),
@@ -512,6 +521,7 @@ struct TraceRoundTripTests {
         #expect(record?.event == .gap(Gap(first: .init(rawValue: 1), last: .init(rawValue: 2))))
         #expect(try lines.next() == nil)
 
+        // The input ends with the first five bytes of another line.
         #expect(lines.unfinishedBytes == 5)
     }
 
@@ -550,6 +560,7 @@ struct TraceRoundTripTests {
             }
             let corrupt = ByteSlice(bytes)
             withExtendedLifetime(corrupt) {
+                // The decoder and the transcoder must agree on whether the record is still valid.
                 let record = try? TraceRecord(compact: corrupt.view, from: Self.origin)
                 var lines = LineTranscoder(Self.origin)
                 do {

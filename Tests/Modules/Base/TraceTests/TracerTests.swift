@@ -83,7 +83,7 @@ struct TracerTests {
         }
     }
 
-    /// A loop that emits no events.
+    /// The baseline: a loop that emits no events and computes a hash, so it can't be optimized away.
     @inline(never)
     private func work(_ rounds: Int) -> UInt64 {
         var digest: UInt64 = 1
@@ -112,6 +112,7 @@ struct TracerTests {
         let nullSink = NullSink()
         var timesPerRound: [Duration] = []
         var digests: [UInt64] = []
+        // Measure three variants: no trace point, tracing off and tracing on. The last is slower and gets fewer rounds.
         let tracers: [Tracer?] = [
             nil, .off, Tracer(to: TraceRecorder(Self.origin, sink: nullSink)),
         ]

@@ -16,6 +16,7 @@ struct BcryptTests {
     func published(password: String, stored: String) {
         let right = ByteSlice(utf8: password)
         let wrong = ByteSlice(utf8: password + "x")
+        // A hash is a 7-character prefix with the cost, 22 characters of salt and 31 of digest.
         #expect(stored.utf8.count == 60)
         #expect(Bcrypt.matches(right.view, stored: stored))
         #expect(!Bcrypt.matches(wrong.view, stored: stored))
@@ -62,6 +63,7 @@ struct BcryptTests {
     func rejected() {
         let salt = ByteSlice([UInt8](repeating: 1, count: 16))
         let withZero = ByteSlice([1, 0, 2])
+        // The cost must be 4 to 31, the salt must be 16 bytes, and the password can't contain a zero byte.
         #expect(Bcrypt.hash(ByteView("x"), cost: 3, salt: salt.view) == nil)
         #expect(Bcrypt.hash(ByteView("x"), cost: 32, salt: salt.view) == nil)
         #expect(Bcrypt.hash(ByteView("x"), cost: 4, salt: salt.view.prefix(15)) == nil)

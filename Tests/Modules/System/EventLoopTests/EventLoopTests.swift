@@ -1,4 +1,6 @@
 // EventLoopTests.swift: turns, timers, deadlines, messages between threads and work on other threads.
+//
+// Times are in nanoseconds unless named otherwise. A turn is one iteration of the event loop.
 
 internal import Bytes
 internal import EventLoop
@@ -86,6 +88,7 @@ internal import Testing
         let starter = Timer(on: loop) { timer.start(after: 200_000_000) }
         starter.start(after: 0)
         withExtendedLifetime(starter) { loop.run() }
+        // Find the turn with the 20 ms of busy work. It must last until the work ends, and not include the 200 ms wait.
         let turn = turns.first { $0.contains(busy.lowerBound + 5_000_000) }
         #expect(turn?.upperBound ?? 0 >= busy.upperBound)
         #expect(turn?.lowerBound ?? 0 > startTime + 100_000_000)
@@ -135,6 +138,7 @@ internal import Testing
         let loop = EventLoop()
         let wheel = TimingWheel(on: loop, slots: 4)  // one round takes 32 ms
         let startTime = loop.now
+        // Each deadline's timeout in milliseconds, and the nanoseconds that had passed when it fired.
         var fired: [(Int, UInt64)] = []
         let all = [150, 10, 90, 40].map { time in
             let deadline = Deadline { fired.append((time, loop.now - startTime)) }
@@ -263,6 +267,7 @@ internal import Testing
 
     @Test("a mailbox released on another thread is closed on the loop's thread, which also releases its receiver")
     func forgottenElsewhere() {
+        /// Records which thread deallocates it.
         final class LifetimeProbe {
             static let releasingThread = Mutex<pthread_t?>(nil)
             func receive(_ batch: [Int]) {}
@@ -311,6 +316,7 @@ internal import Testing
     @Test("hanging lookups delay neither other lookups, the thread pool nor closing, and equal ones share a thread")
     func lookups() {
         let loop = EventLoop()
+        // Each semaphore stands in for a name server that doesn't answer until the test is over.
         let nameServers = (0..<20).map { _ in BinarySemaphore() }
         for (number, nameServer) in nameServers.enumerated() {
             loop.lookUp("dead \(number)") {
@@ -320,6 +326,7 @@ internal import Testing
             }
         }
 
+        // Concurrent lookups of the same name all get the first one's result.
         var answers: [Int?] = []
         for number in 1...3 { loop.lookUp("healthy", { number }, then: { answers.append($0) }) }
         loop.lookUp("healthy", { 4 }, then: { _ in loop.offload({}, then: { loop.stop() }) })

@@ -51,7 +51,7 @@ private final class BusyServer {
         clientLoop.runTurn()
     }
 
-    /// Lets each client send so many bytes. Returns the most that the server has read in one turn.
+    /// Sends `count` bytes from each client and closes the loops. Returns the most bytes the server read in one turn.
     func receive(_ count: Int) -> Int {
         for (sender, socket) in senders { sender.send(count, on: socket) }
         var bytesAtLastTurn = 0
@@ -80,6 +80,7 @@ struct LongTurnTests {
     func flood(isBetweenMembers: Bool, limit: Int) throws {
         let server = try BusyServer()
         for socket in server.accepted { socket.isPeerConnection = isBetweenMembers }
+        // The read that crosses the limit can overshoot it by one client's data.
         #expect(server.receive(40_000) <= limit + 40_000)
     }
 
@@ -87,6 +88,7 @@ struct LongTurnTests {
     func slowRequests() throws {
         let server = try BusyServer()
         server.receiver.onReceive = { _ in busyWait(milliseconds: 3) }
+        // Each client sends one byte, so this counts the 3 ms requests handled in a turn.
         #expect(server.receive(1) <= 6)
     }
 

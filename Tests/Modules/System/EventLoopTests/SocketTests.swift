@@ -9,9 +9,11 @@ private final class EchoHandler: SocketHandler {
     var received: [UInt8] = []
     var toSend: [UInt8] = []
     var producedBytes = 0
+    /// How many times the socket has asked for output.
     var flushes = 0
     var echoes = false
     var connected = false
+    /// Whether the peer has finished sending.
     var sawEnd = false
     var closeCount = 0
     var error: SystemError?
@@ -54,6 +56,7 @@ private final class EchoHandler: SocketHandler {
 }
 
 @Suite struct SocketTests {
+    /// Runs the loop, polling `condition` every millisecond. Fails the test if it's still false after 10 seconds.
     private func run(_ loop: EventLoop, until condition: @escaping () -> Bool) {
         let begin = EventLoop.preciseNow
         let timer = Timer(on: loop) { if condition() || EventLoop.preciseNow - begin > 10_000_000_000 { loop.stop() } }
@@ -175,6 +178,7 @@ private final class EchoHandler: SocketHandler {
         let loop = EventLoop()
         let server = EchoHandler()
         server.onReceive = { socket in
+            // This is far more than the kernel's socket buffers hold.
             server.toSend = [UInt8](repeating: 7, count: 30_000_000)
             socket.finish()
         }
@@ -191,6 +195,7 @@ private final class EchoHandler: SocketHandler {
         let socket = Socket.connect(to: listener.address, on: loop, handler: client)
         socket.wantsFlush()
         run(loop) { !client.received.isEmpty }
+        // Pause for 1.5 seconds, which is longer than the second a finished socket lingers after its last output.
         let resume = Timer(on: loop) { socket.startReading() }
         resume.start(after: 1_500_000_000)
         run(loop) { client.closeCount == 1 }

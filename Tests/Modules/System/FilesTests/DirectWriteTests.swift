@@ -16,12 +16,14 @@ struct DirectWriteTests {
         try check(pageCounts.map { $0 * 4096 }, overlap: 4096)
     }
 
-    /// A length that is no multiple of 512 bytes gets the same error as any write gets from some file systems.
+    /// Some file systems reject all direct writes. We get the same error with a length that isn't a multiple of 512.
     @Test("if the system rejects a direct write, the page cache is used")
     func rejected() throws {
         try check([99 * 4096, 4097, 4096, 8192], overlap: 0)
     }
 
+    /// Makes writes of the given sizes to a preallocated 100-page file, and checks its contents after each. A write
+    /// starts `overlap` bytes before the end of the previous one.
     private func check(_ sizes: [Int], overlap: Int) throws {
         let directory = try TemporaryDirectory()
         let disk = FileSystem()

@@ -36,6 +36,7 @@ struct DiskContract<D: Disk> {
 
     private func path(_ name: String) -> String { joinPath(root, name) }
 
+    /// Reads a range of the file. The result is shorter if the file ends first.
     private func bytes(_ file: D.File, _ range: Range<Int>) throws -> [UInt8] {
         var buffer = ByteBuffer()
         let count = try file.read(range.count, at: range.lowerBound, into: &buffer)

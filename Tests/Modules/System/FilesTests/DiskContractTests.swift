@@ -50,6 +50,7 @@ private struct RandomCalls<D: Disk> {
     let disk: D
     let root: String
     var random: RandomGenerator
+    /// Up to eight open files. After that, a newly opened file replaces a random one.
     var files: [D.File] = []
 
     init(disk: D, root: String, seed: UInt64) {
@@ -80,8 +81,10 @@ private struct RandomCalls<D: Disk> {
         let letter = UInt8(ascii: "a") + UInt8(random.roll(26))
         let file = files.isEmpty ? nil : files[random.roll(files.count)]
         do {
+            // Choices 0 to 9 operate on paths, and the rest on an open file.
             switch choice {
             case 0...2:
+                // Opening needs no offset or length, so reuse those random numbers to pick the mode and the slot.
                 let modes: [OpenMode] = [.creatingIfMissing, .creatingNew, .writing, .reading, .replacing]
                 let opened = try disk.open(first, modes[offset % modes.count])
                 if files.count < 8 { files.append(opened) } else { files[length % 8] = opened }
@@ -102,6 +105,7 @@ private struct RandomCalls<D: Disk> {
         }
     }
 
+    /// Writes, truncates, preallocates, syncs or reads an open file, for choices 10 to 15.
     private func call(_ choice: Int, on file: D.File, _ offset: Int, _ length: Int, _ letter: UInt8) throws -> String {
         switch choice {
         case 10...11:

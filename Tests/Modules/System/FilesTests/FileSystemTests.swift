@@ -56,6 +56,7 @@ struct FileSystemTests {
     func closeOnExec() throws {
         let directory = try TemporaryDirectory()
         let file = try disk.open(directory.path + "/a", .creatingNew)
+        // Find the file's descriptor in /proc and read its open flags, which are printed in octal.
         let manager = FileManager.default
         let descriptors = try manager.contentsOfDirectory(atPath: "/proc/self/fd").filter {
             (try? manager.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)")) == directory.path + "/a"
@@ -76,6 +77,7 @@ struct FileSystemTests {
 
     @Test("a process is found while it replaces its program, as the scripts of the archive do")
     func findingDuringExec() throws {
+        // This shell script execs itself forever. The unique argument identifies its process.
         let script = #"exec sh -c "$0" "$0" "$1""#
         let name = UUID().uuidString
         let process = try ChildProcess.start(["sh", "-c", script, script, name], adding: [:])
@@ -91,6 +93,7 @@ struct FileSystemTests {
         let directory = try TemporaryDirectory()
         let path = directory.path + "/locked"
         let file = try disk.open(path, .creatingNew)
+        // Both this command and flock exit with 1 if the lock is taken. This one tries an fcntl record lock.
         let recordLock = [
             "python3", "-c",
             """
@@ -174,7 +177,7 @@ struct FileSystemTests {
     func clocks() {
         let before = Date().timeIntervalSince1970
         let wall = Double(SystemClock.wallNanoseconds) / 1e9
-        // A second as a Double has six digits after the point here.
+        // Allow a millisecond for rounding, since a Double can't hold the time to the nanosecond.
         #expect((before - 1e-3...Date().timeIntervalSince1970 + 1e-3).contains(wall))
     }
 

@@ -9,8 +9,8 @@ import Testing
 struct FreeMemoryTests {
     private var residentMegabytes: Int { ThisProcess.usage.residentBytes >> 20 }
 
-    /// Only the main thread uses the heap in question, unless the process has no other. The test therefore runs itself
-    /// in such a process, where no other test changes the figures.
+    /// `FreeMemory` works on glibc's main arena, but tests run on other threads. So this test reruns itself in a child
+    /// process that has only one arena, and where no other test affects the memory usage.
     @Test("`discard` returns the pages, and `free` and `release` do not")
     func steps() throws {
         let environment = ProcessInfo.processInfo.environment
@@ -25,8 +25,10 @@ struct FreeMemoryTests {
         #expect(result.status == 0 && log.contains("1 test"), "\(log)")
     }
 
+    /// Checks resident memory after each step. The bounds are loose: they only tell whether 100 MB was returned or not.
     private func measure() {
         #expect(FreeMemory.take() == nil)
+        /// Allocates 64 KiB blocks, 16 per megabyte, and fills them so their pages are resident.
         func allocate(megabytes: Int) -> [[UInt8]] {
             (0..<16 * megabytes).map { [UInt8](repeating: UInt8(1 + $0 % 100), count: 64 << 10) }
         }
@@ -34,15 +36,17 @@ struct FreeMemoryTests {
         var upper = allocate(megabytes: 100)
         #expect(FreeMemory.take() == nil)
         let peakMegabytes = residentMegabytes
+        // Freeing half the heap must not return its pages yet.
         upper.removeAll()
         let memory = FreeMemory.take()
         #expect(residentMegabytes > peakMegabytes - 20)
 
+        // Discarding returns most of them (up to 32 MB is kept for reuse) and leaves the live blocks intact.
         memory?.discard()
         let megabytesAfterDiscard = residentMegabytes
         #expect(megabytesAfterDiscard < peakMegabytes - 60)
         #expect(lower.enumerated().allSatisfy { $1.first == UInt8(1 + $0 % 100) && $1.last == $1.first })
-        // These are freed too late for this round. Up to 32 MB are too little to be taken.
+        // These blocks are freed after `take`, so `release` must leave their pages for the next round.
         lower.removeAll()
         memory?.release()
         #expect(residentMegabytes > megabytesAfterDiscard - 50)

@@ -7,9 +7,11 @@ internal import Testing
 /// One side of a connection. Records its events and responds as the test requires.
 final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
     var session: HTTP2Session!
+    /// One line per event, in order.
     var log: [String] = []
     var streams: [HTTP2Stream] = []
     var heads: [HeaderList] = []
+    /// The body bytes received on all streams.
     var body: [UInt8] = []
     var drainCount = 0
     /// Whether new streams hold their flow-control window, like a handler that has stopped reading.
@@ -61,6 +63,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
     }
     static var ok: HeaderList { HeaderList([(":status", "200")]) }
 
+    /// Returns a client and a server that have exchanged SETTINGS. The closures adjust each side's options.
     func pair(
         client: (inout HTTP2Session.Options) -> Void = { _ in }, server: (inout HTTP2Session.Options) -> Void = { _ in }
     ) -> (SessionPeer, SessionPeer) {
@@ -113,6 +116,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
         #expect(stream.isClosed && server.streams[0].isClosed && server.session.openStreams == 0)
         #expect(server.session.outgoingBytes == 0)
 
+        // Using a closed stream must be harmless.
         server.streams[0].send { $0.append(literal: "late") }
         server.streams[0].reset(.cancel)
     }
@@ -160,6 +164,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
                 if ending == .unreadRequest { stream.holdsWindow = true }
             }
 
+            // Both bodies exceed the 100-byte window, so they stall if the receiver holds it.
             let call = try client.session.request(Self.get, hasBody: true, handler: client)
             call.holdsWindow = ending == .unreadResponse
             call.send { $0.append(zeros: 300) }
@@ -210,6 +215,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
         exchange(client, server)
         #expect(server.body.count == 2_100_000)
 
+        // Consuming the first stream's data lets exactly one more window through.
         server.streams[0].consume(100_000)
         exchange(client, server)
         #expect(server.body.count == 2_200_000)
@@ -237,7 +243,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
         var reset = ByteBuffer()
         _ = server.session.produce(into: &reply, limit: 1 << 20)
         client.log = []
-        // The header of the frame, and later the fields.
+        // Deliver the 9-byte frame header, reset the other stream, then deliver the header fields.
         try client.session.receive(reply.view.prefix(9))
         streams[0].reset(.cancel)
         _ = client.session.produce(into: &reset, limit: 1 << 20)
@@ -278,7 +284,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
         var wire = ByteBuffer()
         do { try server.session.receive(bytes.view) } catch { failure = error }
         _ = server.session.produce(into: &wire, limit: 1000)
-        // nghttp2 sends a GOAWAY (type 7) with PROTOCOL_ERROR.
+        // nghttp2 sends a GOAWAY (type 7) with PROTOCOL_ERROR (1). Byte 3 is the type, and the code ends at byte 16.
         #expect(failure != nil || wire.view.count >= 17 && wire.view[3] == 7 && wire.view[16] == 1)
     }
 
@@ -324,6 +330,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
         #expect(list.text("a") == "1" && list.text("b") == "" && list["c"] == nil)
         #expect(list.pairs.map(\.name) == ["a", "b", "a"])
 
+        // HTTP/2 counts 32 bytes of overhead per field, plus the names (3 bytes) and values (2 bytes).
         #expect(list.listBytes == 3 * 32 + 3 + 2)
         for index in 0..<200 { list.append("name\(index)", String(repeating: "v", count: index)) }
         #expect(list.count == 203 && list.pairs[202].value.count == 199)

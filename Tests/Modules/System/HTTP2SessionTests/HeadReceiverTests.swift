@@ -6,6 +6,7 @@ internal import RandomGenerator
 internal import Testing
 
 @Suite struct HeadReceiverTests {
+    /// A valid request head. Tests rely on the order: the path is at index 3, and the only regular field at index 4.
     private static let fields = [
         (":method", "POST"), (":scheme", "http"), (":authority", "t"), (":path", "/a"), ("te", "trailers"),
     ]
@@ -41,6 +42,7 @@ internal import Testing
         return ends.server.heads.last
     }
 
+    /// The fields as "name: value" lines, for comparing lists by content.
     private static func text(_ list: HeaderList?) -> [String]? {
         list.map { $0.pairs.map { "\($0.name): \($0.value)" } }
     }
@@ -170,6 +172,7 @@ internal import Testing
         }
         #expect(memory?.usedBlocks == 0)
 
+        // The allocator has 8 size classes and keeps at most 256 free blocks in each.
         #expect(memory!.freeBlocks > 0 && memory!.freeBlocks <= 8 * 256)
     }
 }

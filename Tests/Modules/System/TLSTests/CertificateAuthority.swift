@@ -9,6 +9,7 @@ import TestSupport
 /// A temporary directory with a CA and the certificates that it has signed.
 final class CertificateAuthority {
     private let directory: TemporaryDirectory
+    /// The serial number of the last certificate issued.
     private var serial = 100
 
     init() throws {
@@ -19,8 +20,8 @@ final class CertificateAuthority {
 
     func path(_ name: String) -> String { directory[name] }
 
-    /// Creates `name`.pem and `name`.key. With zero `days`, the certificate has already expired. Some tools leave out
-    /// which key of the CA has signed it.
+    /// Creates `name`.pem and `name`.key. With zero `days`, the certificate has already expired. If `namesKeyOfCA` is
+    /// false, it has no authority key identifier, like the certificates that some tools create.
     func issue(
         _ name: String, commonName: String, alternatives: String = "", days: Int = 30, namesKeyOfCA: Bool = true
     ) throws {

@@ -100,6 +100,7 @@ struct TLSFilesTests {
         }
     }
 
+    /// Moves the file `name` from the CA's directory over the file at `path`.
     func replace(_ path: String, by name: String) throws {
         try FileManager.default.removeItem(atPath: path)
         try FileManager.default.moveItem(atPath: authority.path(name), toPath: path)

@@ -14,6 +14,7 @@ final class Connection {
     /// What each side has received and decrypted.
     var clientPlaintext = ByteBuffer()
     var serverPlaintext = ByteBuffer()
+    /// Each side's first error. A side that has failed gets no more input.
     var clientError: TLSError?
     var serverError: TLSError?
     var exchangedBytes = 0
@@ -65,6 +66,7 @@ struct HandshakeTests {
         try authority.issue("client", commonName: "alice", alternatives: "DNS:alice.test")
     }
 
+    /// The certificate and key issued as `name`, with the test CA and an optional revocation list.
     func files(_ name: String, crl: String = "") -> TLSFiles {
         TLSFiles(
             certificate: authority.path("\(name).pem"), key: authority.path("\(name).key"),
@@ -76,6 +78,7 @@ struct HandshakeTests {
         try TLSContext(.server, files: files(name, crl: crl), rules: rules)
     }
 
+    /// A client that trusts the test CA. It only presents a certificate if `name` is given.
     func clientContext(_ rules: TLSPolicy = TLSPolicy(), name: String? = nil) throws -> TLSContext {
         try TLSContext(
             .client, files: name.map { files($0) } ?? TLSFiles(trustedCA: authority.path("ca.pem")), rules: rules)
@@ -93,9 +96,11 @@ struct HandshakeTests {
         let text = ByteSlice((0..<200_000).map { UInt8(truncatingIfNeeded: $0) })
         var wire = ByteBuffer()
         try connection.client.send(text.view, output: &wire)
+        // 0x17 is the TLS record type for application data.
         #expect(wire.count > text.count && wire.view.firstIndex(of: 0x17) == 0)
         var reply = ByteBuffer()
         while !wire.isEmpty {
+            // There's far more data than in the handshake, so use larger pieces.
             let part = ByteSlice(copying: wire.view.prefix(min(chunk == .max ? wire.count : chunk * 97, wire.count)))
             wire.consume(part.count)
             try connection.server.receive(part.view, plaintext: &connection.serverPlaintext, output: &reply)
@@ -221,6 +226,7 @@ struct HandshakeTests {
         try authority.revoke("client")
         #expect(try outcome(required, client: "client", crl: authority.path("crl.pem")).contains("revoked"))
         try authority.openssl("crl -in crl.pem -outform DER -out crl.der")
+        // The client's certificate was the second one issued, so its serial number is 102, or 66 in hex.
         #expect(try outcome(required, client: "client", crl: authority.path("crl.der")).contains("serial 66 revoked"))
     }
 
@@ -270,6 +276,7 @@ struct HandshakeTests {
     func noise(seed: UInt64) throws {
         var generator = SystemRandomNumberGenerator()
         let connection = try Connection(clientContext(), serverContext())
+        // Half the runs send the noise after the handshake, and half in place of it.
         if seed % 2 == 0 { connection.run() }
         let bytes = ByteSlice((0..<300).map { _ in UInt8.random(in: 0...255, using: &generator) })
         var output = ByteBuffer()

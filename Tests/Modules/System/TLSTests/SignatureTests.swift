@@ -38,6 +38,7 @@ struct SignatureTests {
         #expect(signer.isValid(signature.view, for: text.view))
         #expect(!signer.isValid(signature.view.prefix(31), for: text.view))
 
+        // Flipping any single bit invalidates the signature.
         for offset in 0..<signature.count {
             for bit in 0..<8 {
                 var corrupt = signature.array
@@ -74,6 +75,7 @@ struct SignatureTests {
         #expect(!verifier.isValid(signature.view.prefix(signature.count - 1), for: text.view))
         #expect(verifier.sign(text.view) == nil)
         if method.rawValue.hasPrefix("ES") {
+            // An ECDSA signature is two numbers of the curve's size: 32, 48 or 66 bytes each.
             #expect([64, 96, 132].contains(signature.count))
         } else if method == .rs256 {
             try Data(signature.array).write(to: URL(fileURLWithPath: authority.path("sig")))

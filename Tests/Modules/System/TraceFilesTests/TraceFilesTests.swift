@@ -36,6 +36,7 @@ struct TraceFilesTests {
         let directory = try TemporaryDirectory()
         let files = try TraceFiles(TraceSettings(directory: directory.path), member: Self.member)
         let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
+        // Emit the same events to an in-memory sink, to compare the files against.
         let memory = MemoryTraceSink()
         let memoryTracer = Tracer(to: TraceRecorder(files.origin, sink: memory))
         let before = SystemClock.wallNanoseconds
@@ -53,6 +54,7 @@ struct TraceFilesTests {
         #expect(times.count == 5000)
         #expect(zip(times, times.dropFirst()).allSatisfy { $0.monotonic <= $1.monotonic })
 
+        // The wall-clock times are plausible: from a second before the test to a minute after its start.
         #expect(times.allSatisfy { $0.wall > before - 1_000_000_000 && $0.wall < before + 60_000_000_000 })
         for index in written.indices { written[index].time = nil }
         #expect(written == memory.records)
@@ -83,6 +85,7 @@ struct TraceFilesTests {
         let names = TraceFileNames(member: Self.member, directory: "trace")
         var latestEpoch = BootEpoch(rawValue: 0)
         var crashesChecked = 0
+        // At every crash point and in every crash mode, a restart must get a higher epoch than any returned so far.
         simulated.atCrashPoint = { [unowned simulated] _ in
             for (index, crashMode) in CrashMode.all.enumerated() {
                 var random = RandomGenerator(seed: UInt64(index))
@@ -110,6 +113,7 @@ struct TraceFilesTests {
         let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
         for number in 0..<20_000 {
             tracer.emit(MemberStopped(reason: "number \(number)"))
+            // Give the writer thread time to drain the ring.
             if number % 20 == 0 { usleep(50) }
         }
         files.close()
@@ -257,6 +261,7 @@ struct TraceFilesTests {
         let totalTime = clock.now - start
         let paths = try TraceFileNames(member: Self.member, directory: directory.path).traceFiles(on: disk)
         let sizes = try paths.map { try disk.status(of: $0)?.size ?? 0 }.reduce(0, +)
+        // Each line is longer than 100 bytes.
         #expect(sizes > rounds * 100)
         if isFullRun {
             print(
@@ -267,6 +272,7 @@ struct TraceFilesTests {
 }
 
 extension String {
+    /// The character at position `number`, wrapping around at the end.
     fileprivate func letter(_ number: UInt64) -> Character {
         self[index(startIndex, offsetBy: Int(number % UInt64(count)))]
     }

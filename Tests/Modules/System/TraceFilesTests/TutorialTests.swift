@@ -24,6 +24,7 @@ struct TutorialTests {
         return text.components(separatedBy: "<!-- test -->\n").dropFirst().map { part in
             // Drop each block's first line, which may name a language.
             let blocks = part.components(separatedBy: "```").map { String($0.drop { $0 != "\n" }.dropFirst()) }
+            // Splitting at the fences alternates between prose and code, so the code blocks have odd indexes.
             return Example(command: blocks[1], output: blocks[3])
         }
     }()
@@ -44,6 +45,7 @@ struct TutorialTests {
             message: MessageName(ConnectionID(rawValue: 0x5c1f_0a8b_7d3e_2f10), 4))
         tracer.emit(LogSynced(index: 7, term: 5, sizeBytes: 512))
         files.close()
+        // Restart the member, which begins a second epoch.
         files = try TraceFiles(TraceSettings(directory: directory), member: 0x8e9e_05c5_2164_694d)
         tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
         tracer.emit(MemberStarted(name: "a", cluster: 0xef37_ad9d_c622_a7c4, version: "3.5.0"))

@@ -71,6 +71,7 @@ struct YAMLTests {
 
     @Test("nested aliases cannot expand to a huge tree")
     func expansion() {
+        // The "billion laughs" attack: each level refers to the previous one ten times.
         var text = "a0: &a0 [1, 1, 1, 1, 1, 1, 1, 1, 1, 1]\n"
         for level in 1...9 {
             let aliases = Array(repeating: "*a\(level - 1)", count: 10).joined(separator: ", ")

@@ -8,6 +8,7 @@ import Zlib
 
 @Suite("gzip")
 struct GzipTests {
+    /// Empty, tiny, highly repetitive and scrambled input.
     static let texts: [ByteSlice] = [
         "", "a", ByteSlice(utf8: String(repeating: "etcd ", count: 20_000)),
         ByteSlice((0..<100_000).map { UInt8(truncatingIfNeeded: $0 &* 2_654_435_761 >> 11) }),
@@ -50,6 +51,7 @@ struct GzipTests {
             try Gzip.decompress(bomb.view, into: &output, limit: 1_000_000)
         }
 
+        // The buffer never came close to holding all 50 MB.
         #expect(output.capacity < 4_000_000)
     }
 
@@ -68,6 +70,7 @@ struct GzipTests {
             let bytes = ByteSlice(corrupt)
             var output = ByteBuffer()
             try? Gzip.decompress(bytes.view, into: &output, limit: 1000)
+            // The decompressor may write one byte past the limit, which is how it detects oversized data.
             #expect(output.count <= 1001)
         }
         var output = ByteBuffer()

@@ -36,6 +36,7 @@ struct EntryCommandTests {
         for entry in try GoldenEntry.read() where entry.text.utf8.count < 2000 {
             let name = try #require(names[entry.kind])
             let lines = try Protoc.decode(entry.hex, as: name)
+            // Ignore differences in whitespace and the recording's first word, and compare as far as both texts go.
             let line = lines.split(whereSeparator: \.isWhitespace).joined(separator: " ")
             let recorded = entry.text.split(whereSeparator: \.isWhitespace).dropFirst().joined(separator: " ")
             #expect(line.hasPrefix(recorded) || recorded.hasPrefix(line), "\(entry.version) entry \(entry.index)")
@@ -55,10 +56,12 @@ struct EntryCommandTests {
     @Test("a v2 request writes all fields except the two optional ones")
     func proto2() {
         let bytes = V2Request().encoded()
+        // Each field is a tag followed by a zero.
         #expect(bytes.hex == "080012001a00220028003200380048005000580060006800700078008001" + "00")
         var request = V2Request()
         request.prevExist = false
         request.refresh = true
+        // The optional fields are 8 (tag 40) and 17 (tag 8801).
         #expect(request.encoded().hex.contains("38004000") && request.encoded().hex.hasSuffix("880101"))
     }
 
@@ -66,6 +69,7 @@ struct EntryCommandTests {
     func order() throws {
         let header = RequestHeader(id: 1)
         let put = InternalRaftRequest(command: .put(PutRequest(key: "k", value: "v")), header: header)
+        // The put is field 4 (tag 22), the header is field 100 (a206), and enabling auth is field 1000 (c23e).
         #expect(put.encoded().hex == "2206" + "0a016b120176" + "a20602" + "0801")
         let enable = InternalRaftRequest(command: .authEnable(AuthEnableRequest()), header: header)
         #expect(enable.encoded().hex == "a20602" + "0801" + "c23e00")

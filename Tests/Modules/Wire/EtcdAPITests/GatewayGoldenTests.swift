@@ -30,6 +30,7 @@ struct GatewayGoldenTests {
                 continue
             }
 
+            // A streaming call has one response per line, wrapped in {"result":...}.
             for line in request.reply.split(separator: "\n") {
                 let resultJSON = String(line.dropFirst("{\"result\":".count).dropLast())
                 var text = ByteBuffer()
@@ -40,6 +41,7 @@ struct GatewayGoldenTests {
             }
         }
 
+        // Make sure the filter didn't skip most of the recording.
         #expect(count > 80)
     }
 
@@ -112,11 +114,13 @@ struct GatewayGoldenTests {
         #expect(body.view.lossyText == request.reply && error.status == request.status)
     }
 
+    /// The JSON body of an error response.
     private struct Failure: Decodable {
         var code: Int
         var message: String
     }
 
+    /// Converts JSON to the protobuf message `name` and back to JSON.
     private func rewritten(_ text: String, as name: String) throws -> String {
         let message = try GatewayJSON.api.read(ByteSlice(utf8: text), as: name)
         var output = ByteBuffer()

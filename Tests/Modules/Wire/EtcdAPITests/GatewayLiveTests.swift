@@ -1,7 +1,7 @@
 // GatewayLiveTests.swift: compares the JSON gateway with that of a running etcd, using random requests.
 //
 // Random requests find cases that are missing in the recorded responses. etcd must understand the JSON written
-// here, its responses must be converted without a change, and damaged JSON must be accepted or rejected by both, with
+// here, its responses must be converted without a change, and corrupt JSON must be accepted or rejected by both, with
 // the same message.
 
 import Bytes
@@ -72,6 +72,7 @@ struct GatewayLiveTests {
                 PutRequest(key: ByteSlice([UInt8(number & 0xFF), 0xFF] + bytes.prefix(9)), value: ByteSlice(bytes)))
         }
         var requests = try puts.map { ("/v3/kv/put", try json($0.encoded(), as: "etcdserverpb.PutRequest")) }
+        // A zero byte as both key and range end selects every key.
         let all = RangeRequest(key: [0], rangeEnd: [0])
         requests.append(("/v3/kv/range", try json(all.encoded(), as: "etcdserverpb.RangeRequest")))
         let last = try #require(try etcd.postToGateway(requests).last)
@@ -94,8 +95,10 @@ struct GatewayLiveTests {
             ("/v3/auth/user/add", #"{"name":"n\u00e9\n\"","password":"","options":{"no_password":true}}"#),
             ("/v3/lease/timetolive", #"{ "ID" : 77 , "keys" : [ false , null , 1.5e3 ] }"#),
         ]
+        // The bytes to inject: JSON syntax, whitespace, control characters and invalid UTF-8.
         let bytes = Array(#"{}[]:,"\ue0-19.+truefalsn=/AZ"#.utf8) + [0, 0x20, 0x0A, 0x7F, 0xC3, 0xE2, 0xFF]
         var requests: [(path: String, body: ByteSlice)] = []
+        // Apply one to three random mutations to each request.
         for _ in 0..<(rounds * 15) {
             let (path, text) = validRequests[generator.random.roll(validRequests.count)]
             var body = Array(text.utf8)
@@ -116,6 +119,7 @@ struct GatewayLiveTests {
             requests.append((path, ByteSlice(body)))
         }
 
+        // If we accept a request, etcd's gateway must too. If we reject it, the error messages must match.
         var rejected = 0
         for (request, reply) in zip(requests, try etcd.postToGateway(requests)) {
             let call = try #require(EtcdAPISchema.call(request.path))
@@ -137,7 +141,7 @@ struct GatewayLiveTests {
                 rejected += 1
             }
         }
-        // Both results must have occurred. Otherwise the damage was too small or too large to test anything.
+        // Both results must have occurred. Otherwise the mutations were too small or too large to test anything.
         #expect(rejected > requests.count / 4 && rejected < requests.count * 9 / 10)
     }
 

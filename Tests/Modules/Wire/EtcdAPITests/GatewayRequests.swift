@@ -7,6 +7,7 @@ import TestSupport
 import Testing
 
 extension ServerProcess {
+    /// An HTTP response's status code and body.
     struct Reply {
         var status: Int
         var text: ByteSlice

@@ -1,4 +1,6 @@
-// Golden.swift: reads the recorded data.
+// Golden.swift: reads the calls, log entries and gateway requests recorded from etcd.
+//
+// The property names match the keys in the JSON files.
 
 import Bytes
 import EtcdAPI
@@ -37,6 +39,7 @@ struct GoldenRPC: Decodable {
 struct GoldenEntry: Decodable {
     var version: String
     var index: Int
+    /// The request's kind ("internal" or "v2"), its encoded bytes and its text form.
     var kind, hex, text: String
 
     static func read() throws -> [GoldenEntry] {

@@ -67,6 +67,7 @@ struct GoldenRPCTests {
         #expect(reply.more && reply.count == 3)
     }
 
+    /// Checks that decoding and re-encoding gives the same bytes, also through the message's view if it has one.
     private func recode(_ hex: String, as name: String) throws {
         let bytes = try #require(ByteSlice(hex: hex))
         let codec = try #require(EtcdAPISchema.codec(name))

@@ -21,6 +21,7 @@ enum Protoc {
         var batch: [UInt8] = []
         for message in messages {
             var buffer = ByteBuffer()
+            // The tag for field 1, length-delimited.
             buffer.append(0x0A)
             buffer.append(varint: UInt64(message.count))
             buffer.append(message)

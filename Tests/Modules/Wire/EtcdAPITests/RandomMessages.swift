@@ -21,7 +21,7 @@ struct RandomMessages {
         self.onlyKnownEnums = onlyKnownEnums
     }
 
-    /// A random message in canonical encoding.
+    /// A random message in canonical encoding. `levels` limits the nesting, since messages can be recursive.
     mutating func message(_ name: String, levels: Int = 4) -> ByteSlice {
         var bytes = ByteBuffer()
         let fields = messages[name]?.fields ?? []
@@ -39,12 +39,14 @@ struct RandomMessages {
         return bytes.slice()
     }
 
+    /// Appends a field a random number of times, as far as its presence rule allows.
     private mutating func append(_ field: FieldSchema, levels: Int, to bytes: inout ByteBuffer) {
         if case .message = field.kind, levels == 0, field.presence != .required { return }
         switch field.presence {
         case .required, .emptyWhenAbsent: appendValue(field, mayBeZero: true, levels: levels, to: &bytes)
         case .optional: if random.roll(2) == 0 { appendValue(field, mayBeZero: true, levels: levels, to: &bytes) }
         case .implicit:
+            // The canonical encoding omits a zero here, unless the field is the chosen case of a oneof.
             if field.oneof != nil {
                 appendValue(field, mayBeZero: true, levels: levels, to: &bytes)
             } else if random.roll(2) == 0 {
@@ -68,17 +70,20 @@ struct RandomMessages {
             append(
                 ByteSlice((0..<count).map { _ in UInt8(truncatingIfNeeded: random.next()) }), field.number, to: &bytes)
         case .bool, .int32, .int64, .uint32, .uint64, .enumeration:
+            // A tag is the field number followed by three bits of wire type, which is 0 for a varint.
             bytes.append(varint: UInt64(field.number) << 3)
             bytes.append(varint: number(field.kind, mayBeZero: mayBeZero))
         }
     }
 
+    /// Appends a length-delimited field (wire type 2).
     private func append(_ value: ByteSlice, _ number: UInt32, to bytes: inout ByteBuffer) {
         bytes.append(varint: UInt64(number) << 3 | 2)
         bytes.append(varint: UInt64(value.count))
         bytes.append(value)
     }
 
+    /// Valid UTF-8 that includes multibyte characters and ones that JSON escapes.
     private mutating func text(mayBeEmpty: Bool) -> ByteSlice {
         let pieces = ["a", "B7", " ", "é", "水", "😀", "<&>", "\"", "\\", "\n", "\u{1}", "\u{7F}", "\u{2028}", "/", "'"]
         var text = mayBeEmpty && random.roll(3) == 0 ? "" : "t"

@@ -60,6 +60,7 @@ struct TextTests {
     @Test("different bytes never become the same text")
     func injective() {
         var seen: [[UInt8]: String] = [:]
+        // Cover all non-ASCII bytes, which can be invalid, and two ASCII ones.
         for first in UInt8(0x7E)...0xFF {
             for second in UInt8(0x7E)...0xFF {
                 let input = ByteSlice([first, second])

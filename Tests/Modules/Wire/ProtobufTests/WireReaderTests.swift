@@ -1,4 +1,4 @@
-// WireReaderTests.swift: errors in damaged messages, unknown fields, and limits.
+// WireReaderTests.swift: errors in corrupt messages, unknown fields, and limits.
 
 import Bytes
 import Identifiers
@@ -12,6 +12,7 @@ struct BadInput: Sendable, CustomTestStringConvertible {
     let hex: String
     let kind: WireError.Kind
     let offset: Int
+    /// The field numbers leading to the error, outermost first.
     let path: [UInt32]
 
     init(_ summary: String, _ hex: String, _ kind: WireError.Kind, at offset: Int, _ path: UInt32...) {
@@ -74,6 +75,7 @@ struct WireReaderTests {
 
     @Test("a number in a packed field must not extend past the end of the field")
     func packedTooShort() throws {
+        // Field 1 holds the varints 1 and 300 (AC 02). With a length of 2, the second one is cut in half.
         #expect(try ConfState(decoding: ByteSlice([0x0A, 3, 1, 0xAC, 2])).voters.map(\.rawValue) == [1, 300])
         #expect {
             try ConfState(decoding: ByteSlice([0x0A, 2, 1, 0xAC, 0x02]))
@@ -121,6 +123,7 @@ struct WireReaderTests {
         #expect(record.type == .unrecognized(-1))
         #expect(record.crc == 1)
 
+        // 0x50 is the tag of field 10, the reject flag.
         #expect(try Message(decoding: ByteSlice([0x50, 2])).reject)
         #expect(record.encoded().hex == "08ffffffffffffffffff01" + "1001")
     }
@@ -129,6 +132,7 @@ struct WireReaderTests {
     func lengths(bit: UInt64) throws {
         for number in [(1 as UInt64) << bit, 1 << bit &- 1, .max >> bit, 0x5555_5555_5555_5555 >> bit] {
             var buffer = ByteBuffer()
+            // The tag of field 4, the term.
             buffer.append(0x20)
             buffer.append(varint: number)
             #expect(try Message(decoding: buffer.slice()).term == Term(rawValue: number))
@@ -147,7 +151,7 @@ struct WireReaderTests {
     @Test("if a field occurs twice, the last value is used, but messages are merged")
     func twice() throws {
         #expect(try Message(decoding: ByteSlice([0x20, 1, 0x20, 2])).term == 2)
-        // The first snapshot has data, the second has an index.
+        // The first snapshot has data and an index, and the second has a term.
         let message = try Message(decoding: try #require(ByteSlice(hex: "4a 07 0a01 61 1202 1003 4a 04 1202 1804")))
         #expect(message.snapshot?.data == "a")
         #expect(message.snapshot?.metadata.index == 3)

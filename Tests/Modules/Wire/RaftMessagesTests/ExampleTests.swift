@@ -11,6 +11,7 @@ struct Example: Sendable, CustomTestStringConvertible {
     let summary: String
     let hex: String
     let encode: @Sendable () -> ByteSlice
+    /// Checks that the bytes decode to the message, and encodes the result again.
     let recode: @Sendable (ByteSlice) throws -> ByteSlice
 
     init<Message: WireMessage>(_ summary: String, _ hex: String, _ message: Message) {
@@ -29,6 +30,7 @@ struct Example: Sendable, CustomTestStringConvertible {
 
 @Suite("Encoding of single messages")
 struct ExampleTests {
+    /// Field 9 holding an empty snapshot, which etcd 3.5 writes in every message that has no snapshot.
     static let emptySnapshot = "4a0a12080a0228001000 1800"
     static let readID = ByteSlice([1, 2, 3, 4, 5, 6, 7, 8])
 

@@ -24,6 +24,8 @@ enum Golden {
     static func frames() throws -> [(bytes: ByteSlice, text: String)] {
         var frames: [(bytes: ByteSlice, text: String)] = []
         var rest = ByteSlice()
+        // A "# name" line names a binary file, and each line after it describes that file's next frame. A frame is an
+        // 8-byte big-endian length followed by the message.
         for line in try lines("frames.txt") {
             if line.hasPrefix("# ") {
                 #expect(rest.isEmpty, "bytes are left before \(line)")
@@ -125,6 +127,7 @@ struct GoldenTests {
 
     @Test("decoded bytes share the memory of the input")
     func sharing() throws {
+        // Skip the frame's 8-byte length prefix.
         let bytes = try Golden.bytes("snapshot.bin").dropFirst(8)
         let data = try #require(try Message(decoding: bytes).snapshot?.data)
         // `slice(of:)` stops the process if the view is not part of the slice.

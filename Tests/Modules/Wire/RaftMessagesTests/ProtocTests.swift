@@ -32,12 +32,13 @@ private struct RandomMessages {
         return bytes.slice()
     }
 
+    /// Appends the field's tag and one value.
     private mutating func append(_ field: FieldSchema, levels: Int, isZero: Bool, to bytes: inout ByteBuffer) {
         var value: ByteSlice?
         switch field.kind {
         case .message(let name):
             // nil is written as an empty snapshot. Any other snapshot has an index above 0, because `number` never
-            // returns 0.
+            // returns 0 for an integer.
             let isAbsent = field.presence == .emptyWhenAbsent && random.once(in: 2)
             value = message(name, levels: levels - 1, isZero: isZero || isAbsent)
         case .bytes, .string:
@@ -45,6 +46,7 @@ private struct RandomMessages {
         default: break
         }
 
+        // A tag is the field number followed by three bits of wire type: 2 for length-delimited, 0 for a varint.
         if let value {
             bytes.append(varint: UInt64(field.number) << 3 | 2)
             bytes.append(varint: UInt64(value.count))
@@ -55,6 +57,7 @@ private struct RandomMessages {
         }
     }
 
+    /// A random value for a numeric field. Enums get 0 to 2, and everything else is nonzero.
     private mutating func number(_ kind: FieldSchema.Kind) -> UInt64 {
         let nonzero = max(random.next() >> random.roll(64), 1)
         switch kind {
@@ -77,6 +80,7 @@ struct ProtocTests {
     @Test("40 random messages of each kind are encoded in the same way as by protoc")
     func roundTrip() throws {
         let directory = try TemporaryDirectory()
+        // Build one message with a repeated field per type, so two runs of protoc cover everything.
         var proto = "syntax = \"proto2\";\npackage batch;\n"
         for name in ["raft", "snap", "wal"] { proto += "import \"\(name).proto\";\n" }
         proto += "message Batch {\n"
