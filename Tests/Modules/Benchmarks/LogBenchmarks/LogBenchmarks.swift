@@ -24,33 +24,33 @@ import WriteAheadLog
 @Suite("Benchmarks of the write-ahead log", .serialized)
 struct LogBenchmarks {
     static let environment = ProcessInfo.processInfo.environment
-    static let full = benchmarksAreFull
+    static let isFullSize = benchmarksAreFull
 
-    struct Times {
+    struct Latencies {
         var samples: [UInt64] = []
 
-        func quantile(_ share: Double) -> Double {
+        func microseconds(at quantile: Double) -> Double {
             let sorted = samples.sorted()
-            return Double(sorted[min(sorted.count - 1, Int(Double(sorted.count) * share))]) / 1000
+            return Double(sorted[min(sorted.count - 1, Int(Double(sorted.count) * quantile))]) / 1000
         }
 
         var summary: String {
-            let figures = [0.5, 0.9, 0.99].map { String(format: "%.1f", quantile($0)) }
+            let figures = [0.5, 0.9, 0.99].map { String(format: "%.1f", microseconds(at: $0)) }
             return "p50 \(figures[0]) us, p90 \(figures[1]) us, p99 \(figures[2]) us"
         }
     }
 
-    private func scratch() throws -> String {
+    private func makeScratchDirectory() throws -> String {
         // On the disk that contains the checkout. /tmp may be in memory.
         let path = checkout.appendingPathComponent(".build/bench-\(UUID().uuidString)").path
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         return path
     }
 
-    private func keep(_ name: String, _ ours: Times, _ bare: Times) throws {
+    private func saveSamples(_ name: String, _ walLatencies: Latencies, _ bare: Latencies) throws {
         guard let directory = Self.environment["ETCD_BENCH_DIR"] else { return }
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-        let lines = zip(ours.samples, bare.samples).map { "\($0) \($1)" }.joined(separator: "\n")
+        let lines = zip(walLatencies.samples, bare.samples).map { "\($0) \($1)" }.joined(separator: "\n")
         let head = "# nanoseconds of an append and a sync: the log, and the bare calls\n"
         try (head + lines + "\n").write(toFile: "\(directory)/\(name).txt", atomically: true, encoding: .utf8)
     }
@@ -58,25 +58,28 @@ struct LogBenchmarks {
     @Test("append and sync against bare pwrite and fdatasync", arguments: [1, 64])
     func appendAndSync(records: Int) throws {
         let ratio = try run(records: records)
-        if Self.full {
+        if Self.isFullSize {
             #expect(ratio <= 1.2, "\(records) records a batch take \(ratio) times as long as the bare calls")
         }
     }
 
     private func run(records: Int) throws -> Double {
-        let rounds = Self.full ? 4000 : 250
-        let path = try scratch()
+        let rounds = Self.isFullSize ? 4000 : 250
+        let path = try makeScratchDirectory()
         defer { try? FileManager.default.removeItem(atPath: path) }
         let disk = FileSystem()
         var log = try WriteAheadLog.create(joinPath(path, "wal"), on: disk, metadata: "benchmark")
         let bare = try disk.open(joinPath(path, "bare"), .creatingNew)
-        try bare.preallocate(64_000_000)
+        let segmentBytes = 64_000_000
+        try bare.preallocate(segmentBytes)
         try bare.sync()
         let data = ByteSlice([UInt8](repeating: 0x5A, count: 290))
-        let frame = 312
-        let block = ByteSlice([UInt8](repeating: 0xA5, count: frame * records))
-        var ours = Times()
-        var theirs = Times()
+
+        // Roughly what one such entry takes up in the WAL, including its framing.
+        let frameBytes = 312
+        let block = ByteSlice([UInt8](repeating: 0xA5, count: frameBytes * records))
+        var walLatencies = Latencies()
+        var bareLatencies = Latencies()
         var index = UInt64(0)
         var offset = 0
         var batch = LogBatch()
@@ -89,24 +92,25 @@ struct LogBenchmarks {
             try log.append(batch)
             try log.sync()
             let middle = SystemClock.monotonicNanoseconds
-            if offset + block.count > 64_000_000 { offset = 0 }
+            if offset + block.count > segmentBytes { offset = 0 }
             try bare.write(block.view, at: offset)
             try bare.syncData()
             let end = SystemClock.monotonicNanoseconds
             offset += block.count
             batch.removeAll()
-            ours.samples.append(middle - start)
-            theirs.samples.append(end - middle)
+            walLatencies.samples.append(middle - start)
+            bareLatencies.samples.append(end - middle)
         }
-        let ratio = ours.quantile(0.5) / theirs.quantile(0.5)
+        let ratio = walLatencies.microseconds(at: 0.5) / bareLatencies.microseconds(at: 0.5)
         print(
             """
-            log, \(records) records of 290 bytes a batch, \(rounds) batches, \(records * frame) bytes a write, digest \(index):
-              append and sync         \(ours.summary)
-              pwrite and fdatasync    \(theirs.summary)
+            log, \(records) records of 290 bytes a batch, \(rounds) batches, \(records * frameBytes) bytes a write, \
+            digest \(index):
+              append and sync         \(walLatencies.summary)
+              pwrite and fdatasync    \(bareLatencies.summary)
               ratio of the medians    \(String(format: "%.3f", ratio))
             """)
-        try keep("log-\(records)", ours, theirs)
+        try saveSamples("log-\(records)", walLatencies, bareLatencies)
         return ratio
     }
 
@@ -114,8 +118,8 @@ struct LogBenchmarks {
     /// of a sync.
     @Test("submitting a batch to the log's thread takes microseconds, even during a sync")
     func submit() throws {
-        let rounds = Self.full ? 20_000 : 1000
-        let path = try scratch()
+        let rounds = Self.isFullSize ? 20_000 : 1000
+        let path = try makeScratchDirectory()
         defer { try? FileManager.default.removeItem(atPath: path) }
         let stored = Atomic<UInt64>(0)
         let syncs = Atomic<Int>(0)
@@ -130,11 +134,11 @@ struct LogBenchmarks {
                 counters.syncs.add(1, ordering: .relaxed)
             }
             let data = ByteSlice([UInt8](repeating: 0x5A, count: 290))
-            var times = Times()
+            var times = Latencies()
             var writes = LogWrites()
             let begin = SystemClock.monotonicNanoseconds
-            for ticket in 1...UInt64(rounds) {
-                writes.batch.add(Entry(term: 1, index: LogIndex(rawValue: ticket), data: data))
+            for index in 1...UInt64(rounds) {
+                writes.batch.add(Entry(term: 1, index: LogIndex(rawValue: index), data: data))
                 let start = SystemClock.monotonicNanoseconds
                 thread.submit(&writes)
                 times.samples.append(SystemClock.monotonicNanoseconds - start)
@@ -142,16 +146,17 @@ struct LogBenchmarks {
                 while SystemClock.monotonicNanoseconds - start < 5000 {}
             }
             thread.stop()
-            let spent = Double(SystemClock.monotonicNanoseconds - begin) / 1e9
+            let elapsedSeconds = Double(SystemClock.monotonicNanoseconds - begin) / 1e9
             stored.store(counters.stored.load(ordering: .acquiring), ordering: .relaxed)
             syncs.store(counters.syncs.load(ordering: .relaxed), ordering: .relaxed)
             print(
                 """
                 log thread, \(rounds) batches of one record: submit \(times.summary)
-                  \(counters.syncs.load(ordering: .relaxed)) syncs, \(Int(Double(rounds) / spent)) batches durable a second
+                  \(counters.syncs.load(ordering: .relaxed)) syncs, \
+                \(Int(Double(rounds) / elapsedSeconds)) batches durable a second
                 """)
             // A sync takes at least a hundred microseconds. If `submit` waited for one, the median would be higher.
-            if Self.full { #expect(times.quantile(0.5) < 50) }
+            if Self.isFullSize { #expect(times.microseconds(at: 0.5) < 50) }
         }
         #expect(stored.load(ordering: .relaxed) == UInt64(rounds))
         #expect(syncs.load(ordering: .relaxed) < rounds)

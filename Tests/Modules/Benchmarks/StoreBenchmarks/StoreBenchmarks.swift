@@ -22,11 +22,11 @@ import TestSupport
 import Testing
 import Work
 
-private let full = benchmarksAreFull
+private let isFullSize = benchmarksAreFull
 
 /// Prints a line with the machine's load, and appends it to a file in ETCD_BENCH_DIR.
 private func report(_ line: String) {
-    guard full else { return }
+    guard isFullSize else { return }
     let load = (try? String(contentsOfFile: "/proc/loadavg", encoding: .utf8))?.prefix { $0 != "\n" } ?? ""
     print("\(line)   (load \(load))")
     guard let directory = ProcessInfo.processInfo.environment["ETCD_BENCH_DIR"] else { return }
@@ -69,6 +69,7 @@ private final class Workload {
     /// The key for a number. Successive numbers have keys in random order.
     static func key(_ number: Int, bytes: Int) -> ByteSlice {
         var buffer = ByteBuffer(capacity: bytes)
+
         let word = UInt64(number) &* 0x9E37_79B9_7F4A_7C15
         buffer.append(bigEndian: word)
         while buffer.count < bytes { buffer.append(UInt8(truncatingIfNeeded: word >> UInt64(buffer.count % 7))) }
@@ -88,7 +89,7 @@ private final class Workload {
     }
 
     static func puts(_ numbers: Range<Int>, keyBytes: Int, valueBytes: Int, step: Int = 1) -> [ByteSlice] {
-        let value = ByteSlice([UInt8](repeating: 118, count: valueBytes))
+        let value = ByteSlice([UInt8](repeating: UInt8(ascii: "v"), count: valueBytes))
         return numbers.map { number in
             PutRequest(key: key(number &* step % numbers.upperBound, bytes: keyBytes), value: value).encoded()
         }
@@ -113,51 +114,56 @@ private final class Workload {
 struct StoreBenchmarks {
     @Test("puts and gets with keys of 16 bytes and values of 256")
     func putsAndGets() throws {
-        for count in full ? [10_000, 100_000, 1_000_000] : [2_000] {
-            let work = try Workload(capacity: full ? 2 << 30 : 64 << 20)
-            let fresh = try work.put(Workload.puts(0..<count, keyBytes: 16, valueBytes: 256))
-            let again = try work.put(Workload.puts(0..<count, keyBytes: 16, valueBytes: 256, step: 7919))
-            try work.commit()
-            let all = (0..<count).map { number in
+        for count in isFullSize ? [10_000, 100_000, 1_000_000] : [2_000] {
+            let workload = try Workload(capacity: isFullSize ? 2 << 30 : 64 << 20)
+            let insertTime = try workload.put(Workload.puts(0..<count, keyBytes: 16, valueBytes: 256))
+
+            // 7,919 and 104,729 are primes, so the updates and the gets each visit every key once, in different orders.
+            let updateTime = try workload.put(Workload.puts(0..<count, keyBytes: 16, valueBytes: 256, step: 7919))
+            try workload.commit()
+            let gets = (0..<count).map { number in
                 RangeRequest(key: Workload.key(number &* 104_729 % count, bytes: 16), serializable: true).encoded()
             }
-            let (one, bytes) = try work.get(all)
+            let (getTime, bytes) = try workload.get(gets)
             #expect(bytes > count * 256)
-            let hot = [ByteSlice](repeating: all[0], count: full ? 1_000_000 : 100)
-            let (same, _) = try work.get(hot)
+            let hotGets = [ByteSlice](repeating: gets[0], count: isFullSize ? 1_000_000 : 100)
+            let (hotGetTime, _) = try workload.get(hotGets)
             report(
-                "\(count) keys: put of a new key \(fresh) ns, of a known key \(again) ns; get \(one) ns, of the same key \(same) ns"
+                "\(count) keys: put of a new key \(insertTime) ns, of a known key \(updateTime) ns; "
+                    + "get \(getTime) ns, of the same key \(hotGetTime) ns"
             )
-            #expect(work.store.revision.rawValue == Int64(2 * count + 1))
+            #expect(workload.store.revision.rawValue == Int64(2 * count + 1))
         }
     }
 
     @Test("memory and start with keys of 8 bytes and values of 64")
     func memoryAndStart() throws {
-        let count = full ? 1_000_000 : 5_000
-        let work = try Workload(capacity: full ? 1 << 30 : 64 << 20)
-        let puts = try work.put(Workload.puts(0..<count, keyBytes: 8, valueBytes: 64))
-        try work.commit()
-        let bytes = work.store.indexBytes
+        let count = isFullSize ? 1_000_000 : 5_000
+        let workload = try Workload(capacity: isFullSize ? 1 << 30 : 64 << 20)
+        let puts = try workload.put(Workload.puts(0..<count, keyBytes: 8, valueBytes: 64))
+        try workload.commit()
+        let bytes = workload.store.indexBytes
         let start = cpuNanoseconds()
-        let backend = try Backend(try BoltFile(mapping: work.image.view, fileLength: work.length))
+        let backend = try Backend(try BoltFile(mapping: workload.image.view, fileLength: workload.length))
         let opened = cpuNanoseconds()
         let store = try Store(restoring: backend, seed: 1)
         let restored = cpuNanoseconds()
-        #expect(store.revision == work.store.revision && store.keyCount == count && store.check() == nil)
-        if full { #expect(store.indexBytes < 100_000_000) }
+        #expect(store.revision == workload.store.revision && store.keyCount == count && store.check() == nil)
+        if isFullSize { #expect(store.indexBytes < 100_000_000) }
         report(
-            "\(count) keys of 8 bytes: put \(puts) ns, index \(bytes / 1000) KB as written, \(store.indexBytes / 1000) KB as restored; "
-                + "file opened in \((opened - start) / 1_000_000) ms, index restored in \((restored - opened) / 1_000_000) ms"
+            "\(count) keys of 8 bytes: put \(puts) ns, index \(bytes / 1000) KB as written, "
+                + "\(store.indexBytes / 1000) KB as restored; "
+                + "file opened in \((opened - start) / 1_000_000) ms, "
+                + "index restored in \((restored - opened) / 1_000_000) ms"
         )
     }
 
     @Test("ranges over all keys with different options")
     func ranges() throws {
-        let count = full ? 1_000_000 : 5_000
-        let work = try Workload(capacity: full ? 1 << 30 : 64 << 20)
-        _ = try work.put(Workload.puts(0..<count, keyBytes: 8, valueBytes: 64))
-        try work.commit()
+        let count = isFullSize ? 1_000_000 : 5_000
+        let workload = try Workload(capacity: isFullSize ? 1 << 30 : 64 << 20)
+        _ = try workload.put(Workload.puts(0..<count, keyBytes: 8, valueBytes: 64))
+        try workload.commit()
         for (name, request) in [
             ("with values", RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]))),
             ("keys only", RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), keysOnly: true)),
@@ -175,51 +181,54 @@ struct StoreBenchmarks {
             ),
         ] {
             let bytes = request.encoded()
-            work.buffer.removeAll()
+            workload.buffer.removeAll()
             var longest = 0
             let start = cpuNanoseconds()
             let view = try RangeRequest.View(decoding: bytes.view)
             var slice = Budget(WorkLimits().slice)
-            if case .incremental(let response) = try work.store.range(
-                view, work.header, from: work.backend, &slice, into: &work.buffer)
+            if case .incremental(let response) = try workload.store.range(
+                view, workload.header, from: workload.backend, &slice, into: &workload.buffer)
             {
                 var output = SliceOutput.nothing
                 while !output.isLast {
                     let before = cpuNanoseconds()
                     slice = Budget(WorkLimits().slice)
-                    output = try response.runSlice(in: &work.store, work.backend, &slice, into: &work.buffer)
+                    output = try response.runSlice(
+                        in: &workload.store, workload.backend, &slice, into: &workload.buffer)
                     longest = max(longest, cpuNanoseconds() - before)
                 }
             }
             let total = cpuNanoseconds() - start
-            #expect(try RangeResponse(decoding: work.buffer.slice()).count == count)
+            #expect(try RangeResponse(decoding: workload.buffer.slice()).count == count)
             report("\(count) keys, \(name): \(total / count) ns a key, longest step \(longest / 1000) us")
         }
     }
 
     @Test("compaction consists of short steps")
     func compaction() throws {
-        let count = full ? 200_000 : 2_000
-        let work = try Workload(capacity: full ? 1 << 30 : 64 << 20)
-        for _ in 0..<3 { _ = try work.put(Workload.puts(0..<count, keyBytes: 16, valueBytes: 64)) }
-        try work.commit()
-        try work.store.compact(at: work.store.revision, in: &work.backend, header: work.header, into: &work.buffer)
+        let count = isFullSize ? 200_000 : 2_000
+        let workload = try Workload(capacity: isFullSize ? 1 << 30 : 64 << 20)
+        for _ in 0..<3 { _ = try workload.put(Workload.puts(0..<count, keyBytes: 16, valueBytes: 64)) }
+        try workload.commit()
+        try workload.store.compact(
+            at: workload.store.revision, in: &workload.backend, header: workload.header, into: &workload.buffer)
         var longest = 0
         var total = 0
         var steps = 0
-        while work.store.isCompacting {
+        while workload.store.isCompacting {
             let before = cpuNanoseconds()
             var slice = Budget(WorkLimits().slice)
-            _ = try work.store.compactionStep(in: &work.backend, &slice)
+            _ = try workload.store.compactionStep(in: &workload.backend, &slice)
             let time = cpuNanoseconds() - before
             longest = max(longest, time)
             total += time
             steps += 1
-            if work.backend.changes >= 10_000 { try work.commit() }
+            if workload.backend.changes >= 10_000 { try workload.commit() }
         }
-        #expect(work.store.olderChangeCount == 0)
+        #expect(workload.store.olderChangeCount == 0)
         report(
-            "compaction of \(3 * count) revisions: \(total / (3 * count)) ns a revision, \(steps) steps, the longest \(longest / 1000) us"
+            "compaction of \(3 * count) revisions: \(total / (3 * count)) ns a revision, "
+                + "\(steps) steps, the longest \(longest / 1000) us"
         )
     }
 }

@@ -103,6 +103,7 @@ struct AuthTests {
         ]
         for (count, change) in changes.enumerated() {
             #expect(try rig.change(change) == "")
+
             #expect(rig.auth.revision == UInt64(count) + 2)
             #expect(try Self.text(rig.restored()) == Self.text(rig.auth))
         }
@@ -349,6 +350,7 @@ struct AuthTests {
         #expect(tokens[0] == "abc.40" && Tokens.index(of: tokens[0]) == 41)
         #expect(Tokens.index(of: "abc") == nil && Tokens.index(of: "a.b.1") == nil && Tokens.index(of: "a.") == nil)
         #expect(Tokens.index(of: ByteSlice(utf8: "abc.\(UInt64.max)")) == .zero)
+
         rig.auth.tokens.advance(toMilliseconds: 304_999)
         #expect(rig.auth.tokens.user(of: tokens[0]) == "alice" && rig.auth.tokens.user(of: tokens[1]) == "root")
         for token in tokens[..<2] { rig.auth.tokens.noteUse(of: token, at: 304_999) }

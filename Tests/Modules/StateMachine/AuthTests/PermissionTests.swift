@@ -33,9 +33,11 @@ struct PermissionTests {
     @Test("a range is allowed if the permissions of all roles together cover it without a gap")
     func ranges() throws {
         var generator = SystemRandomNumberGenerator()
+
         var outcomes = [0, 0]
         for _ in 0..<300 {
             let rig = try AuthRig()
+
             let roles = (1...Int.random(in: 1...5, using: &generator)).map { "r\($0)" }
             for role in roles {
                 try rig.add(role: role)
@@ -54,14 +56,15 @@ struct PermissionTests {
                 .map { Span(first: $0.key.lossyText, end: $0.rangeEnd.lossyText) }
             let name: ByteSlice = "alice"
             let caller = Caller(name: name.view, revision: rig.auth.revision)
+
             for _ in 0..<40 {
-                let wanted = Span.random(&generator)
-                let selected = (Self.keys + ["zzz"]).filter { wanted.contains($0) }
+                let requested = Span.random(&generator)
+                let selected = (Self.keys + ["zzz"]).filter { requested.contains($0) }
                 let isAllowed = selected.allSatisfy { key in granted.contains { $0.contains(key) } }
-                let first = ByteSlice(utf8: wanted.first)
-                let end = ByteSlice(utf8: wanted.end)
+                let first = ByteSlice(utf8: requested.first)
+                let end = ByteSlice(utf8: requested.end)
                 let error = rig.auth.rejection(of: caller, .read, first.view, end.view)
-                #expect((error == nil) == isAllowed, "\(wanted) with \(granted)")
+                #expect((error == nil) == isAllowed, "\(requested) with \(granted)")
                 outcomes[isAllowed ? 1 : 0] += 1
             }
             withExtendedLifetime(name) {}

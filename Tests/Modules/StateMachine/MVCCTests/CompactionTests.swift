@@ -25,6 +25,7 @@ struct CompactionTests {
     @Test("the newest change of each key up to C is kept; a deletion only if it is exactly at C")
     func keeps() throws {
         let fixture = try Fixture()
+
         try fixture.put("a", "1")  // 2
         try fixture.put("b", "1")  // 3
         try fixture.put("a", "2")  // 4
@@ -64,25 +65,27 @@ struct CompactionTests {
     @Test("compactions finish even if they're requested faster than the keys can be scanned")
     func overlapping() throws {
         let fixture = try Fixture()
-        let prompt = try Fixture()
+
+        // The reference store finishes each compaction at once, while `fixture` only gets one small step per request.
+        let reference = try Fixture()
         var finished: Set<Revision> = []
         for number in 0..<100 {
-            for store in [fixture, prompt] {
+            for store in [fixture, reference] {
                 try store.put("k\(number % 30)", "\(number)")
                 if number % 7 == 0 { try store.delete("k\(number % 11)") }
             }
             guard number >= 30, case let revision = fixture.store.revision.rawValue else { continue }
-            try prompt.compact(revision - 1)
+            try reference.compact(revision - 1)
             try fixture.beginCompaction(revision - 1)
             try fixture.compactionStep(budget: 20)
             finished.insert(fixture.store.finishedCompaction)
-            #expect(try fixture.hash(revision).hash == prompt.hash(revision).hash)
+            #expect(try fixture.hash(revision).hash == reference.hash(revision).hash)
 
             // A crash at this point must lead to the same history.
             try fixture.commit()
-            let again = try fixture.restarted()
-            while again.store.isCompacting { try again.compactionStep() }
-            #expect(try stored(again) == stored(prompt))
+            let restarted = try fixture.restarted()
+            while restarted.store.isCompacting { try restarted.compactionStep() }
+            #expect(try stored(restarted) == stored(reference))
         }
         #expect(finished.count > 5)
     }
@@ -100,9 +103,9 @@ struct CompactionTests {
         try fixture.compact(7)
         #expect(try stored(fixture) == ["7_0t"])
         try fixture.commit()
-        let again = try fixture.restarted()
-        #expect(again.store.revision == 7 && again.store.compacted == 7 && !again.store.isCompacting)
-        #expect(try again.put("d", "1").header?.revision == 8)
+        let restarted = try fixture.restarted()
+        #expect(restarted.store.revision == 7 && restarted.store.compacted == 7 && !restarted.store.isCompacting)
+        #expect(try restarted.put("d", "1").header?.revision == 8)
     }
 
     @Test("after a crash at any step, the restarted store finishes the compaction and rejects older reads")
@@ -117,21 +120,21 @@ struct CompactionTests {
                 try fixture.compactionStep(budget: 2)
             }
             try fixture.commit()
-            let again = try fixture.restarted()
-            #expect(again.store.compacted == 55)
-            #expect(try rejection { _ = try again.range(RangeRequest(key: "k1", revision: 54)) } == .compacted)
-            while again.store.isCompacting {
-                try again.compactionStep(budget: 3)
-                #expect(try again.hash(60).compacted == 55)
+            let restarted = try fixture.restarted()
+            #expect(restarted.store.compacted == 55)
+            #expect(try rejection { _ = try restarted.range(RangeRequest(key: "k1", revision: 54)) } == .compacted)
+            while restarted.store.isCompacting {
+                try restarted.compactionStep(budget: 3)
+                #expect(try restarted.hash(60).compacted == 55)
             }
-            #expect(again.store.finishedCompaction == 55 && again.store.check() == nil)
+            #expect(restarted.store.finishedCompaction == 55 && restarted.store.check() == nil)
             // The result is the same as without a crash.
             let other = try Fixture()
             for number in 0..<60 { try other.put("k\(number % 9)", "\(number)") }
             for number in 0..<4 { try other.delete("k\(number)") }
             try other.compact(55)
-            #expect(try stored(again) == stored(other), "crash after \(crashAfter) steps")
-            #expect(try again.hash(60).hash == other.hash(60).hash)
+            #expect(try stored(restarted) == stored(other), "crash after \(crashAfter) steps")
+            #expect(try restarted.hash(60).hash == other.hash(60).hash)
         }
     }
 
@@ -161,9 +164,9 @@ struct CompactionTests {
         while fixture.store.compactedChanges == 0 { try fixture.compactionStep(budget: 4) }
         #expect(fixture.store.compactedChanges <= 4, "one slice deleted more than its budget allows")
         try fixture.commit()
-        let again = try fixture.restarted()
-        while again.store.isCompacting { try again.compactionStep() }
-        #expect(again.store.compactionHashes == [])
+        let restarted = try fixture.restarted()
+        while restarted.store.isCompacting { try restarted.compactionStep() }
+        #expect(restarted.store.compactionHashes == [])
     }
 
     @Test("a hash at revision 0 covers the latest revision, even after a compaction at 0")
@@ -256,6 +259,7 @@ struct CompactionTests {
         try fixture.compact(fixture.store.revision.rawValue)
         #expect(fixture.store.check() == nil)
         for number in 1_000..<5_000 { try fixture.put("m\(number)", "") }
+
         #expect(try fixture.range(RangeRequest(key: "a", rangeEnd: "z", countOnly: true)).count == 4_021)
     }
 
@@ -263,7 +267,7 @@ struct CompactionTests {
     func many() throws {
         let fixture = try Fixture(MemoryFile(capacity: 512 << 20))
         var random = RandomGenerator(seed: 11)
-        var living = Set<String>()
+        var liveKeys = Set<String>()
         let count = Settings.isLong ? 200_000 : 6_000
         for round in 0..<6 {
             for _ in 0..<count {
@@ -271,30 +275,30 @@ struct CompactionTests {
                     random.pick(["/registry/pods/", "/registry/", "", "zz"])
                     + String(random.roll(2 * count), radix: 36)
                 if key.isEmpty { continue }
-                if random.once(in: 3), living.contains(key) || random.once(in: 9) {
+                if random.once(in: 3), liveKeys.contains(key) || random.once(in: 9) {
                     try fixture.delete(key)
-                    living.remove(key)
+                    liveKeys.remove(key)
                 } else {
                     try fixture.put(key, "\(round)")
-                    living.insert(key)
+                    liveKeys.insert(key)
                 }
             }
             if round % 2 == 1 {
                 // Deleting all keys with one prefix merges nodes of the ordered index.
                 try fixture.delete("/registry/pods/", "/registry/pods0")
-                living = living.filter { !$0.hasPrefix("/registry/pods/") }
+                liveKeys = liveKeys.filter { !$0.hasPrefix("/registry/pods/") }
             }
             try fixture.compact(fixture.store.revision.rawValue)
             try fixture.commit()
             #expect(fixture.store.check() == nil)
             let all = try fixture.range(RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), keysOnly: true))
             #expect(
-                all.kvs.map { $0.key.utf8Text ?? "" } == living.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) })
+                all.kvs.map { $0.key.utf8Text ?? "" } == liveKeys.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) })
             #expect(fixture.store.olderChangeCount == 0)
-            let again = try fixture.restarted()
-            #expect(again.store.check() == nil)
+            let restarted = try fixture.restarted()
+            #expect(restarted.store.check() == nil)
             #expect(
-                try again.range(RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), keysOnly: true)).kvs
+                try restarted.range(RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), keysOnly: true)).kvs
                     == all.kvs)
         }
     }

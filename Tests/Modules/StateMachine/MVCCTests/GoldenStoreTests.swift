@@ -43,15 +43,15 @@ struct GoldenStoreTests {
         #expect(hashes.count >= 5)
         for hash in hashes {
             let at: Int64 = try #require(hash["rev"]?.integer())
-            let mine = try fixture.hash(at, budget: 50)
-            #expect(mine.hash == hash["hash"]?.integer(), "at \(at)")
-            #expect(mine.compacted == hash["compact_revision"]?.integer(), "at \(at)")
+            let actual = try fixture.hash(at, budget: 50)
+            #expect(actual.hash == hash["hash"]?.integer(), "at \(at)")
+            #expect(actual.compacted == hash["compact_revision"]?.integer(), "at \(at)")
         }
         for range in try #require(expect["range_all"]?.elements) {
             let at: Int64 = try #require(range["revision"]?.integer())
             let request = RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), revision: Revision(rawValue: at))
-            let mine = try fixture.range(request, budget: 33)
-            let theirs = try #require(range["kvs"]?.elements).map { keyValue in
+            let actual = try fixture.range(request, budget: 33)
+            let expected = try #require(range["kvs"]?.elements).map { keyValue in
                 KeyValue(
                     key: base64(keyValue["key"]),
                     createRevision: Revision(rawValue: keyValue["create_revision"]?.integer() ?? 0),
@@ -59,16 +59,16 @@ struct GoldenStoreTests {
                     version: keyValue["version"]?.integer() ?? 0, value: base64(keyValue["value"]),
                     lease: LeaseID(rawValue: keyValue["lease"]?.integer() ?? 0))
             }
-            #expect(mine.kvs == theirs && mine.count == range["count"]?.integer(), "at \(at)")
+            #expect(actual.kvs == expected && actual.count == range["count"]?.integer(), "at \(at)")
             // Without values, the key-value pairs come from the index where possible, and otherwise from the file.
             var keysOnly = request
             keysOnly.keysOnly = true
-            let bare = theirs.map { keyValue in
+            let withoutValues = expected.map { keyValue in
                 var keyValue = keyValue
                 keyValue.value = ByteSlice()
                 return keyValue
             }
-            #expect(try fixture.range(keysOnly).kvs == bare, "at \(at)")
+            #expect(try fixture.range(keysOnly).kvs == withoutValues, "at \(at)")
         }
     }
 
@@ -91,8 +91,8 @@ struct GoldenStoreTests {
         #expect(fixture.store.revision == 11)
         for revisionAndHash in try #require(expect["hashkv"]?.elements) {
             let at: Int64 = try #require(revisionAndHash.elements?[0].integer())
-            let mine = try fixture.hash(at)
-            #expect(mine.hash == revisionAndHash.elements?[1].integer() && mine.compacted == -1, "at \(at)")
+            let actual = try fixture.hash(at)
+            #expect(actual.hash == revisionAndHash.elements?[1].integer() && actual.compacted == -1, "at \(at)")
         }
     }
 

@@ -13,7 +13,7 @@ import Work
 struct LongResponseTests {
     private func key(_ number: Int) -> ByteSlice { ByteSlice(utf8: "k\(10 + number)") }
 
-    private func someRange(_ random: inout RandomGenerator) -> RequestOp {
+    private func randomRange(_ random: inout RandomGenerator) -> RequestOp {
         let range = RangeRequest(
             key: key(random.roll(10)), rangeEnd: "l", limit: random.pick([0, 0, 3, 9]),
             sortOrder: random.pick([.unordered, .unordered, .descend]),
@@ -26,24 +26,26 @@ struct LongResponseTests {
     @Test("the pieces are right while all keys are overwritten and compacted", arguments: 1...20)
     func pieces(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
-        let whole = try Fixture()
-        let paced = try Fixture()
+        let reference = try Fixture()
+        let sliced = try Fixture()
+
         for number in 0..<20 {
             let value = ByteSlice([UInt8](repeating: UInt8(random.roll(3)), count: 900 + random.roll(300)))
-            for fixture in [whole, paced] { try fixture.put(PutRequest(key: key(number * 7 % 20), value: value)) }
+            for fixture in [reference, sliced] { try fixture.put(PutRequest(key: key(number * 7 % 20), value: value)) }
         }
         let nested = TxnRequest(success: [
-            someRange(&random), RequestOp(request: .requestPut(PutRequest(key: key(0), value: "new", prevKV: true))),
+            randomRange(&random), RequestOp(request: .requestPut(PutRequest(key: key(0), value: "new", prevKV: true))),
         ])
         let request = TxnRequest(success: [
-            someRange(&random), RequestOp(request: .requestTxn(nested)),
+            randomRange(&random), RequestOp(request: .requestTxn(nested)),
             RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key(10), rangeEnd: "l", prevKV: true))),
-            someRange(&random),
+            randomRange(&random),
         ])
+
         var slices = 0
         var isInterfering = false
-        paced.budget = 1 + random.roll(6)
-        paced.whileResponding = { [self] fixture in
+        sliced.budget = 1 + random.roll(6)
+        sliced.whileResponding = { [self] fixture in
             guard !isInterfering else { return }
             isInterfering = true
             defer { isInterfering = false }
@@ -52,8 +54,8 @@ struct LongResponseTests {
             try fixture.beginCompaction(fixture.store.revision.rawValue)
             try fixture.compactionStep()
         }
-        #expect(try paced.txn(request) == whole.txn(request))
-        let isWaiting = paced.store.isCompactionWaiting
+        #expect(try sliced.txn(request) == reference.txn(request))
+        let isWaiting = sliced.store.isCompactionWaiting
         #expect(slices > 10 && !isWaiting)
     }
 
@@ -122,8 +124,8 @@ struct LongResponseTests {
         let fixture = try Fixture()
         var random = RandomGenerator(seed: 1)
         // The values differ only at their end, and some are equal.
-        let ends = (0..<200).map { _ in UInt8(random.roll(150)) }
-        for (number, end) in ends.enumerated() {
+        let lastBytes = (0..<200).map { _ in UInt8(random.roll(150)) }
+        for (number, end) in lastBytes.enumerated() {
             let value = ByteSlice([UInt8](repeating: 200, count: 20_000) + [end])
             try fixture.put(PutRequest(key: key(100 + number), value: value))
         }
@@ -131,7 +133,10 @@ struct LongResponseTests {
             RangeRequest(
                 key: "k", rangeEnd: "l", limit: Int64(limit), sortOrder: .descend, sortTarget: .value, keysOnly: true))
         while try !fixture.runSlice(receiver, budget: 100) {}
-        let expected = ends.indices.sorted { (ends[$1], $0) < (ends[$0], $1) }.prefix(limit == 0 ? .max : limit)
+
+        // Descending by value, with ties in ascending key order.
+        let expected = lastBytes.indices.sorted { (lastBytes[$1], $0) < (lastBytes[$0], $1) }.prefix(
+            limit == 0 ? .max : limit)
         let bytes = receiver.bytes.slice()
         #expect(try RangeResponse(decoding: bytes).kvs.map(\.key) == expected.map { key(100 + $0) })
         // Comparing 200 values takes at least 199 times 20 KB.

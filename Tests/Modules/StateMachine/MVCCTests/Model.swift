@@ -43,7 +43,8 @@ struct StoreModel {
         return newest
     }
 
-    func living(at revision: Int64) -> [KeyValue] {
+    /// The key-value pairs that exist at a revision, in key order.
+    func liveKeyValues(at revision: Int64) -> [KeyValue] {
         newest(at: revision).values.compactMap(\.keyValue).sorted { $0.key.view < $1.key.view }
     }
 
@@ -91,21 +92,24 @@ struct StoreModel {
         let at = request.revision.rawValue <= 0 ? now : request.revision.rawValue
         if at > now { return .failure(.futureRevision) }
         if at < compacted { return .failure(.compacted) }
-        var keyValues = living(at: at).filter { contains($0.key, request.key, request.rangeEnd) }
+        var keyValues = liveKeyValues(at: at).filter { contains($0.key, request.key, request.rangeEnd) }
         var response = RangeResponse(header: header(now, isInner: current != nil), count: Int64(keyValues.count))
         if request.countOnly { return .success(response) }
-        let low = request.minModRevision
-        let high = request.maxModRevision
-        let first = request.minCreateRevision
-        let last = request.maxCreateRevision
-        let isFiltered = low != 0 || high != 0 || first != 0 || last != 0
+        let minMod = request.minModRevision
+        let maxMod = request.maxModRevision
+        let minCreate = request.minCreateRevision
+        let maxCreate = request.maxCreateRevision
+        let isFiltered = minMod != 0 || maxMod != 0 || minCreate != 0 || maxCreate != 0
+
         if request.limit > 0, request.sortOrder == .unordered, !isFiltered {
             keyValues = Array(keyValues.prefix(Int(request.limit) + 1))
         }
-        if low != 0 { keyValues = keyValues.filter { $0.modRevision >= low } }
-        if high != 0 { keyValues = keyValues.filter { $0.modRevision <= high } }
-        if first != 0 { keyValues = keyValues.filter { $0.createRevision >= first } }
-        if last != 0 { keyValues = keyValues.filter { $0.createRevision <= last } }
+
+        // Filter, sort, and only then apply the limit. A bound of 0 means no filter.
+        if minMod != 0 { keyValues = keyValues.filter { $0.modRevision >= minMod } }
+        if maxMod != 0 { keyValues = keyValues.filter { $0.modRevision <= maxMod } }
+        if minCreate != 0 { keyValues = keyValues.filter { $0.createRevision >= minCreate } }
+        if maxCreate != 0 { keyValues = keyValues.filter { $0.createRevision <= maxCreate } }
         keyValues = sorted(keyValues, request)
         if request.limit > 0, keyValues.count > Int(request.limit) {
             keyValues = Array(keyValues.prefix(Int(request.limit)))
@@ -169,14 +173,14 @@ struct StoreModel {
     private mutating func delete(
         _ request: DeleteRangeRequest, _ sub: inout Int64, isInner: Bool
     ) -> DeleteRangeResponse {
-        let gone = living(at: revision + 1).filter { contains($0.key, request.key, request.rangeEnd) }
-        for keyValue in gone {
+        let deleted = liveKeyValues(at: revision + 1).filter { contains($0.key, request.key, request.rangeEnd) }
+        for keyValue in deleted {
             history.append(Record(main: revision + 1, sub: sub, key: keyValue.key, keyValue: nil))
             sub += 1
         }
         return DeleteRangeResponse(
-            header: header(sub > 0 ? revision + 1 : revision, isInner: isInner), deleted: Int64(gone.count),
-            prevKVs: request.prevKV ? gone : [])
+            header: header(sub > 0 ? revision + 1 : revision, isInner: isInner), deleted: Int64(deleted.count),
+            prevKVs: request.prevKV ? deleted : [])
     }
 
     // MARK: Transactions
@@ -189,27 +193,27 @@ struct StoreModel {
     }
 
     mutating func txn(_ request: TxnRequest, isReadOnly: Bool) -> Result<TxnResponse, APIError> {
-        let decided = decide(request)
-        if let error = refusePuts(decided) ?? refuseRanges(decided) { return .failure(error) }
+        let branch = selectBranch(request)
+        if let error = firstPutError(branch) ?? firstRangeError(branch) { return .failure(error) }
         var sub: Int64 = 0
-        var response = run(decided, &sub)
+        var response = run(branch, &sub)
         if sub > 0 { revision += 1 }
         response.header = header(revision, isInner: false)
         return .success(response)
     }
 
-    private func decide(_ request: TxnRequest) -> SelectedBranch {
+    private func selectBranch(_ request: TxnRequest) -> SelectedBranch {
         let holds = request.compare.allSatisfy(holds)
         let operations = holds ? request.success : request.failure
-        var decided = SelectedBranch(holds: holds, operations: operations, inner: [])
+        var branch = SelectedBranch(holds: holds, operations: operations, inner: [])
         for operation in operations {
-            if case .requestTxn(let inner) = operation.request { decided.inner.append(decide(inner)) }
+            if case .requestTxn(let inner) = operation.request { branch.inner.append(selectBranch(inner)) }
         }
-        return decided
+        return branch
     }
 
     private func holds(_ compare: Compare) -> Bool {
-        let keyValues = living(at: revision).filter { contains($0.key, compare.key, compare.rangeEnd) }
+        let keyValues = liveKeyValues(at: revision).filter { contains($0.key, compare.key, compare.rangeEnd) }
         if keyValues.isEmpty { return compare.target == .value ? false : holds(compare, KeyValue()) }
         return keyValues.allSatisfy { holds(compare, $0) }
     }
@@ -217,29 +221,32 @@ struct StoreModel {
     private func holds(_ compare: Compare, _ keyValue: KeyValue) -> Bool {
         var right: Int64 = 0
         var bytes = ByteSlice()
-        var matching: Compare.CompareTarget?
+        var operandTarget: Compare.CompareTarget?
         switch compare.targetUnion {
         case .version(let number):
             right = number
-            matching = .version
+            operandTarget = .version
         case .createRevision(let number):
             right = number.rawValue
-            matching = .create
+            operandTarget = .create
         case .modRevision(let number):
             right = number.rawValue
-            matching = .mod
+            operandTarget = .mod
         case .lease(let number):
             right = number.rawValue
-            matching = .lease
+            operandTarget = .lease
         case .value(let value):
             bytes = value
-            matching = .value
+            operandTarget = .value
         case nil: break
         }
-        if matching != compare.target {
+
+        // An operand of the wrong kind for the target counts as zero or empty.
+        if operandTarget != compare.target {
             right = 0
             bytes = ByteSlice()
         }
+
         var left: Int64 = 0
         switch compare.target {
         case .version: left = keyValue.version
@@ -260,51 +267,54 @@ struct StoreModel {
         }
     }
 
-    private func refusePuts(_ decided: SelectedBranch) -> APIError? {
-        var inner = decided.inner.makeIterator()
-        for operation in decided.operations {
+    /// Finds the first put, nested ones included, that needs a missing key or lease.
+    private func firstPutError(_ branch: SelectedBranch) -> APIError? {
+        var inner = branch.inner.makeIterator()
+        for operation in branch.operations {
             switch operation.request {
             case .requestPut(let put):
                 if put.ignoreValue || put.ignoreLease, newest(at: revision)[put.key]?.keyValue == nil {
                     return .keyNotFound
                 }
                 if put.lease != .none, !leases.contains(put.lease.rawValue) { return .leaseNotFound }
-            case .requestTxn: if let inner = inner.next(), let error = refusePuts(inner) { return error }
+            case .requestTxn: if let inner = inner.next(), let error = firstPutError(inner) { return error }
             default: break
             }
         }
         return nil
     }
 
-    private func refuseRanges(_ decided: SelectedBranch) -> APIError? {
-        var inner = decided.inner.makeIterator()
-        for operation in decided.operations {
+    /// Finds the first range read, nested ones included, at a future or compacted revision.
+    private func firstRangeError(_ branch: SelectedBranch) -> APIError? {
+        var inner = branch.inner.makeIterator()
+        for operation in branch.operations {
             switch operation.request {
             case .requestRange(let range) where range.revision != 0:
                 if range.revision.rawValue > revision { return .futureRevision }
                 if range.revision.rawValue < compacted { return .compacted }
-            case .requestTxn: if let inner = inner.next(), let error = refuseRanges(inner) { return error }
+            case .requestTxn: if let inner = inner.next(), let error = firstRangeError(inner) { return error }
             default: break
             }
         }
         return nil
     }
 
-    private mutating func run(_ decided: SelectedBranch, _ sub: inout Int64) -> TxnResponse {
-        var response = TxnResponse(succeeded: decided.holds)
-        var inner = decided.inner.makeIterator()
-        for operation in decided.operations {
+    /// Executes the selected operations in order. `sub` counts the transaction's changes so far.
+    private mutating func run(_ branch: SelectedBranch, _ sub: inout Int64) -> TxnResponse {
+        var response = TxnResponse(succeeded: branch.holds)
+        var inner = branch.inner.makeIterator()
+        for operation in branch.operations {
             var reply = ResponseOp()
             switch operation.request {
             case .requestRange(let range):
-                let found = self.range(range, at: sub > 0 ? revision + 1 : revision)
-                if case .success(let found) = found { reply.response = .responseRange(found) }
+                let result = self.range(range, at: sub > 0 ? revision + 1 : revision)
+                if case .success(let result) = result { reply.response = .responseRange(result) }
             case .requestPut(let put): reply.response = .responsePut(self.put(put, &sub, isInner: true))
             case .requestDeleteRange(let delete):
                 reply.response = .responseDeleteRange(self.delete(delete, &sub, isInner: true))
             case .requestTxn:
-                if let decided = inner.next() {
-                    var nested = run(decided, &sub)
+                if let branch = inner.next() {
+                    var nested = run(branch, &sub)
                     nested.header = ResponseHeader()
                     reply.response = .responseTxn(nested)
                 }

@@ -31,7 +31,7 @@ private final class Trial {
 
     init(seed: UInt64) throws {
         self.seed = seed
-        requests = RandomRequests(wild: seed)
+        requests = RandomRequests(variedKeysWithSeed: seed)
         fixture = try Fixture()
         fixture.leases = model.leases
         try fixture.commit()
@@ -43,7 +43,7 @@ private final class Trial {
         requests.revision = model.revision
         requests.compacted = model.compacted
         fixture.budget = random.pick([1, 2, 7, 30, 1000])
-        disturbResponses()
+        compactDuringResponses()
         switch random.roll(100) {
         case 0..<30: try put()
         case 30..<40: try delete()
@@ -57,12 +57,12 @@ private final class Trial {
             try fixture.commit()
             durable = model
         case 90 where random.once(in: 4): try crash()
-        default: try work()
+        default: try advanceBackgroundWork()
         }
     }
 
     /// A response is read after its write, and must not notice what happens to the store in between.
-    private func disturbResponses() {
+    private func compactDuringResponses() {
         fixture.whileResponding = { [unowned self] fixture in
             guard random.once(in: 3) else { return }
             if random.once(in: 2), model.compact(model.revision) == nil { try fixture.beginCompaction(model.revision) }
@@ -145,8 +145,8 @@ private final class Trial {
         hashes.append((cursor, model.hash(at: model.revision)))
     }
 
-    /// Continues everything that was started.
-    private func work() throws {
+    /// Runs one slice of the compaction and of each open range read and hash. Occasionally abandons a read.
+    private func advanceBackgroundWork() throws {
         if fixture.store.isCompacting {
             try fixture.compactionStep(budget: random.pick([1, 3, 50]))
         }
@@ -176,7 +176,8 @@ private final class Trial {
 
     /// Finishes everything that was started, and compares the whole file.
     func finish() throws {
-        while !ranges.isEmpty || !hashes.isEmpty || fixture.store.isCompacting { try work() }
+        while !ranges.isEmpty || !hashes.isEmpty || fixture.store.isCompacting { try advanceBackgroundWork() }
+
         let stored = model.stored
         var history = try History(of: fixture.backend, from: KeyRevision(main: 0, sub: 0))
         var index = 0
@@ -190,6 +191,7 @@ private final class Trial {
         }
         #expect(index == stored.count && !history.isValid, "\(label): \(index) of \(stored.count) records")
         checkState()
+
         for revision in max(model.compacted, 1)...model.revision {
             let expected = try model.range(
                 RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), revision: Revision(rawValue: revision))

@@ -12,7 +12,8 @@ import Testing
 struct PageCountTests {
     private func key(_ number: Int) -> String { "k\(100_000 + number)" }
 
-    private func filled(_ count: Int) throws -> Fixture {
+    /// A store with `count` even-numbered keys, which leaves the odd numbers free for later inserts.
+    private func makeStore(_ count: Int) throws -> Fixture {
         let fixture = try Fixture()
         for number in 0..<count { try fixture.put(key(2 * number), "v") }
         return fixture
@@ -29,13 +30,14 @@ struct PageCountTests {
     @Test("each key is visited a few times, also if members take turns and others write", arguments: [1, 3])
     func linear(members: Int) throws {
         let keys = 1_000
-        let stores = try (0..<members).map { _ in try filled(1_000) }
+        let stores = try (0..<members).map { _ in try makeStore(1_000) }
         var request = RangeRequest(key: "k", rangeEnd: "l", limit: 10, revision: stores[0].store.revision)
         var work = 0
         for number in 0..<keys / 10 {
             let response = try page(request, of: stores[number % members], work: &work)
             #expect(response.count == keys - 10 * number && response.more == (response.count > 10))
             #expect(response.kvs.map(\.key.lossyText) == (0..<10).map { key(20 * number + 2 * $0) })
+
             request.key = ByteSlice((response.kvs.last?.key.array ?? []) + [0])
             for store in stores {
                 try store.put(key(2 * (number * 37 % keys) + 1), "new")
@@ -48,7 +50,7 @@ struct PageCountTests {
 
     @Test("a page read in the middle of a transaction doesn't lend its count to later reads of that revision")
     func insideTransaction() throws {
-        let fixture = try filled(10)
+        let fixture = try makeStore(10)
         let page = RangeRequest(key: "k", rangeEnd: "l", limit: 1)
         let put = RequestOp(request: .requestPut(PutRequest(key: "k8")))
         let laterPut = RequestOp(request: .requestPut(PutRequest(key: "k9")))
@@ -58,7 +60,7 @@ struct PageCountTests {
 
     @Test("a read of a single key doesn't take its count from an open-ended list")
     func singleKey() throws {
-        let fixture = try filled(10)
+        let fixture = try makeStore(10)
         _ = try fixture.range(RangeRequest(key: "k", rangeEnd: [0], limit: 1))
         var work = 0
         #expect(try page(RangeRequest(key: "k100000"), of: fixture, work: &work).count == 1)
@@ -66,7 +68,7 @@ struct PageCountTests {
 
     @Test("abandoned lists can't grow the cache without bound, so the oldest has to be counted again")
     func evicted() throws {
-        let fixture = try filled(20)
+        let fixture = try makeStore(20)
         for number in 0..<300 {
             _ = try fixture.range(RangeRequest(key: "k", rangeEnd: ByteSlice(utf8: "l\(number)"), limit: 1))
         }
@@ -77,7 +79,7 @@ struct PageCountTests {
 
     @Test("the count of any page is that of its whole range, whatever pages came before")
     func exact() throws {
-        let fixture = try filled(60)
+        let fixture = try makeStore(60)
         var random = RandomGenerator(seed: 1)
         for _ in 0..<1_500 {
             if random.roll(20) == 0 { try fixture.put(key(random.roll(120)), "v") }
@@ -89,9 +91,9 @@ struct PageCountTests {
                 minModRevision: Revision(rawValue: random.roll(4) == 0 ? 30 : 0))
             let page = try fixture.range(request, budget: 1 + random.roll(30))
             let limit = Int(exchange(&request.limit, with: 0))
-            let whole = try fixture.range(request)
-            #expect(page.count == whole.count && page.more == (whole.kvs.count > limit))
-            #expect(page.kvs == Array(whole.kvs.prefix(limit)))
+            let unpaged = try fixture.range(request)
+            #expect(page.count == unpaged.count && page.more == (unpaged.kvs.count > limit))
+            #expect(page.kvs == Array(unpaged.kvs.prefix(limit)))
         }
     }
 }

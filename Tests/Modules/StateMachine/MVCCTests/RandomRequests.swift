@@ -14,12 +14,12 @@ struct RandomRequests {
     var compacted: Int64 = -1
     /// Whether only the keys in `keys` are used. With at most six keys, etcd also returns equal elements in key
     /// order.
-    private let isClosed: Bool
+    private let usesOnlyListedKeys: Bool
 
     /// Uses many keys: with common prefixes, with zero bytes, and long ones.
-    init(wild seed: UInt64) {
+    init(variedKeysWithSeed seed: UInt64) {
         random = RandomGenerator(seed: seed)
-        isClosed = false
+        usesOnlyListedKeys = false
         let prefixes: [[UInt8]] = [[], Array("/registry/pods/".utf8), [0], [0, 0, 0], Array("a".utf8), [255, 255]]
         var keys = Set<ByteSlice>()
         let count = 3 + random.roll(40)
@@ -37,12 +37,12 @@ struct RandomRequests {
     /// Uses only five keys.
     init(seed: UInt64) {
         random = RandomGenerator(seed: seed)
-        isClosed = true
+        usesOnlyListedKeys = true
         keys = ["a", "a/1", "b", "b/2", "c"]
     }
 
     mutating func key() -> ByteSlice {
-        !isClosed && random.once(in: 20) ? ByteSlice([UInt8(random.roll(256))]) : random.pick(keys)
+        !usesOnlyListedKeys && random.once(in: 20) ? ByteSlice([UInt8(random.roll(256))]) : random.pick(keys)
     }
 
     mutating func end() -> ByteSlice {
@@ -53,7 +53,8 @@ struct RandomRequests {
         }
     }
 
-    private mutating func someRevision() -> Int64 {
+    /// A revision to read at: negative, anywhere up to just past the latest, next to the compacted one, or 0 (latest).
+    private mutating func readRevision() -> Int64 {
         switch random.roll(6) {
         case 0: -1
         case 1: Int64(random.roll(Int(revision) + 3))
@@ -65,19 +66,20 @@ struct RandomRequests {
     mutating func range() -> RangeRequest {
         var request = RangeRequest(key: key(), rangeEnd: end())
         if random.once(in: 3) { request.limit = Int64(random.roll(6)) - 1 }
-        if random.once(in: 2) { request.revision = Revision(rawValue: someRevision()) }
+        if random.once(in: 2) { request.revision = Revision(rawValue: readRevision()) }
         if random.once(in: 4) { request.sortOrder = random.pick([.unordered, .ascend, .descend]) }
         if random.once(in: 4) { request.sortTarget = random.pick([.key, .version, .create, .mod, .value]) }
         request.keysOnly = random.once(in: 4)
         request.countOnly = random.once(in: 8)
-        if random.once(in: 8) { request.minModRevision = bound() }
-        if random.once(in: 8) { request.maxModRevision = bound() }
-        if random.once(in: 8) { request.minCreateRevision = bound() }
-        if random.once(in: 8) { request.maxCreateRevision = bound() }
+        if random.once(in: 8) { request.minModRevision = filterRevision() }
+        if random.once(in: 8) { request.maxModRevision = filterRevision() }
+        if random.once(in: 8) { request.minCreateRevision = filterRevision() }
+        if random.once(in: 8) { request.maxCreateRevision = filterRevision() }
         return request
     }
 
-    private mutating func bound() -> Revision { Revision(rawValue: Int64(random.roll(Int(revision) + 2))) }
+    /// A bound for a range read's revision filters.
+    private mutating func filterRevision() -> Revision { Revision(rawValue: Int64(random.roll(Int(revision) + 2))) }
 
     mutating func put() -> PutRequest {
         var request = PutRequest(key: key(), prevKV: random.once(in: 3))
@@ -89,7 +91,7 @@ struct RandomRequests {
         }
         if random.once(in: 8) {
             request.ignoreLease = true
-        } else if random.once(in: isClosed ? 12 : 4) {
+        } else if random.once(in: usesOnlyListedKeys ? 12 : 4) {
             request.lease = LeaseID(rawValue: random.pick([5, 6, 6, -7]))
         }
         return request
@@ -131,23 +133,23 @@ struct RandomRequests {
     }
 
     /// Whether a transaction may delete a key and then keep its value, which crashes etcd.
-    func crashesEtcd(_ request: TxnRequest) -> Bool { deletes(request) && keeps(request) }
+    func crashesEtcd(_ request: TxnRequest) -> Bool { hasDelete(request) && reusesValueOrLease(request) }
 
-    private func deletes(_ request: TxnRequest) -> Bool {
+    private func hasDelete(_ request: TxnRequest) -> Bool {
         (request.success + request.failure).contains { operation in
             switch operation.request {
             case .requestDeleteRange: true
-            case .requestTxn(let inner): deletes(inner)
+            case .requestTxn(let inner): hasDelete(inner)
             default: false
             }
         }
     }
 
-    private func keeps(_ request: TxnRequest) -> Bool {
+    private func reusesValueOrLease(_ request: TxnRequest) -> Bool {
         (request.success + request.failure).contains { operation in
             switch operation.request {
             case .requestPut(let put): put.ignoreValue || put.ignoreLease
-            case .requestTxn(let inner): keeps(inner)
+            case .requestTxn(let inner): reusesValueOrLease(inner)
             default: false
             }
         }

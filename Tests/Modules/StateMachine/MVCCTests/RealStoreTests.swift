@@ -49,7 +49,7 @@ struct Rejected: Error, Equatable {
 @Suite("Comparison with a real etcd", .needsOtherPrograms, .serialized)
 struct RealStoreTests {
     /// Returns the result of our store in the same form as etcd's.
-    private func ours<Response>(_ body: () throws -> Response) throws -> Result<Response, Rejected> {
+    private func localResult<Response>(_ body: () throws -> Response) throws -> Result<Response, Rejected> {
         do {
             return .success(try body())
         } catch let error as StoreError {
@@ -70,45 +70,52 @@ struct RealStoreTests {
         case 0..<4:
             let request = random.put()
             guard RequestCheck.check(try view(request)) == nil else { return }
-            var mine = try ours { try fixture.put(request) }
-            var theirs = try real.call("/v3/kv/put", request, "PutRequest", "PutResponse", as: PutResponse.self)
-            mine = mine.map { PutResponse(header: masked($0.header), prevKV: $0.prevKV) }
-            theirs = theirs.map { PutResponse(header: masked($0.header), prevKV: $0.prevKV) }
-            #expect(mine == theirs, "\(label) \(request)")
+            var actual = try localResult { try fixture.put(request) }
+            var expected = try real.call("/v3/kv/put", request, "PutRequest", "PutResponse", as: PutResponse.self)
+            actual = actual.map { PutResponse(header: masked($0.header), prevKV: $0.prevKV) }
+            expected = expected.map { PutResponse(header: masked($0.header), prevKV: $0.prevKV) }
+            #expect(actual == expected, "\(label) \(request)")
         case 4:
             let request = random.delete()
-            var mine = try ours { try fixture.delete(request) }
-            var theirs = try real.call(
+            var actual = try localResult { try fixture.delete(request) }
+            var expected = try real.call(
                 "/v3/kv/deleterange", request, "DeleteRangeRequest", "DeleteRangeResponse",
                 as: DeleteRangeResponse.self)
-            mine = mine.map { DeleteRangeResponse(header: masked($0.header), deleted: $0.deleted, prevKVs: $0.prevKVs) }
-            theirs = theirs.map {
+            actual = actual.map {
                 DeleteRangeResponse(header: masked($0.header), deleted: $0.deleted, prevKVs: $0.prevKVs)
             }
-            #expect(mine == theirs, "\(label) \(request)")
+            expected = expected.map {
+                DeleteRangeResponse(header: masked($0.header), deleted: $0.deleted, prevKVs: $0.prevKVs)
+            }
+            #expect(actual == expected, "\(label) \(request)")
         case 5, 6:
             let request = random.range()
-            var mine = try ours { try fixture.range(request, budget: 2) }
-            var theirs = try real.call("/v3/kv/range", request, "RangeRequest", "RangeResponse", as: RangeResponse.self)
-            mine = mine.map { RangeResponse(header: masked($0.header), kvs: $0.kvs, more: $0.more, count: $0.count) }
-            theirs = theirs.map {
+            var actual = try localResult { try fixture.range(request, budget: 2) }
+            var expected = try real.call(
+                "/v3/kv/range", request, "RangeRequest", "RangeResponse", as: RangeResponse.self)
+            actual = actual.map {
                 RangeResponse(header: masked($0.header), kvs: $0.kvs, more: $0.more, count: $0.count)
             }
-            #expect(mine == theirs, "\(label) \(request)")
+            expected = expected.map {
+                RangeResponse(header: masked($0.header), kvs: $0.kvs, more: $0.more, count: $0.count)
+            }
+            #expect(actual == expected, "\(label) \(request)")
         default:
             let request = random.txn()
             let bytes = request.encoded()
             let rejection = RequestCheck.check(try TxnRequest.View(decoding: bytes.view))
             // etcd crashes if a transaction deletes a key and then wants to keep its value.
             guard !random.crashesEtcd(request) else { return }
-            var mine: Result<TxnResponse, Rejected> =
-                try rejection.map { .failure(Rejected($0)) } ?? ours { try fixture.txn(request) }
-            var theirs = try real.call("/v3/kv/txn", request, "TxnRequest", "TxnResponse", as: TxnResponse.self)
-            mine = mine.map { TxnResponse(header: masked($0.header), succeeded: $0.succeeded, responses: $0.responses) }
-            theirs = theirs.map {
+            var actual: Result<TxnResponse, Rejected> =
+                try rejection.map { .failure(Rejected($0)) } ?? localResult { try fixture.txn(request) }
+            var expected = try real.call("/v3/kv/txn", request, "TxnRequest", "TxnResponse", as: TxnResponse.self)
+            actual = actual.map {
                 TxnResponse(header: masked($0.header), succeeded: $0.succeeded, responses: $0.responses)
             }
-            #expect(mine == theirs, "\(label) \(request)")
+            expected = expected.map {
+                TxnResponse(header: masked($0.header), succeeded: $0.succeeded, responses: $0.responses)
+            }
+            #expect(actual == expected, "\(label) \(request)")
         }
     }
 
@@ -142,13 +149,13 @@ struct RealStoreTests {
         let first = max(fixture.store.compacted.rawValue, 1)
         let target = first + Int64(random.random.roll(Int(fixture.store.revision.rawValue - first) + 1))
         let request = CompactionRequest(revision: Revision(rawValue: target), physical: true)
-        let theirs = try real.call(
+        let expected = try real.call(
             "/v3/kv/compaction", request, "CompactionRequest", "CompactionResponse", as: CompactionResponse.self)
-        let mine = try ours { try fixture.compact(target) }
-        switch (mine, theirs) {
+        let actual = try localResult { try fixture.compact(target) }
+        switch (actual, expected) {
         case (.success, .success): break
         case (.failure(let left), .failure(let right)): #expect(left == right, "\(label)")
-        default: Issue.record("\(label): compaction at \(target): \(mine) and \(theirs)")
+        default: Issue.record("\(label): compaction at \(target): \(actual) and \(expected)")
         }
     }
 
@@ -158,9 +165,9 @@ struct RealStoreTests {
         let first = max(fixture.store.compacted.rawValue, 1)
         for _ in 0..<6 {
             let at = first + Int64(random.random.roll(Int(fixture.store.revision.rawValue - first) + 1))
-            let mine = try fixture.hash(at, budget: 7)
-            let theirs = try #require(try real.hash(at), "\(label): no hash at \(at)")
-            #expect(mine.hash == theirs.hash && mine.compacted == theirs.compacted, "\(label): hash at \(at)")
+            let actual = try fixture.hash(at, budget: 7)
+            let expected = try #require(try real.hash(at), "\(label): no hash at \(at)")
+            #expect(actual.hash == expected.hash && actual.compacted == expected.compacted, "\(label): hash at \(at)")
         }
     }
 }

@@ -79,7 +79,7 @@ struct RequestCheckTests {
 
     @Test("a transaction must not write a key twice, with etcd's special cases")
     func duplicates() throws {
-        let open = ByteSlice([0])
+        let openEnd = ByteSlice([0])
         let rejected: [[RequestOp]] = [
             [put("a"), put("a")],
             [put("a"), txn([put("a")])],
@@ -103,18 +103,18 @@ struct RequestCheckTests {
             // More than eight operations are checked by different code.
             #expect(try check(operations + (0..<9).map { put("other \($0)") }) == .duplicateKey, "\(operations)")
         }
-        let fine: [[RequestOp]] = [
+        let accepted: [[RequestOp]] = [
             [put("a"), put("b")],
             [delete("a"), delete("a"), delete("a", "c")],
             [txn([put("a")], else: [put("a")])],
             [txn([put("b")]), txn([delete("a", "c")])],
-            [delete("a", open), put("b")],
+            [delete("a", openEnd), put("b")],
             [delete("c", "a"), put("b")],
             [delete("a", "b"), put("b")],
             [delete("a", "b"), delete("d", "e"), put("c")],
             [range("a"), put("a")],
         ]
-        for operations in fine {
+        for operations in accepted {
             #expect(try check(operations) == nil, "\(operations)")
             #expect(try check(operations + (0..<9).map { put("other \($0)") }) == nil, "\(operations)")
         }
@@ -162,19 +162,20 @@ struct RequestCheckTests {
         #expect(try check(inner + [txn([put("5/1")])]) == .duplicateKey)
     }
 
-    @Test("read-only and serializable transactions are recognised")
+    @Test("read-only and serializable transactions are recognized")
     func reading() throws {
-        func ways(_ then: [RequestOp], _ otherwise: [RequestOp] = []) throws -> [Bool] {
+        /// Returns whether the transaction is read-only, and whether it's serializable.
+        func classify(_ then: [RequestOp], _ otherwise: [RequestOp] = []) throws -> [Bool] {
             let bytes = TxnRequest(success: then, failure: otherwise).encoded()
             let view = try TxnRequest.View(decoding: bytes.view)
             return [RequestCheck.isReadOnly(view), RequestCheck.isSerializable(view)]
         }
-        #expect(try ways([]) == [true, true])
-        #expect(try ways([range("a")]) == [true, false])
-        #expect(try ways([range("a", serializable: true)], [range("b")]) == [true, false])
-        #expect(try ways([range("a", serializable: true)], [range("b", serializable: true)]) == [true, true])
-        #expect(try ways([range("a")], [put("b")]) == [false, false])
-        #expect(try ways([txn([range("a")])]) == [false, false])
+        #expect(try classify([]) == [true, true])
+        #expect(try classify([range("a")]) == [true, false])
+        #expect(try classify([range("a", serializable: true)], [range("b")]) == [true, false])
+        #expect(try classify([range("a", serializable: true)], [range("b", serializable: true)]) == [true, true])
+        #expect(try classify([range("a")], [put("b")]) == [false, false])
+        #expect(try classify([txn([range("a")])]) == [false, false])
     }
 }
 

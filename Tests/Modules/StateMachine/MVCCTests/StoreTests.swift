@@ -185,9 +185,9 @@ struct StoreTests {
 
         var next: ByteSlice = "a"
         var budget = Budget.unlimited
-        var found: [(key: ByteView, lease: LeaseID)] = []
-        _ = try fixture.store.findLeasedKeys(from: &next, at: 3, in: fixture.backend, &budget, into: &found) { _ in 5 }
-        let keys = found.map { $0.key.lossyText }
+        var leased: [(key: ByteView, lease: LeaseID)] = []
+        _ = try fixture.store.findLeasedKeys(from: &next, at: 3, in: fixture.backend, &budget, into: &leased) { _ in 5 }
+        let keys = leased.map { $0.key.lossyText }
         #expect(keys == ["leased"])
     }
 
@@ -196,13 +196,13 @@ struct StoreTests {
         let compare = Compare(result: .greater, target: .version, key: "a")
         let get = RequestOp(request: .requestRange(RangeRequest(key: "a")))
         let put = RequestOp(request: .requestPut(PutRequest(key: "a")))
-        let swap = RequestOp(request: .requestPut(PutRequest(key: "a", prevKV: true)))
-        let take = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: "a", prevKV: true)))
+        let putWithPrevious = RequestOp(request: .requestPut(PutRequest(key: "a", prevKV: true)))
+        let deleteWithPrevious = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: "a", prevKV: true)))
         let cases: [(TxnRequest, String)] = [
             (TxnRequest(compare: [compare], success: [get]), "gets 2, txns 1, keys 1"),
             (TxnRequest(compare: [compare], success: [put]), "gets 1, txns 0, keys 1"),
-            (TxnRequest(success: [swap]), "gets 1, txns 1, keys 1"),
-            (TxnRequest(success: [take]), "gets 1, txns 1, keys 0"),
+            (TxnRequest(success: [putWithPrevious]), "gets 1, txns 1, keys 1"),
+            (TxnRequest(success: [deleteWithPrevious]), "gets 1, txns 1, keys 0"),
         ]
         for (request, expected) in cases {
             let fixture = try Fixture()

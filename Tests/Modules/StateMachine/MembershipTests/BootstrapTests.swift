@@ -42,17 +42,17 @@ struct BootstrapTests {
             Bootstrap.InitialMember(name: "gp2", peerURLs: ["http://127.0.0.1:26023"]),
             Bootstrap.InitialMember(name: "gp3", peerURLs: ["http://127.0.0.1:26033"]),
         ]
-        let numbers = ["gp1": "5f2bba0fb3a60a74", "gp2": "aba912fc54b01a00", "gp3": "14d2332f379cf6c2"]
-        var seen: [[Entry]] = []
-        for (name, number) in numbers {
+        let expectedIDs = ["gp1": "5f2bba0fb3a60a74", "gp2": "aba912fc54b01a00", "gp3": "14d2332f379cf6c2"]
+        var entriesByMember: [[Entry]] = []
+        for (name, expectedID) in expectedIDs {
             let bootstrap = try #require(Bootstrap(own: name, cluster: initialMembers, token: "tok-gp", sha1: sha1))
-            #expect(bootstrap.membership.ownID.description == number)
+            #expect(bootstrap.membership.ownID.description == expectedID)
             #expect(bootstrap.membership.clusterID.description == "7a35419263569af8")
             #expect(bootstrap.hardState.commit == 3)
-            seen.append(bootstrap.entries)
+            entriesByMember.append(bootstrap.entries)
         }
-        #expect(seen[0] == seen[1] && seen[1] == seen[2])
-        let changes = try seen[0].map { try ConfChange(decoding: $0.data) }
+        #expect(entriesByMember[0] == entriesByMember[1] && entriesByMember[1] == entriesByMember[2])
+        let changes = try entriesByMember[0].map { try ConfChange(decoding: $0.data) }
         #expect(changes.map(\.nodeID.description) == ["14d2332f379cf6c2", "5f2bba0fb3a60a74", "aba912fc54b01a00"])
         #expect(Bootstrap(own: "gp4", cluster: initialMembers, token: "tok-gp", sha1: sha1) == nil)
     }
@@ -93,7 +93,8 @@ struct BootstrapTests {
 
 @Suite("Publishing attributes and the version")
 struct AnnouncementTests {
-    private func founded() throws -> Membership {
+    /// The membership of a new one-member cluster, after its bootstrap entries have been applied.
+    private func bootstrappedMembership() throws -> Membership {
         let bootstrap = try #require(
             Bootstrap(
                 own: "m1", cluster: [.init(name: "m1", peerURLs: ["http://127.0.0.1:27180"])], token: "tok-golden",
@@ -105,7 +106,8 @@ struct AnnouncementTests {
 
     @Test("in a new cluster, the entries are the same as a real etcd's")
     func golden() throws {
-        var membership = try founded()
+        var membership = try bootstrappedMembership()
+
         let name = try #require(
             membership.attributesCommand(
                 name: "m1", clientURLs: ["http://127.0.0.1:27179"], requestID: 18_095_359_914_654_028_289, as: .v2))
@@ -135,14 +137,14 @@ struct AnnouncementTests {
 
     @Test("only a normal entry with data can be an announcement")
     func otherEntries() throws {
-        var membership = try founded()
+        var membership = try bootstrappedMembership()
         let data = Membership.versionCommand(.v3_6, requestID: 1, as: .v3)
         let entries = [Entry(), Entry(type: .confChange, data: data), Entry(data: data)]
         let forms = entries.map { membership.readAnnouncement($0) }
         #expect(forms == [nil, nil, .v3])
     }
 
-    @Test("each version reads what it and its neighbours write")
+    @Test("each version reads what it and its neighbors write")
     func neighbors() throws {
         for (older, newer) in zip(Release.all, Release.all.dropFirst()) {
             #expect(newer.version == older.version.next && ClusterVersion(newer.text) == newer.version)

@@ -80,15 +80,15 @@ struct JoiningTests {
         let text = try #require(cluster.objection(toStarting: bootstrap, as: own))
         #expect(text.contains("etcdctl member add m4 --peer-urls=http://10.0.0.4:2380"))
         let list = "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380,m4=http://10.0.0.4:2380"
-        let typed = try #require(text.split(separator: " ").first { $0.hasPrefix("--initial-cluster=") })
+        let suggestedFlag = try #require(text.split(separator: " ").first { $0.hasPrefix("--initial-cluster=") })
         #expect(
-            Set(typed.dropFirst("--initial-cluster=".count).dropLast().split(separator: ","))
+            Set(suggestedFlag.dropFirst("--initial-cluster=".count).dropLast().split(separator: ","))
                 == Set(list.split(separator: ",")))
         // It was added already, so only the flag is wrong.
         let added = ClusterPeer(id: 4, peerURLs: own.peerURLs)
-        let text2 = try #require(
+        let alreadyAdded = try #require(
             try running(cluster.members + [added], cluster.id).objection(toStarting: bootstrap, as: own))
-        #expect(!text2.contains("member add") && text2.contains("--initial-cluster-state=existing"))
+        #expect(!alreadyAdded.contains("member add") && alreadyAdded.contains("--initial-cluster-state=existing"))
     }
 
     @Test("the token of a running cluster shows whether a member belongs to it, or to a new one on the same machines")
@@ -120,13 +120,13 @@ struct JoiningTests {
         #expect(try join(cluster, "m4", Self.initialMembers + [new]) == "abc")
 
         #expect(try join(old, "m4", Self.initialMembers + [new]).contains("Add it first: etcdctl member add m4"))
-        let misspelt = Bootstrap.InitialMember(name: "m4", peerURLs: ["http://10.0.0.44:2380"])
+        let misspelled = Bootstrap.InitialMember(name: "m4", peerURLs: ["http://10.0.0.44:2380"])
         #expect(
-            try join(cluster, "m4", Self.initialMembers + [misspelt]).contains(
+            try join(cluster, "m4", Self.initialMembers + [misspelled]).contains(
                 "as http://10.0.0.4:2380, correct that: etcdctl member update abc --peer-urls=http://10.0.0.44:2380"))
-        let few = try join(cluster, "m4", [new])
-        #expect(few.hasPrefix("error validating peerURLs: member count is unequal"))
-        #expect(few.contains("m1=http://10.0.0.1:2380") && few.contains("m4=http://10.0.0.4:2380"))
+        let countError = try join(cluster, "m4", [new])
+        #expect(countError.hasPrefix("error validating peerURLs: member count is unequal"))
+        #expect(countError.contains("m1=http://10.0.0.1:2380") && countError.contains("m4=http://10.0.0.4:2380"))
         let wrong = Bootstrap.InitialMember(name: "m3", peerURLs: ["http://10.0.0.33:2380"])
         #expect(
             try join(cluster, "m4", [Self.initialMembers[0], Self.initialMembers[1], wrong, new])

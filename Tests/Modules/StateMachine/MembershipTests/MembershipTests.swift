@@ -32,7 +32,8 @@ private func put(_ path: String, _ value: String) -> V2Request {
     return request
 }
 
-private func family() -> Membership {
+/// Alice's view of a cluster in which she and Bob are voters and Carol is a learner.
+private func sampleMembership() -> Membership {
     var membership = Membership(clusterID: 7, ownID: alice.id)
     for peer in [bob, alice] { _ = membership.apply(change(.addNode, peer)) }
     _ = membership.apply(change(.addLearnerNode, carol))
@@ -58,7 +59,7 @@ private func emptyBackend() throws -> Backend {
 struct ChangeTests {
     @Test("members are sorted by ID, whatever the order of the entries")
     func order() {
-        let membership = family()
+        let membership = sampleMembership()
         #expect(membership.peers.map(\.id) == [10, 20, 30])
         #expect(membership.voters == [10, 20])
         #expect(membership.learners == [30])
@@ -85,13 +86,14 @@ struct ChangeTests {
     @Test("an invalid change has no effect", arguments: rejections.indices)
     func rejected(row: Int) {
         let (change, reason) = Self.rejections[row]
-        var membership = family()
+        var membership = sampleMembership()
         membership.forgetUnsaved()
         let before = membership.peers
         guard case .failure(let error) = membership.apply(change) else {
             Issue.record("it was applied")
             return
         }
+
         if case .unreadable = reason {
             guard case .unreadable = error else {
                 Issue.record("\(error)")
@@ -106,7 +108,7 @@ struct ChangeTests {
 
     @Test("two voters that remove each other at the same time: the second removal is rejected")
     func lastVoter() throws {
-        var membership = family()
+        var membership = sampleMembership()
         #expect(try membership.apply(change(.removeNode, bob)).get() == .removed(20))
         #expect(membership.apply(change(.removeNode, alice)) == .failure(.lastVoter))
         #expect(membership.voters == [10])
@@ -114,7 +116,7 @@ struct ChangeTests {
 
     @Test("a removed member cannot be added again with the same ID")
     func removal() throws {
-        var membership = family()
+        var membership = sampleMembership()
         #expect(try membership.apply(change(.removeNode, bob)).get() == .removed(20))
         #expect(membership.removed == [20])
         #expect(membership.wasRemoved(20))
@@ -129,7 +131,7 @@ struct ChangeTests {
 
     @Test("a promoted learner keeps its addresses, and another learner can be added")
     func promoted() throws {
-        var membership = family()
+        var membership = sampleMembership()
         #expect(try membership.apply(promotion(of: 30)).get() == .promoted(30))
         #expect(membership[30]?.peerURLs == carol.peerURLs)
         #expect(membership.learners.isEmpty)
@@ -139,7 +141,7 @@ struct ChangeTests {
 
     @Test("an update changes only the peer URLs")
     func updated() throws {
-        var membership = family()
+        var membership = sampleMembership()
         let moved = ClusterPeer(id: 30, peerURLs: ["http://10.0.9.9:1"])
         #expect(try membership.apply(change(.updateNode, moved)).get() == .updated(30))
         #expect(membership[30]?.peerURLs == moved.peerURLs)
@@ -148,10 +150,10 @@ struct ChangeTests {
 
     @Test("attributes and the version can be set by v2 requests and by internal requests")
     func announcements() throws {
-        var old = family()
+        var old = sampleMembership()
         try old.apply(put("/0/members/a/attributes", #"{"name":"a\u003c1","clientURLs":["http://c:1"]}"#))
         try old.apply(put("/0/version", "3.5.0"))
-        var new = family()
+        var new = sampleMembership()
         try new.apply(
             ClusterMemberAttrSetRequest(
                 memberID: 10, memberAttributes: MemberAttributes(name: "a<1", clientURLs: ["http://c:1"])))
@@ -170,10 +172,10 @@ struct ChangeTests {
             "/0/members/a/raftAttributes",
         ])
     func foreignPaths(path: String) {
-        var membership = family()
+        var membership = sampleMembership()
         do {
             try membership.apply(put(path, "{}"))
-            Issue.record("\(path) was passed over")
+            Issue.record("\(path) was silently ignored")
         } catch {
             #expect(error.description.contains(path))
         }
@@ -187,7 +189,7 @@ struct ChangeTests {
             ("DELETE", "/0/members/a/attributes", "{}", "not a request"),
         ]
         for row in rows {
-            var membership = family()
+            var membership = sampleMembership()
             var request = put(row.path, row.value)
             request.method = row.method
             var outcome = "skipped"
@@ -198,7 +200,7 @@ struct ChangeTests {
 
     @Test("attributes of an unknown member, an invalid version and invalid JSON are errors")
     func nonsense() {
-        var membership = family()
+        var membership = sampleMembership()
         #expect(throws: MembershipError.self) { try membership.apply(put("/0/members/63/attributes", "{}")) }
         #expect(throws: MembershipError.self) { try membership.apply(put("/0/version", "new")) }
         #expect(throws: MembershipError.self) { try membership.apply(put("/0/members/a/attributes", "{")) }
@@ -233,20 +235,20 @@ struct ChangeTests {
 @Suite("The membership in the database")
 struct SavingTests {
     private func bucket(_ bucket: BackendBucket, of backend: borrowing Backend) throws -> [String: String] {
-        var found: [String: String] = [:]
+        var contents: [String: String] = [:]
         var cursor = try backend.tree(bucket).cursor()
         try cursor.first()
         while cursor.isValid {
-            found[cursor.key.lossyText] = cursor.value.lossyText
+            contents[cursor.key.lossyText] = cursor.value.lossyText
             try cursor.next()
         }
-        return found
+        return contents
     }
 
     @Test("the buckets have the same content as etcd's after each change")
     func buckets() throws {
         var backend = try emptyBackend()
-        var membership = family()
+        var membership = sampleMembership()
         try membership.apply(put("/0/members/a/attributes", #"{"name":"alice","clientURLs":["http://c:1"]}"#))
         try membership.apply(put("/0/version", "3.5.0"))
         membership.apply(DowngradeInfoSetRequest(enabled: true, ver: "3.4.0"))
@@ -272,7 +274,7 @@ struct SavingTests {
     @Test("`save` writes nothing if there are no unsaved changes")
     func replay() throws {
         var backend = try emptyBackend()
-        var membership = family()
+        var membership = sampleMembership()
         membership.forgetUnsaved()
         let before = backend.changes
         try membership.save(to: &backend)
@@ -282,7 +284,7 @@ struct SavingTests {
     @Test("`repair` corrects the buckets that 3.5.1 did not update, and writes only the differences")
     func repaired() throws {
         var backend = try emptyBackend()
-        var membership = family()
+        var membership = sampleMembership()
         try membership.save(to: &backend)
         // As left by 3.5.1: the promoted learner is still a learner, and the removed member still exists.
         let id: ByteSlice = "1e"
@@ -295,6 +297,7 @@ struct SavingTests {
         membership.forgetUnsaved()
         let before = backend.changes
         try membership.repair(&backend)
+
         #expect(backend.changes - before == 4)
         #expect(try bucket(.members, of: backend).keys.sorted() == ["1e", "a"])
         #expect(try bucket(.members, of: backend)["1e"] == carol.json.lossyText)
@@ -307,7 +310,7 @@ struct SavingTests {
     /// A database with the members of `family` and this cluster version.
     private func saved(version: String) throws -> Backend {
         var backend = try emptyBackend()
-        var membership = family()
+        var membership = sampleMembership()
         try membership.apply(put("/0/version", version))
         try membership.save(to: &backend)
         return backend
@@ -343,7 +346,7 @@ struct SavingTests {
             (nil, nil, .v3_6), ("3.5.0", nil, .v3_5), (nil, .v3_5, nil),
         ]
         for row in rows {
-            var membership = family()
+            var membership = sampleMembership()
             if let known = row.known { try membership.apply(put("/0/version", known)) }
             try membership.inheritVersion(from: backend, upTo: row.setting)
             #expect(membership.version == row.result)
@@ -353,7 +356,7 @@ struct SavingTests {
     @Test("`repair` corrects the cluster version, but the placeholder 3.0 leaves the storage version alone")
     func repairedVersion() throws {
         var backend = try saved(version: "3.6.0")
-        var membership = family()
+        var membership = sampleMembership()
         try membership.apply(put("/0/version", "3.0.0"))
         membership.forgetUnsaved()
         try membership.repair(&backend)
@@ -364,7 +367,7 @@ struct SavingTests {
     @Test("a downgrade ends when it's canceled, or when the database is restored as a new cluster")
     func downgrade() throws {
         var backend = try emptyBackend()
-        var membership = family()
+        var membership = sampleMembership()
         for isEnabled in [false, true] {
             membership.apply(DowngradeInfoSetRequest(enabled: isEnabled, ver: "3.5.0"))
             try membership.save(to: &backend)
@@ -378,7 +381,7 @@ struct SavingTests {
     func learnerLimit() throws {
         var backend = try saved(version: "3.6.0")
         backend.setApplied(5, term: 1)
-        var membership = family()
+        var membership = sampleMembership()
         try membership.limitLearners(to: 2, after: backend)
         #expect(!membership.admitsLearner(40, at: 5))
         #expect(membership.admitsLearner(40, at: 6))

@@ -41,9 +41,9 @@ struct V2MembershipTests {
         // The JSON written here is shorter, because it omits counters, times and past events. It must mean the same.
         let ours = membership.snapshotData
         #expect(ours.count < data.count / 5)
-        let again = try Membership(clusterID: 1, ownID: 1, snapshot: ours.view)
-        #expect(again.peers == membership.peers)
-        #expect(again.version == membership.version)
+        let reloaded = try Membership(clusterID: 1, ownID: 1, snapshot: ours.view)
+        #expect(reloaded.peers == membership.peers)
+        #expect(reloaded.version == membership.version)
     }
 
     @Test("learners, removed members and members that never started are written and read")
@@ -60,10 +60,10 @@ struct V2MembershipTests {
         }
         _ = try membership.apply(ConfChange(type: .removeNode, nodeID: 4)).get()
         let data = membership.snapshotData
-        let again = try Membership(clusterID: 1, ownID: 3, snapshot: data.view)
-        #expect(again.peers == membership.peers)
-        #expect(again.removed == [4])
-        #expect(again.version == nil)
+        let reloaded = try Membership(clusterID: 1, ownID: 3, snapshot: data.view)
+        #expect(reloaded.peers == membership.peers)
+        #expect(reloaded.removed == [4])
+        #expect(reloaded.version == nil)
     }
 
     @Test("the smallest JSON that a real etcd started from can be read")
@@ -80,7 +80,7 @@ struct V2MembershipTests {
             #"{"Root":{"Path":"/","Children":{"0":{"Path":"/0","Children":{}},"1":{"Path":"/1","Children":{"foo":{"Path":"/1/foo","Value":"x"}}}}}}"#
         do {
             _ = try Membership(clusterID: 1, ownID: 1, snapshot: data.view)
-            Issue.record("it was taken")
+            Issue.record("the snapshot was accepted")
         } catch {
             #expect(error.description.contains("/1/foo"))
         }

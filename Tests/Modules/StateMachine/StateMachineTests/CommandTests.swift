@@ -86,6 +86,7 @@ struct CommandTests {
         let command = try Command(entry)
         #expect(command.kind == .put && command.index == 5 && command.term == 2 && command.number == 7)
         #expect(command.user.lossyText == "alice" && command.authRevision == 3)
+
         let swapped = Entry(data: [0xa2, 0x06, 0x02, 0x08, 0x07, 0x22, 0x03, 0x0a, 0x01, 0x6b])
         #expect(try Command(swapped).number == 7)
         let old = Entry(data: InternalRaftRequest(id: 8, command: .range(RangeRequest(key: "k"))).encoded())
@@ -109,11 +110,13 @@ struct CommandTests {
         #expect(try Command(bare).number == 7)
     }
 
-    @Test("entries without data, of later versions, and damaged ones")
+    @Test("entries without data, of later versions, and corrupt ones")
     func extremes() throws {
         #expect(try Command(Entry()).kind == .nothing)
+
         let later = Entry(data: [0xea, 0x07, 0x00])
         #expect(try Command(later).kind == .unrecognized)
+
         for corruption in [[0xFF], [0x22, 0x05, 0x0A]] as [ByteSlice] {
             #expect(throws: StopReason.self) { try Command(Entry(index: 3, data: corruption)) }
         }

@@ -100,7 +100,7 @@ struct LeasesTests {
         #expect(keys(rig, 7) == ["a"] && keys(rig, -9) == ["c"])
         // Without the option, checkpoints are only in memory.
         #expect(rig.state.leases[7]?.checkpointedTTL == 0)
-        rig.last = rig.state.backend.applied.index.rawValue
+        rig.lastIndex = rig.state.backend.applied.index.rawValue
         #expect(try rig.apply(revoke(7)) == "applied")
         #expect(rig.state.store.changes.count == 1)
     }

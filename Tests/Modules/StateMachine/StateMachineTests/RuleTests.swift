@@ -20,7 +20,7 @@ struct RuleTests {
     private typealias Command = InternalRaftRequest.Command
 
     /// A cluster with auth. Alice may write keys that begin with "a", and read none. Lease 7 has the key "secret".
-    private static func guarded() throws -> StateMachineTests.Rig {
+    private static func rigWithAuth() throws -> StateMachineTests.Rig {
         let rig = try StateMachineTests.Rig()
         let noPassword = UserAddOptions(noPassword: true)
         let permission = AuthPermission(permType: .write, key: "a", rangeEnd: "b")
@@ -78,12 +78,13 @@ struct RuleTests {
 
     @Test("the keys of a large lease count for the cost of a put, and are checked before it changes anything")
     func largeLease() throws {
-        let rig = try Self.guarded()
+        let rig = try Self.rigWithAuth()
         _ = try rig.apply(.leaseGrant(LeaseGrantRequest(ttl: 100, id: 8)))
         func put(_ key: String, by user: String) throws -> String {
             let put = PutRequest(key: ByteSlice(utf8: key), lease: 8)
             return try rig.apply(.put(put), by: user, at: rig.state.auth.revision)
         }
+
         #expect(try put("other", by: "root") == "applied")
         for number in 100..<400 { #expect(try put("a\(number)", by: "alice") != "applied") }
         for number in 100..<400 { #expect(try put("a\(number)", by: "root") == "applied") }
@@ -96,19 +97,20 @@ struct RuleTests {
         #expect(rig.state.store.revision == revision.next.next)
     }
 
-    @Test("an entry is judged by the current rule, whichever member has proposed it")
+    @Test("an entry is checked against the current rule, whichever member has proposed it")
     func rows() throws {
         for row in Self.rows {
-            let rig = try Self.guarded()
-            let now = rig.state.auth.revision
+            let rig = try Self.rigWithAuth()
+            let authRevision = rig.state.auth.revision
             if row.hasAlarm {
                 let alarm = AlarmRequest(action: .activate, memberID: 5, alarm: .nospace)
                 #expect(try rig.apply(.alarm(alarm)) == "applied")
             }
             let revision = rig.state.store.revision
-            let outcome = try rig.apply(row.command, by: row.user, at: row.hasOldRevision ? now - 1 : now)
+            let outcome = try rig.apply(
+                row.command, by: row.user, at: row.hasOldRevision ? authRevision - 1 : authRevision)
             #expect(outcome == row.error.map { "\($0.text)" } ?? "applied", "since \(row.since)")
-            let isUnchanged = rig.state.store.revision == revision && rig.state.auth.revision == now
+            let isUnchanged = rig.state.store.revision == revision && rig.state.auth.revision == authRevision
             #expect(isUnchanged == (row.error != nil), "since \(row.since)")
         }
     }
@@ -116,7 +118,7 @@ struct RuleTests {
     @Test("a transaction without a user is told so, since retrying with a new token wouldn't help")
     func anonymousTransaction() throws {
         let txn = Self.txn(.requestPut(PutRequest(key: "a")))
-        #expect(try Self.guarded().apply(.txn(txn)) == "etcdserver: user name is empty")
+        #expect(try Self.rigWithAuth().apply(.txn(txn)) == "etcdserver: user name is empty")
     }
 
     @Test("a read-only transaction isn't evaluated when it's applied, so even a future revision passes")
@@ -127,7 +129,7 @@ struct RuleTests {
 
     @Test("from 3.6 on, only the root role is shown with access to every key")
     func rolePermissions() throws {
-        let rig = try Self.guarded()
+        let rig = try Self.rigWithAuth()
         _ = try rig.apply(.clusterVersionSet(ClusterVersionSetRequest(ver: "3.6.0")))
         _ = try rig.apply(.authRoleAdd(AuthRoleAddRequest(name: "root")), by: "root", at: rig.state.auth.revision)
         for (role, end) in [("web", "b"), ("root", [0])] as [(String, ByteSlice)] {
@@ -138,7 +140,7 @@ struct RuleTests {
 
     @Test("a transaction's cost includes only the work that applying it takes")
     func transactionCost() throws {
-        let rig = try Self.guarded()
+        let rig = try Self.rigWithAuth()
         func cost(_ operation: Operation, by user: String) throws -> Int {
             _ = try rig.apply(.txn(Self.txn(operation)), by: user, at: rig.state.auth.revision)
             return rig.cost.spent
@@ -146,17 +148,19 @@ struct RuleTests {
         let put = Operation.requestPut(PutRequest(key: "a", lease: 7))
         #expect(try cost(put, by: "alice") > cost(put, by: "root"), "root skips the check of the lease's keys")
         #expect(try cost(.requestRange(RangeRequest(key: "a")), by: "root") == 0)
-        rig.last = 0
+        rig.lastIndex = 0
         #expect(try cost(put, by: "root") == 0, "a replayed entry is skipped")
     }
 
     @Test("a transaction with many puts checks the keys of their lease once")
     func manyPuts() throws {
-        let rig = try Self.guarded()
-        let now = rig.state.auth.revision
-        #expect(try rig.apply(.leaseGrant(LeaseGrantRequest(ttl: 100, id: 9)), by: "root", at: now) == "applied")
+        let rig = try Self.rigWithAuth()
+        let authRevision = rig.state.auth.revision
+        #expect(
+            try rig.apply(.leaseGrant(LeaseGrantRequest(ttl: 100, id: 9)), by: "root", at: authRevision) == "applied")
         for number in 0..<5_000 {
-            _ = try rig.apply(.put(PutRequest(key: ByteSlice(utf8: "a\(number)"), lease: 9)), by: "root", at: now)
+            _ = try rig.apply(
+                .put(PutRequest(key: ByteSlice(utf8: "a\(number)"), lease: 9)), by: "root", at: authRevision)
         }
         /// The shortest of several times, because the machine can be busy.
         func time(puts: Int) throws -> Duration {
@@ -167,7 +171,7 @@ struct RuleTests {
             var best = Duration.seconds(1000)
             for _ in 0..<5 {
                 let begin = ContinuousClock.now
-                let outcome = try rig.apply(.txn(txn), by: "alice", at: now)
+                let outcome = try rig.apply(.txn(txn), by: "alice", at: authRevision)
                 best = min(best, ContinuousClock.now - begin)
                 #expect(outcome == "applied")
             }
@@ -175,6 +179,7 @@ struct RuleTests {
         }
         let one = try time(puts: 1)
         let many = try time(puts: 100)
+
         #expect(many < one * 20, "\(one) for one put, and \(many) for 100")
     }
 }

@@ -22,7 +22,8 @@ struct StateMachineTests {
         let image = StableBytes(zeros: 1 << 20)
         var length = 0
         var state: StateMachine
-        var last: UInt64 = 0
+        /// The log index of the last command. Tests set it to replay an index, or after applying a hand-built entry.
+        var lastIndex: UInt64 = 0
         /// The estimate for the last command.
         var cost = Budget.unlimited
         /// The encoded response to the last command.
@@ -68,11 +69,11 @@ struct StateMachineTests {
         func apply(
             _ command: InternalRaftRequest.Command, by user: String = "", at authRevision: UInt64 = 0
         ) throws -> String {
-            last += 1
-            let header = RequestHeader(id: last, username: user, authRevision: authRevision)
+            lastIndex += 1
+            let header = RequestHeader(id: lastIndex, username: user, authRevision: authRevision)
             return try apply(
                 Entry(
-                    term: 1, index: LogIndex(rawValue: last),
+                    term: 1, index: LogIndex(rawValue: lastIndex),
                     data: InternalRaftRequest(command: command, header: header).encoded()))
         }
     }
@@ -88,7 +89,7 @@ struct StateMachineTests {
         let rig = try Rig()
         let change = Self.add(1, at: 1)
         #expect(try rig.apply(change) == "applied")
-        rig.last = 1
+        rig.lastIndex = 1
         #expect(try rig.apply(.put(PutRequest(key: "a", value: "1"))) == "applied")
         try rig.commit()
         #expect(try rig.apply(.put(PutRequest(key: "a", value: "2"))) == "applied")
@@ -98,7 +99,7 @@ struct StateMachineTests {
         #expect(rig.state.store.revision == 2 && rig.state.membership.peers.isEmpty)
         #expect(try rig.apply(change) == "applied")
         #expect(rig.state.membership.peers.map(\.id) == [1])
-        rig.last = 1
+        rig.lastIndex = 1
         #expect(try rig.apply(.put(PutRequest(key: "a", value: "1"))) == "repeated")
         #expect(try rig.apply(.put(PutRequest(key: "a", value: "2"))) == "applied")
         #expect(rig.state.store.revision == 3 && rig.state.backend.applied.index == 3)
@@ -123,6 +124,7 @@ struct StateMachineTests {
                 let request = InternalRaftRequest(command: command, header: RequestHeader(id: index))
                 return Entry(term: 1, index: LogIndex(rawValue: index), data: request.encoded())
             }
+
         for durable in 0...entries.count {
             let rig = try Rig()
             for (count, entry) in entries.enumerated() {
@@ -165,6 +167,7 @@ struct StateMachineTests {
     func startupCheck() throws {
         let rig = try Rig()
         _ = try rig.apply(Self.add(1, at: 1))
+
         try rig.state.check([Entry(term: 1, index: 1, data: [0xea, 0x07, 0x00])])
         // A put's value has the same field number as a v2 request's method.
         let put = InternalRaftRequest(command: .put(PutRequest(value: "SYNC")))
@@ -184,7 +187,7 @@ struct StateMachineTests {
         #expect(try rig.apply(Self.add(1, at: 1)) == "applied")
         let members = rig.state.membership.list
         #expect(try rig.apply(Self.add(1, at: 2)) == "etcdserver: member ID already exist")
-        rig.last = 2
+        rig.lastIndex = 2
         #expect(
             try rig.apply(.put(PutRequest(key: "a", lease: 9))) == "etcdserver: requested lease not found")
         #expect(rig.state.membership.list == members && rig.state.store.revision == 1)
@@ -219,8 +222,8 @@ struct StateMachineTests {
                 let isRejected = type == .corrupt || needsSpace
                 #expect(try rig.apply(command) == (isRejected ? "\(error.text)" : "applied"), "\(command)")
             }
-            #expect(try rig.apply(Self.add(UInt64(rig.last), at: rig.last + 1)) == "applied")
-            rig.last += 1
+            #expect(try rig.apply(Self.add(UInt64(rig.lastIndex), at: rig.lastIndex + 1)) == "applied")
+            rig.lastIndex += 1
         }
         #expect(try rig.apply(.alarm(AlarmRequest(action: .deactivate, memberID: 5, alarm: type))) == "applied")
         #expect(try rig.apply(.put(PutRequest(key: "a"))) == "applied")
@@ -250,7 +253,7 @@ struct StateMachineTests {
         #expect(try set(.unrecognized(9), 3, .corrupt).count == 2)
     }
 
-    @Test("an entry that puts an empty key, as only a damaged log can contain, stops the member with an explanation")
+    @Test("an entry that puts an empty key, as only a corrupt log can contain, stops the member with an explanation")
     func emptyKey() throws {
         let put = PutRequest(value: "1")
         let inner = TxnRequest(success: [RequestOp(request: .requestPut(put))])

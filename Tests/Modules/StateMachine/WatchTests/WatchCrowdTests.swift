@@ -20,7 +20,7 @@ struct WatchCrowdTests {
         for _ in 0..<2500 { try rig.put("a") }
         try rig.watch(watching("a", from: 1))
         try rig.catchUp()
-        let responses = rig.take().dropFirst()
+        let responses = rig.takeResponses().dropFirst()
         #expect(responses.map(\.events.count) == [1000, 1000, 500])
         #expect(responses.flatMap(\.events).map { $0.kv!.modRevision.rawValue } == Array(2...2501))
         #expect(responses.allSatisfy { $0.header?.revision == 2501 })
@@ -31,11 +31,12 @@ struct WatchCrowdTests {
         var limits = WatchHub.Limits()
         limits.watcherBytes = 100_000
         let rig = try WatchRig(limits)
-        let long = ByteSlice([UInt8](repeating: 97, count: 10_000))
+        let long = ByteSlice([UInt8](repeating: UInt8(ascii: "a"), count: 10_000))
         rig.open(1)
         rig.open(2)
+
         for _ in 0..<20 { try rig.watch(watching(long, to: "b")) }
-        #expect(rig.take().map(\.cancelReason).count { $0 == "etcdserver: too many requests" } == 15)
+        #expect(rig.takeResponses().map(\.cancelReason).count { $0 == "etcdserver: too many requests" } == 15)
         try rig.watch(watching("a"), on: 2)
         let count = rig.hub.counts.watchers
         #expect(count == 6)
@@ -50,23 +51,25 @@ struct WatchCrowdTests {
         var limits = WatchHub.Limits()
         limits.watcherBytes = 100_000
         let rig = try WatchRig(limits)
+
         for number in 1...30 as ClosedRange<UInt64> {
             let stream = WatchStreamID(rawValue: number)
             rig.open(stream)
             for length in [10_000, 1_000, 100, 1] {
-                let key = ByteSlice([UInt8](repeating: 97, count: length))
+                let key = ByteSlice([UInt8](repeating: UInt8(ascii: "a"), count: length))
                 while try !rig.watch(watching(key), on: stream).canceled {}
             }
         }
         rig.open(99)
         rig.received = [:]
-        let key = ByteSlice([UInt8](repeating: 98, count: 3_000))
+        let key = ByteSlice([UInt8](repeating: UInt8(ascii: "b"), count: 3_000))
         #expect(try !rig.watch(watching(key), on: 99).canceled)
         let bytes = rig.hub.watcherBytes
         #expect(bytes <= 100_000)
-        let losers = rig.received.filter { $0.key != 99 }
-        #expect(losers.count == 1)
-        #expect(losers.values.joined().allSatisfy { $0.canceled && $0.cancelReason == "etcdserver: too many requests" })
+        let evicted = rig.received.filter { $0.key != 99 }
+        #expect(evicted.count == 1)
+        #expect(
+            evicted.values.joined().allSatisfy { $0.canceled && $0.cancelReason == "etcdserver: too many requests" })
     }
 
     @Test("a client that reads nothing on many streams takes half of the memory for events, and later gets the rest")
@@ -75,22 +78,22 @@ struct WatchCrowdTests {
         limits.totalBytes = 1 << 20
         limits.streamBytes = 100_000
         let rig = try WatchRig(limits)
-        let greedy = (1...100 as ClosedRange<UInt64>).map { WatchStreamID(rawValue: $0) }
-        for stream in greedy + [101] {
+        let stalled = (1...100 as ClosedRange<UInt64>).map { WatchStreamID(rawValue: $0) }
+        for stream in stalled + [101] {
             rig.open(stream, over: stream == 101 ? 2 : 1)
             try rig.watch(watching("a"), on: stream)
         }
-        rig.blocked = Set(greedy)
+        rig.blocked = Set(stalled)
         for _ in 0..<3 {
             try rig.put("a", ByteSlice([UInt8](repeating: 1, count: 60_000)))
-            #expect(rig.take(101).flatMap(\.events).count == 1)
+            #expect(rig.takeResponses(101).flatMap(\.events).count == 1)
             try rig.catchUp()
         }
         let lacksMemory = rig.hub.lacksMemory
         #expect(!lacksMemory)
-        for stream in greedy { rig.unblock(stream) }
+        for stream in stalled { rig.unblock(stream) }
         try rig.catchUp()
-        for stream in greedy { #expect(rig.take(stream).flatMap(\.events).count == 3) }
+        for stream in stalled { #expect(rig.takeResponses(stream).flatMap(\.events).count == 3) }
     }
 
     @Test("when many clients have used up the memory for events, short ones still reach a client that reads")
@@ -98,16 +101,16 @@ struct WatchCrowdTests {
         var limits = WatchHub.Limits()
         limits.totalBytes = 1 << 20
         let rig = try WatchRig(limits)
-        let greedy = (1...30 as ClosedRange<UInt64>).map { WatchStreamID(rawValue: $0) }
-        for stream in greedy + [31] {
+        let stalled = (1...30 as ClosedRange<UInt64>).map { WatchStreamID(rawValue: $0) }
+        for stream in stalled + [31] {
             rig.open(stream)
             try rig.watch(watching(stream == 31 ? "short" : "large"), on: stream)
         }
-        rig.blocked = Set(greedy)
+        rig.blocked = Set(stalled)
         try rig.put("large", ByteSlice([UInt8](repeating: 1, count: 60_000)))
         try rig.put("short")
         let lacksMemory = rig.hub.lacksMemory
-        #expect(lacksMemory && rig.take(31).flatMap(\.events).count == 1)
+        #expect(lacksMemory && rig.takeResponses(31).flatMap(\.events).count == 1)
     }
 
     @Test("previous values count for the size of a slice, or a thousand deletions could need a gigabyte")
@@ -118,9 +121,10 @@ struct WatchCrowdTests {
         rig.open(1)
         for number in 10..<60 { try rig.put(ByteSlice(utf8: "a\(number)"), value) }
         for number in 10..<60 { try rig.delete(ByteSlice(utf8: "a\(number)")) }
+
         try rig.watch(watching("a", to: "b", from: 52, previous: true))
         try rig.catchUp()
-        let responses = rig.take().dropFirst()
+        let responses = rig.takeResponses().dropFirst()
         #expect(responses.flatMap(\.events).count == 50)
         #expect(responses.allSatisfy { $0.events.count <= 2 })
     }
@@ -134,9 +138,9 @@ struct WatchCrowdTests {
         rig.received[1] = []
         try rig.catchUpOnce()
         // 4,096 changes were read, and each of them was sent to one watcher.
-        #expect(rig.take().flatMap(\.events).count == 4096)
+        #expect(rig.takeResponses().flatMap(\.events).count == 4096)
         #expect(try rig.catchUp() == 2)
-        #expect(rig.take().flatMap(\.events).count == 10_000 - 4096)
+        #expect(rig.takeResponses().flatMap(\.events).count == 10_000 - 4096)
     }
 
     @Test("unsynced watchers take turns, whether they have to read much or little")
@@ -160,7 +164,7 @@ struct WatchCrowdTests {
         }
         try rig.catchUp()
         for stream in 1...20 as ClosedRange<UInt64> {
-            let revisions = rig.take(WatchStreamID(rawValue: stream)).flatMap(\.events).map {
+            let revisions = rig.takeResponses(WatchStreamID(rawValue: stream)).flatMap(\.events).map {
                 $0.kv!.modRevision.rawValue
             }
             #expect(revisions == Array((1 + Int64(stream) * 49)...1001))
@@ -178,7 +182,8 @@ struct WatchCrowdTests {
             rig.received[stream] = []
         }
         for _ in 0..<4 { try rig.catchUpOnce() }
-        #expect(rig.take(1).flatMap(\.events).count == 20 && rig.take(2).flatMap(\.events).count == 20)
+        #expect(
+            rig.takeResponses(1).flatMap(\.events).count == 20 && rig.takeResponses(2).flatMap(\.events).count == 20)
     }
 
     @Test("a client that does not read is sent little more than its limit, and the rest when it reads again")
@@ -193,9 +198,10 @@ struct WatchCrowdTests {
         try rig.watch(watching("a", to: "b"), on: 2)
         rig.blocked = [1]
         for number in 0..<500 { try rig.put(ByteSlice(utf8: "a\(number)"), value) }
-        let stuck = rig.take(1)
+        let stuck = rig.takeResponses(1)
+
         #expect(stuck.map(\.encodedSize).reduce(0, +) < 10_000 + 1100)
-        #expect(rig.take(2).flatMap(\.events).count == 500)
+        #expect(rig.takeResponses(2).flatMap(\.events).count == 500)
         #expect(rig.hub.counts.unsynced == 1 && !rig.hub.needsCatchUp)
         rig.unblock(1)
         var events = stuck.flatMap(\.events)
@@ -203,7 +209,7 @@ struct WatchCrowdTests {
         while rig.hub.counts.unsynced > 0 {
             rig.blocked = [1]
             try rig.catchUp()
-            events += rig.take(1).flatMap(\.events)
+            events += rig.takeResponses(1).flatMap(\.events)
             rig.unblock(1)
         }
         #expect(events.map { $0.kv!.modRevision.rawValue } == Array(2...501))
@@ -232,7 +238,7 @@ struct WatchCrowdTests {
             try rig.catchUp()
             rounds += 1
         }
-        for stream in streams { #expect(rig.take(stream).flatMap(\.events).count == 5) }
+        for stream in streams { #expect(rig.takeResponses(stream).flatMap(\.events).count == 5) }
     }
 
     @Test("after the store is replaced by a snapshot, watchers continue where they were or are cancelled")
@@ -249,7 +255,7 @@ struct WatchCrowdTests {
         new.hub.storeReplaced(new.store)
         try new.notifyAll()
         try new.catchUp()
-        #expect(new.take().flatMap(\.events).map { $0.kv!.modRevision.rawValue } == Array(12...21))
+        #expect(new.takeResponses().flatMap(\.events).map { $0.kv!.modRevision.rawValue } == Array(12...21))
 
         new.hub = WatchHub(notified: 11, seed: 1)
         new.open(1)
@@ -258,11 +264,11 @@ struct WatchCrowdTests {
         new.hub.storeReplaced(new.store)
         try new.notifyAll()
         try new.catchUp()
-        #expect(new.take().map(\.compactRevision) == [15])
+        #expect(new.takeResponses().map(\.compactRevision) == [15])
     }
 
     /// A stream with these watchers, and a hub for which 100 watchers are expensive.
-    private func crowd(_ count: Int, _ request: (Int) -> WatchCreateRequest) throws -> WatchRig {
+    private func rigWithWatchers(_ count: Int, _ request: (Int) -> WatchCreateRequest) throws -> WatchRig {
         var limits = WatchHub.Limits()
         limits.progressMilliseconds = 1_000
         let rig = try WatchRig(limits)
@@ -276,71 +282,72 @@ struct WatchCrowdTests {
 
     @Test("a change with many watchers is expensive, and reaches each of them once")
     func manyWatchersOfOneKey() throws {
-        let rig = try crowd(1_000) { _ in watching("a") }
+        let rig = try rigWithWatchers(1_000) { _ in watching("a") }
         try rig.put("a")
         #expect(rig.jobs == 1 && rig.spent < 200)
         try rig.catchUp()
-        let responses = rig.take()
+        let responses = rig.takeResponses()
         #expect(responses.map(\.watchID).sorted() == Array(0..<1_000) && responses.allSatisfy { $0.events.count == 1 })
     }
 
     @Test("a change whose key is in many ranges is expensive, and reaches each watcher once")
     func manyRangesOfOneKey() throws {
-        let rig = try crowd(1_050) { watching(ByteSlice(utf8: "a\($0)"), to: $0 % 2 == 0 ? "c" : "b") }
+        let rig = try rigWithWatchers(1_050) { watching(ByteSlice(utf8: "a\($0)"), to: $0 % 2 == 0 ? "c" : "b") }
         try rig.put("b")
         #expect(rig.jobs == 1 && rig.spent < 200)
         try rig.catchUp()
-        #expect(rig.take().map(\.watchID).sorted() == Array(stride(from: 0, to: 1_050, by: 2)))
+        #expect(rig.takeResponses().map(\.watchID).sorted() == Array(stride(from: 0, to: 1_050, by: 2)))
     }
 
     @Test(
         "watchers that skip a change count for its cost, and receive later ones", arguments: [false, true])
     func manySkippingWatchers(filters: Bool) throws {
-        let rig = try crowd(1_000) { _ in filters ? watching("a", filters: [.noput]) : watching("a", from: 4) }
+        let rig = try rigWithWatchers(1_000) { _ in filters ? watching("a", filters: [.noput]) : watching("a", from: 4)
+        }
         try rig.put("a")
         #expect(rig.jobs == 1 && rig.spent < 200)
         try rig.put("a")
         try rig.delete("a")
         try rig.catchUp()
-        let responses = rig.take()
+        let responses = rig.takeResponses()
         #expect(responses.map(\.watchID).sorted() == Array(0..<1_000))
         #expect(responses.allSatisfy { $0.events.map(\.type) == [.delete] })
     }
 
     @Test("progress notifications are sent in slices, between which watchers can be cancelled")
     func manyNotifications() throws {
-        let rig = try crowd(1_000) { _ in watching("a", progress: true) }
+        let rig = try rigWithWatchers(1_000) { _ in watching("a", progress: true) }
         try rig.advance(2_000)
-        let first = rig.take().map(\.watchID)
+        let first = rig.takeResponses().map(\.watchID)
         try #require((1..<100).contains(first.count))
         // This watcher would be the next one.
         let cancelled = first.last! - 1
         try rig.cancel(cancelled)
         rig.received[1] = []
         while rig.hub.isSendingProgress { try rig.advance(2_000) }
-        #expect((first + [cancelled] + rig.take().map(\.watchID)).sorted() == Array(0..<1_000))
+        #expect((first + [cancelled] + rig.takeResponses().map(\.watchID)).sorted() == Array(0..<1_000))
     }
 
     @Test("after the store is replaced, visiting many watchers is expensive")
     func manyReplaced() throws {
-        let rig = try crowd(1_000) { _ in watching("a") }
-        try rig.write([.put("a", "v")], isQuiet: true)
+        let rig = try rigWithWatchers(1_000) { _ in watching("a") }
+        try rig.write([.put("a", "v")], defersEvents: true)
         rig.hub.storeReplaced(rig.store)
         try rig.put("a")
         #expect(rig.jobs == 1 && rig.hub.counts.unsynced == 1_000)
         try rig.catchUp()
-        #expect(rig.take().map(\.events.count) == Array(repeating: 2, count: 1_000))
+        #expect(rig.takeResponses().map(\.events.count) == Array(repeating: 2, count: 1_000))
     }
 
     @Test("the search for a free ID does not try all that the client has chosen")
     func chosenIDs() throws {
-        let rig = try crowd(1_000) { watching("a", id: Int64($0)) }
+        let rig = try rigWithWatchers(1_000) { watching("a", id: Int64($0)) }
         #expect(try rig.watch(watching("a")).watchID == 1_000, "an ID that depended on the hash seed would reveal it")
     }
 
     @Test("a client that also takes the highest ID gets an error instead of a long search")
     func highestID() throws {
-        let rig = try crowd(300) { watching("a", id: Int64($0)) }
+        let rig = try rigWithWatchers(300) { watching("a", id: Int64($0)) }
         try rig.watch(watching("a", id: .max))
         #expect(try rig.watch(watching("a")).canceled)
         #expect(try rig.watch(watching("a")).watchID == 300)
@@ -358,7 +365,7 @@ struct WatchCrowdTests {
             for _ in 0..<count { try rig.watch(WatchCreateRequest(key: "a", startRevision: start), on: stream) }
         }
         for _ in 0..<3 { try rig.catchUpOnce() }
-        for stream: WatchStreamID in [1, 2, 3] { #expect(!rig.take(stream).flatMap(\.events).isEmpty) }
+        for stream: WatchStreamID in [1, 2, 3] { #expect(!rig.takeResponses(stream).flatMap(\.events).isEmpty) }
     }
 
     @Test("a slice of history is shorter if its keys are in thousands of watched ranges")
@@ -370,7 +377,7 @@ struct WatchCrowdTests {
         try rig.watch(watching("b", from: 2))
         rig.received[1] = []
         try rig.catchUpOnce()
-        #expect((1..<50).contains(rig.take().flatMap(\.events).count))
+        #expect((1..<50).contains(rig.takeResponses().flatMap(\.events).count))
     }
 
     @Test("watchers and their keys are found while the tables grow and shrink")
@@ -407,34 +414,37 @@ struct WatchCrowdTests {
         }
         rig.open(1)
         let residentBefore = residentBytes()
-        let created = try cpuTime {
+        let createNanoseconds = try cpuTime {
             for request in requests { try rig.requestUnchecked(request, rig.store) }
         }
         let resident = (residentBytes() - residentBefore) / count
-        let each = rig.hub.memoryBytes / count
+        let bytesPerWatcher = rig.hub.memoryBytes / count
         #expect(rig.hub.counts.watchers == count)
         // etcd 3.5.1 needs 780 bytes per watcher (one stream, keys of 23 bytes). We promise a quarter of that. This
         // checks the allocated memory, because other tests in this process affect the resident memory.
-        #expect((100..<195).contains(each), "\(each) bytes a watcher")
+        #expect((100..<195).contains(bytesPerWatcher), "\(bytesPerWatcher) bytes a watcher")
         let puts = 1000
         for number in 0..<puts {
             try rig.write(
-                [.put(ByteSlice(utf8: "/registry/pods/default/pod-\(100_000 + number * 97)"), "v")], isQuiet: true)
+                [.put(ByteSlice(utf8: "/registry/pods/default/pod-\(100_000 + number * 97)"), "v")], defersEvents: true)
         }
-        let notified = try cpuTime {
+        let notifyNanoseconds = try cpuTime {
             var budget = Budget.unlimited
             _ = try rig.hub.notify(rig.store, rig.backend, rig.header, &budget, limit: .max)
         }
         #expect(rig.hub.replies.count == puts)
         rig.hub.checkInvariants()
-        let closed = cpuTime { rig.close(1) }
+        let closeNanoseconds = cpuTime { rig.close(1) }
         #expect(rig.hub.counts.watchers == 0)
         rig.hub.checkInvariants()
         guard WatchSettings.isBenchmark else { return }
         print(
-            "100,000 watchers of a key each: \(each) bytes allocated, \(resident) resident; CPU time: created ",
+            "100,000 watchers of a key each: \(bytesPerWatcher) bytes allocated, "
+                + "\(resident) resident; CPU time: created ",
             terminator: "")
-        print("\(created / count) ns, a change for one of them \(notified / puts) ns, closed \(closed / count) ns")
+        print(
+            "\(createNanoseconds / count) ns, a change for one of them \(notifyNanoseconds / puts) ns, "
+                + "closed \(closeNanoseconds / count) ns")
     }
 
     /// The CPU time that `body` takes, in nanoseconds. Unlike elapsed time, it does not depend on other processes.

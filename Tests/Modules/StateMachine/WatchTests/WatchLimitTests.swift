@@ -22,7 +22,7 @@ private func makeRig(_ configure: (inout WatchHub.Limits) -> Void = { _ in }) th
 extension WatchRig {
     /// The keys of the events that a stream has received since the last call.
     fileprivate func takeKeys(_ stream: WatchStreamID = 1) -> [ByteSlice] {
-        take(stream).flatMap(\.events).compactMap { $0.kv?.key }
+        takeResponses(stream).flatMap(\.events).compactMap { $0.kv?.key }
     }
 }
 
@@ -48,7 +48,7 @@ struct WatchLargeRevisionTests {
         try rig.put("c")
         try rig.compact(3)
         try rig.catchUp()
-        #expect(rig.take().map(\.compactRevision) == [3])
+        #expect(rig.takeResponses().map(\.compactRevision) == [3])
     }
 
     @Test("the collected events are freed as soon as their last watcher is canceled")
@@ -101,7 +101,7 @@ struct WatchLimitTests {
         rig.blocked = [1]
         try rig.watch(watching("a", progress: true))
         try rig.advance(1_000_000)
-        #expect(rig.take().map(\.created) == [true])
+        #expect(rig.takeResponses().map(\.created) == [true])
     }
 
     @Test("past the memory limit, only small events are sent, and past one and a half times the limit, none are")
@@ -174,7 +174,7 @@ struct WatchLimitTests {
         rig.received[1] = []
         rig.open(4)
         try rig.watch(watching("four"), on: 4)
-        #expect(rig.take().map(\.watchID) == [5, 3])
+        #expect(rig.takeResponses().map(\.watchID) == [5, 3])
     }
 
     @Test("streams that come and go don't leak memory")
@@ -214,7 +214,7 @@ struct WatchLimitTests {
     func slices() throws {
         let rig = try makeRig()
         try rig.watch(watching("a", to: "c"))
-        try rig.write([.put("a", "v")], isQuiet: true)
+        try rig.write([.put("a", "v")], defersEvents: true)
         rig.work.slice = 1
         try rig.put("b")
         #expect(rig.takeKeys() == ["a"])

@@ -49,8 +49,9 @@ private struct ModelWatcher {
     }
 }
 
-private final class Tally {
-    var met: [String: Int] = [:]
+/// Counts how often each scenario occurred.
+private final class Coverage {
+    var counts: [String: Int] = [:]
 }
 
 private final class Model {
@@ -65,10 +66,10 @@ private final class Model {
     var nextStream: UInt64 = 1
     var compacted = Revision(rawValue: -1)
     /// How often the interesting cases occurred, over all seeds. If they never occur, the test proves nothing.
-    let tally: Tally
+    let coverage: Coverage
 
-    init(seed: Int, _ tally: Tally) throws {
-        self.tally = tally
+    init(seed: Int, _ coverage: Coverage) throws {
+        self.coverage = coverage
         random = RandomGenerator(seed: UInt64(seed))
         var limits = WatchHub.Limits()
         limits.fragmentBytes = 120 + random.roll(400)
@@ -123,7 +124,7 @@ private final class Model {
             if random.roll(4) > 0 {
                 let key = key()
                 guard !deleted.contains(where: { covers($0, key) }), put.insert(key).inserted else { continue }
-                ops.append(.put(key, ByteSlice([UInt8](repeating: 118, count: random.roll(60)))))
+                ops.append(.put(key, ByteSlice([UInt8](repeating: UInt8(ascii: "v"), count: random.roll(60)))))
             } else {
                 let range = (key(), random.roll(2) == 0 ? key() : ByteSlice())
                 guard !put.contains(where: { covers(range, $0) }) else { continue }
@@ -132,11 +133,12 @@ private final class Model {
             }
         }
         guard !ops.isEmpty else { return }
-        try rig.write(ops, isQuiet: random.roll(5) == 0)
-        remember(ops)
+        try rig.write(ops, defersEvents: random.roll(5) == 0)
+        applyToModel(ops)
     }
 
-    private func remember(_ ops: [WatchOp]) {
+    /// Applies a transaction to `keys`, and appends the events it should cause to `history`.
+    private func applyToModel(_ ops: [WatchOp]) {
         let revision = Revision(rawValue: (history.last?.kv!.modRevision.rawValue ?? 1) + 1)
         let before = keys
         for op in ops {
@@ -188,6 +190,7 @@ private final class Model {
         let created = try rig.watch(create, on: stream)
         #expect(created.created)
         let first: ByteSlice = create.key.isEmpty ? [0] : create.key
+
         let isEmpty = !end.isEmpty && end != [0] && end <= first
         let isDuplicate = create.watchID != 0 && watchers.contains { $0.stream == stream && $0.id == create.watchID }
         #expect(created.canceled == (isEmpty || isDuplicate), "\(create)")
@@ -202,7 +205,7 @@ private final class Model {
         guard let watcher = watchers.randomElement(&random) else { return }
         try checkResponses()
         try rig.cancel(watcher.id, on: watcher.stream)
-        #expect(rig.take(watcher.stream).map(\.canceled) == [true])
+        #expect(rig.takeResponses(watcher.stream).map(\.canceled) == [true])
         watchers.removeAll { $0.stream == watcher.stream && $0.id == watcher.id }
     }
 
@@ -211,7 +214,7 @@ private final class Model {
         guard low <= rig.store.revision.rawValue else { return }
         compacted = Revision(rawValue: low + Int64(random.roll(Int(rig.store.revision.rawValue - low + 1))))
         try rig.compact(compacted, steps: random.roll(3))
-        tally.met["compactions", default: 0] += 1
+        coverage.counts["compactions", default: 0] += 1
     }
 
     // MARK: Checks
@@ -219,9 +222,9 @@ private final class Model {
     /// Checks everything that was sent since the last call.
     func checkResponses() throws {
         for stream in open {
-            for response in rig.take(stream) where !response.created {
+            for response in rig.takeResponses(stream) where !response.created {
                 if response.watchID == -1 {
-                    tally.met["progress on request", default: 0] += 1
+                    coverage.counts["progress on request", default: 0] += 1
                     for index in watchers.indices where watchers[index].stream == stream {
                         watchers[index].progress = response.header!.revision
                     }
@@ -240,29 +243,35 @@ private final class Model {
         if response.canceled {
             #expect(response.compactRevision == compacted && response.header?.revision == .zero)
             watchers[index].isCancelled = true
-            tally.met["cancelled by compaction", default: 0] += 1
+            coverage.counts["cancelled by compaction", default: 0] += 1
             return
         }
+
         guard let first = response.events.first?.kv?.modRevision else {
             watchers[index].progress = response.header!.revision
-            tally.met["progress at intervals", default: 0] += 1
+            coverage.counts["progress at intervals", default: 0] += 1
             return
         }
+
         #expect(first > watchers[index].progress, "an event that the last progress notification excluded")
         if !watchers[index].isMidFragment {
             #expect(first > watchers[index].lastRevision, "a revision is split")
         }
-        if response.fragment { tally.met["fragments", default: 0] += 1 }
+        if response.fragment { coverage.counts["fragments", default: 0] += 1 }
         watchers[index].isMidFragment = response.fragment
         watchers[index].lastRevision = response.events.last!.kv!.modRevision
         #expect(response.header!.revision >= watchers[index].lastRevision)
-        if response.header!.revision > watchers[index].lastRevision { tally.met["from history", default: 0] += 1 }
-        let wanted = history.lazy.filter { self.watchers[index].wants($0) }.dropFirst(watchers[index].received.count)
-        for (event, expected) in zip(response.events, wanted.prefix(response.events.count)) {
+        if response.header!.revision > watchers[index].lastRevision { coverage.counts["from history", default: 0] += 1 }
+
+        // The events must be exactly the next ones that this watcher hasn't received yet.
+        let expectedEvents = history.lazy.filter { self.watchers[index].wants($0) }.dropFirst(
+            watchers[index].received.count)
+        for (event, expected) in zip(response.events, expectedEvents.prefix(response.events.count)) {
             check(event, expected, watchers[index].create)
         }
         #expect(
-            wanted.prefix(response.events.count).count == response.events.count, "more events than there were changes")
+            expectedEvents.prefix(response.events.count).count == response.events.count,
+            "more events than there were changes")
         watchers[index].received += response.events
     }
 
@@ -273,7 +282,7 @@ private final class Model {
             return
         }
         if event.prevKV != nil {
-            tally.met["previous values", default: 0] += 1
+            coverage.counts["previous values", default: 0] += 1
             #expect(event.prevKV == expected.prevKV)
         } else if expected.prevKV != nil {
             // Only a compaction can have deleted it.
@@ -286,18 +295,20 @@ private final class Model {
         for stream in open { rig.unblock(stream) }
         try rig.notifyAll()
         try rig.catchUp()
-        tally.met["long responses", default: 0] += rig.longReplies
-        tally.met["expensive revisions", default: 0] += rig.jobs
-        tally.met["revisions in several calls", default: 0] += rig.largeRevisionCalls
+        coverage.counts["long responses", default: 0] += rig.longReplies
+        coverage.counts["expensive revisions", default: 0] += rig.jobs
+        coverage.counts["revisions in several calls", default: 0] += rig.largeRevisionCalls
         try checkResponses()
         #expect(rig.hub.counts.unsynced == 0)
         for watcher in watchers {
-            let wanted = history.filter { watcher.wants($0) }
+            let expectedEvents = history.filter { watcher.wants($0) }
             if watcher.isCancelled {
                 #expect(watcher.start < compacted)
-                #expect(watcher.received.count <= wanted.count)
+                #expect(watcher.received.count <= expectedEvents.count)
             } else {
-                #expect(watcher.received.count == wanted.count, "watcher \(watcher.id) on \(watcher.stream.rawValue)")
+                #expect(
+                    watcher.received.count == expectedEvents.count,
+                    "watcher \(watcher.id) on \(watcher.stream.rawValue)")
             }
             #expect(!watcher.isMidFragment)
         }
@@ -314,9 +325,9 @@ extension Array {
 struct WatchModelTests {
     @Test("every event is received once and in order")
     func model() throws {
-        let tally = Tally()
+        let coverage = Coverage()
         for seed in WatchSettings.firstSeed..<(WatchSettings.firstSeed + WatchSettings.seeds) {
-            let model = try Model(seed: seed, tally)
+            let model = try Model(seed: seed, coverage)
             do {
                 for number in 0..<400 { try model.step(number) }
                 try model.finish()
@@ -326,11 +337,11 @@ struct WatchModelTests {
             }
         }
         guard WatchSettings.seeds >= 30 else { return }
-        for what in [
+        for scenario in [
             "compactions", "progress on request", "cancelled by compaction", "progress at intervals", "fragments",
             "from history", "previous values", "long responses", "expensive revisions", "revisions in several calls",
         ] {
-            #expect(tally.met[what, default: 0] > 10, "\(what): too few cases to prove anything")
+            #expect(coverage.counts[scenario, default: 0] > 10, "\(scenario): too few cases to prove anything")
         }
     }
 }

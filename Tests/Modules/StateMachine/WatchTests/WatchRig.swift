@@ -73,12 +73,12 @@ final class WatchRig {
 
     // MARK: Writing
 
-    /// Executes one transaction. Sends its events immediately, unless `isQuiet` is true.
-    func write(_ ops: [WatchOp], isQuiet: Bool = false) throws {
+    /// Executes one transaction. Sends its events immediately, unless `defersEvents` is true.
+    func write(_ ops: [WatchOp], defersEvents: Bool = false) throws {
         let request = TxnRequest(success: ops.map(\.request)).encoded()
         _ = try store.txn(try TxnRequest.View(decoding: request.view), in: &backend, hasLease: { _ in false })
         withExtendedLifetime(request) {}
-        if !isQuiet { try notify() }
+        if !defersEvents { try notify() }
     }
 
     func put(_ key: ByteSlice, _ value: ByteSlice = "v") throws { try write([.put(key, value)]) }
@@ -98,11 +98,11 @@ final class WatchRig {
     }
 
     func compactionSteps(_ steps: Int) throws {
-        var left = steps
-        while store.isCompacting, left > 0 {
+        var remaining = steps
+        while store.isCompacting, remaining > 0 {
             var slice = Budget(1000)
             _ = try store.compactionStep(in: &backend, &slice)
-            left -= 1
+            remaining -= 1
         }
     }
 
@@ -125,8 +125,8 @@ final class WatchRig {
         try call(budget) { slice in
             guard try body(&slice, work.expensive) == .expensive else { return }
             jobs += 1
-            var one = Budget(1)
-            _ = try body(&one, .max)
+            var minimalBudget = Budget(1)
+            _ = try body(&minimalBudget, .max)
         }
     }
 
@@ -188,7 +188,7 @@ final class WatchRig {
     }
 
     /// The responses sent to a stream since the last call.
-    func take(_ stream: WatchStreamID = 1) -> [WatchResponse] {
+    func takeResponses(_ stream: WatchStreamID = 1) -> [WatchResponse] {
         defer { received[stream] = [] }
         return received[stream] ?? []
     }

@@ -26,7 +26,7 @@ struct WatchTests {
         try rig.put("a", "1")
         try rig.put("b", "not watched")
         try rig.delete("a")
-        let responses = rig.take().dropFirst()
+        let responses = rig.takeResponses().dropFirst()
         #expect(responses.map { $0.header?.revision } == [3, 5])
         #expect(
             responses.flatMap(\.events) == [
@@ -65,7 +65,7 @@ struct WatchTests {
         rig.open(1)
         try rig.watch(watching(watched))
         try rig.put(other, "secret")
-        #expect(rig.take().flatMap(\.events).isEmpty)
+        #expect(rig.takeResponses().flatMap(\.events).isEmpty)
     }
 
     @Test("an invalid watch request gets a response with created, canceled, ID -1 and the reason")
@@ -124,13 +124,13 @@ struct WatchTests {
         try rig.cancel(1)
         try rig.cancel(99)
         #expect(
-            rig.take() == [
+            rig.takeResponses() == [
                 WatchResponse(
                     header: ResponseHeader(clusterID: 0xC1, memberID: 0x3E, revision: 1, raftTerm: 5), watchID: 1,
                     canceled: true)
             ])
         try rig.put("a")
-        #expect(rig.take().map(\.watchID) == [0])
+        #expect(rig.takeResponses().map(\.watchID) == [0])
     }
 
     @Test("filters drop events, and a response without events is not sent")
@@ -144,14 +144,14 @@ struct WatchTests {
         try rig.put("a")
         try rig.write([.put("b", "1"), .delete("a", ByteSlice())])
         try rig.delete("b")
-        let responses = rig.take()
+        let responses = rig.takeResponses()
         #expect(responses.filter { $0.watchID == 0 }.map { $0.events.map { $0.type } } == [[.delete], [.delete]])
         #expect(responses.filter { $0.watchID == 1 }.map { $0.events.map { $0.type } } == [[.put], [.put]])
         #expect(responses.allSatisfy { $0.watchID != 2 })
         // The same when the events are read from the history.
         try rig.watch(watching("a", to: "c", from: 2, filters: [.noput]))
         try rig.catchUp()
-        #expect(rig.take().dropFirst().flatMap(\.events).map { $0.type } == [.delete, .delete])
+        #expect(rig.takeResponses().dropFirst().flatMap(\.events).map { $0.type } == [.delete, .delete])
     }
 
     @Test("the previous value is sent unless the change starts a generation or the value was compacted")
@@ -165,7 +165,7 @@ struct WatchTests {
         try rig.put("a", "2")
         try rig.delete("a")
         try rig.put("a", "3")
-        let responses = rig.take()
+        let responses = rig.takeResponses()
         #expect(
             responses.filter { $0.watchID == 0 }.flatMap(\.events).map { $0.prevKV } == [
                 nil, KeyValue(key: "a", createRevision: 2, modRevision: 2, version: 1, value: "1"),
@@ -174,7 +174,7 @@ struct WatchTests {
         #expect(responses.filter { $0.watchID == 1 }.flatMap(\.events).allSatisfy { $0.prevKV == nil })
         // This transaction ends one generation and starts another.
         try rig.write([.delete("a", ByteSlice()), .put("a", "4")])
-        let both = rig.take().first { $0.watchID == 0 }!.events
+        let both = rig.takeResponses().first { $0.watchID == 0 }!.events
         #expect(both.map { $0.type } == [.delete, .put])
         #expect(both.map { $0.prevKV?.value } == ["3", nil])
         // The value before revision 7 was written at revision 6, and the history now begins at 7.
@@ -183,7 +183,7 @@ struct WatchTests {
         rig.received[1] = []
         try rig.watch(watching("a", from: 7, previous: true))
         try rig.catchUp()
-        #expect(rig.take().flatMap(\.events).map { $0.prevKV } == [nil])
+        #expect(rig.takeResponses().flatMap(\.events).map { $0.prevKV } == [nil])
     }
 
     @Test("a watcher that starts in the past first receives the history, and then new events")
@@ -197,7 +197,7 @@ struct WatchTests {
         try rig.put("a", "5")
         try rig.catchUp()
         try rig.put("a", "6")
-        let responses = rig.take().dropFirst()
+        let responses = rig.takeResponses().dropFirst()
         #expect(responses.map { $0.events.map { $0.kv!.modRevision } } == [[3, 4, 5, 6, 7], [8]])
         // A watcher that reads history receives the store's current revision in the header.
         #expect(responses.map { $0.header?.revision } == [7, 8])
@@ -210,7 +210,7 @@ struct WatchTests {
         rig.open(1)
         try rig.watch(watching("a", from: 4))
         for _ in 0..<4 { try rig.put("a") }
-        #expect(rig.take().dropFirst().flatMap(\.events).map { $0.kv!.modRevision } == [4, 5])
+        #expect(rig.takeResponses().dropFirst().flatMap(\.events).map { $0.kv!.modRevision } == [4, 5])
     }
 
     @Test("a watcher that starts before the compacted revision is created and then cancelled")
@@ -222,7 +222,7 @@ struct WatchTests {
         try rig.watch(watching("a", from: 4))
         try rig.watch(watching("a", from: 5))
         try rig.catchUp()
-        let responses = rig.take()
+        let responses = rig.takeResponses()
         #expect(responses[0].created && responses[0].header?.revision == 7 && responses[1].created)
         #expect(
             responses.first { $0.canceled }
@@ -237,7 +237,7 @@ struct WatchTests {
         try rig.requestProgress()
         try rig.cancel(0)
         try rig.cancel(0)
-        #expect(rig.take().map(\.canceled) == [false, true])
+        #expect(rig.takeResponses().map(\.canceled) == [false, true])
         rig.hub.checkInvariants()
     }
 
@@ -254,18 +254,19 @@ struct WatchTests {
         for _ in 0..<10 { try rig.put("a", "0123456789012345678901234567890123456789") }
         try rig.compact(9)
         try rig.put("a")
-        #expect(rig.take(1).dropFirst().flatMap(\.events).count == 11)
-        let before = rig.take(2).dropFirst().flatMap(\.events).count
+        #expect(rig.takeResponses(1).dropFirst().flatMap(\.events).count == 11)
+        let before = rig.takeResponses(2).dropFirst().flatMap(\.events).count
         #expect(before < 4)
         rig.unblock(2)
         try rig.catchUp()
-        #expect(rig.take(2).map(\.compactRevision) == [9])
+        #expect(rig.takeResponses(2).map(\.compactRevision) == [9])
     }
 
     @Test("a request that cannot be decoded is an error, and an empty one is ignored")
     func unreadable() throws {
         let rig = try WatchRig()
         rig.open(1)
+
         let broken = ByteSlice([0x0A, 0x05, 0x0A])
         #expect(throws: (any Error).self) {
             try rig.requestUnchecked(broken, rig.store)
@@ -282,18 +283,18 @@ struct WatchTests {
 @Suite("Large responses")
 struct WatchFragmentTests {
     /// Nine values of 400,000 bytes in one transaction. The expected responses are those of etcd.
-    private func nine(fragment: Bool) throws -> [WatchResponse] {
+    private func responsesToLargeTransaction(fragment: Bool) throws -> [WatchResponse] {
         let rig = try WatchRig()
         rig.open(1)
         try rig.watch(watching("k", to: "l", fragment: fragment))
         let value = ByteSlice([UInt8](repeating: 120, count: 400_000))
         try rig.write((0..<9).map { .put(ByteSlice(utf8: "k\($0)"), value) })
-        return rig.take().filter { !$0.created }
+        return rig.takeResponses().filter { !$0.created }
     }
 
     @Test("are split between events if the watcher allows it, and all fragments but the last are marked")
     func cut() throws {
-        let pieces = try nine(fragment: true)
+        let pieces = try responsesToLargeTransaction(fragment: true)
         #expect(pieces.map(\.events.count) == [5, 4])
         #expect(pieces.map(\.fragment) == [true, false])
         #expect(pieces.allSatisfy { $0.encodedSize < 2_097_152 })
@@ -301,7 +302,7 @@ struct WatchFragmentTests {
     }
 
     @Test("are sent whole to other watchers")
-    func whole() throws { #expect(try nine(fragment: false).map(\.events.count) == [9]) }
+    func whole() throws { #expect(try responsesToLargeTransaction(fragment: false).map(\.events.count) == [9]) }
 
     @Test("a response just below the limit isn't split, and an event above it gets a fragment to itself")
     func boundaries() throws {
@@ -312,7 +313,7 @@ struct WatchFragmentTests {
             rig.open(1)
             try rig.watch(watching("a", to: "z", fragment: true))
             try rig.write([.put("a", "1"), .put("b", "2")])
-            return rig.take().filter { !$0.created }
+            return rig.takeResponses().filter { !$0.created }
         }
         let limit = try responses(limit: .max)[0].encodedSize + 1
         #expect(try responses(limit: limit).map(\.events.count) == [2])
@@ -328,7 +329,7 @@ struct WatchFragmentTests {
         try rig.watch(watching("a", to: "z", id: 300, fragment: true))
         rig.received[1] = []
         try rig.write((0..<12).map { .put(ByteSlice(utf8: "k\($0)"), ByteSlice([UInt8](repeating: 1, count: $0 * 3))) })
-        let pieces = rig.take()
+        let pieces = rig.takeResponses()
         #expect(pieces.flatMap(\.events).count == 12)
         for (index, piece) in pieces.enumerated() {
             #expect(piece.fragment == (index + 1 < pieces.count))
@@ -349,29 +350,29 @@ struct WatchProgressTests {
         let rig = try WatchRig()
         rig.open(1)
         try rig.requestProgress()
-        #expect(rig.take().isEmpty)
+        #expect(rig.takeResponses().isEmpty)
         for _ in 0..<3 { try rig.put("a") }
         try rig.watch(watching("z"))
         rig.received[1] = []
         try rig.requestProgress()
         #expect(
-            rig.take() == [
+            rig.takeResponses() == [
                 WatchResponse(
                     header: ResponseHeader(clusterID: 0xC1, memberID: 0x3E, revision: 4, raftTerm: 5), watchID: -1)
             ])
         try rig.watch(watching("z", from: 2))
         rig.received[1] = []
         try rig.requestProgress()
-        #expect(rig.take().isEmpty)
+        #expect(rig.takeResponses().isEmpty)
         try rig.catchUp()
         try rig.requestProgress()
-        #expect(rig.take().map(\.watchID) == [-1])
+        #expect(rig.takeResponses().map(\.watchID) == [-1])
         // This watcher starts at revision 6 and the store is at 4, so neither 4 nor 5 may be reported to it.
         try rig.watch(watching("z", from: 6))
         rig.received[1] = []
         for expected in [0, 0, 1] {
             try rig.requestProgress()
-            #expect(rig.take().count == expected)
+            #expect(rig.takeResponses().count == expected)
             try rig.put("a")
         }
     }
@@ -381,22 +382,22 @@ struct WatchProgressTests {
         let rig = try WatchRig()
         rig.open(1)
         try rig.watch(watching("a"))
-        try rig.write([.put("a", "2")], isQuiet: true)
+        try rig.write([.put("a", "2")], defersEvents: true)
         #expect(try rig.watch(watching("b")).header?.revision == 2)
         rig.received[1] = []
         try rig.requestProgress()
         try rig.requestProgress()
         try rig.advance(0)
-        #expect(rig.take().isEmpty)
+        #expect(rig.takeResponses().isEmpty)
 
         // Another watcher is created just before the responses would have gone out.
         try rig.notify()
-        try rig.write([.put("a", "3")], isQuiet: true)
+        try rig.write([.put("a", "3")], defersEvents: true)
         try rig.watch(watching("c"))
         try rig.advance(0)
         try rig.notify()
         try rig.advance(0)
-        let responses = rig.take()
+        let responses = rig.takeResponses()
         #expect(responses.map(\.watchID) == [0, 2, 0, -1, -1])
         #expect(responses.map(\.header?.revision) == [2, 3, 3, 3, 3])
     }
@@ -405,26 +406,26 @@ struct WatchProgressTests {
     func delayedByCatchUp(isCanceled: Bool) throws {
         let rig = try WatchRig()
         rig.open(1)
-        try rig.write([.put("a", "2")], isQuiet: true)
+        try rig.write([.put("a", "2")], defersEvents: true)
         try rig.watch(watching("b"))
         try rig.requestProgress()
         try rig.watch(watching("a", from: 1))
         try rig.notify()
         try rig.advance(0)
-        #expect(rig.take().map(\.watchID) == [0, 1])
+        #expect(rig.takeResponses().map(\.watchID) == [0, 1])
         if isCanceled { try rig.cancel(1) } else { try rig.catchUp() }
         try rig.advance(0)
-        #expect(rig.take().map(\.watchID) == [1, -1])
+        #expect(rig.takeResponses().map(\.watchID) == [1, -1])
     }
 
     @Test("a periodic notification is never older than the watcher's creation")
     func periodicAfterCreation() throws {
         let rig = try WatchRig()
         rig.open(1)
-        try rig.write([.put("a", "2")], isQuiet: true)
+        try rig.write([.put("a", "2")], defersEvents: true)
         try rig.watch(WatchCreateRequest(key: "a", progressNotify: true))
         try rig.advance(1_000_000)
-        #expect(rig.take().map(\.header?.revision) == [2])
+        #expect(rig.takeResponses().map(\.header?.revision) == [2])
     }
 
     @Test("a watcher that is behind gets no periodic notification, or its client would resume past unsent events")
@@ -434,7 +435,7 @@ struct WatchProgressTests {
         try rig.put("a")
         try rig.watch(watching("a", from: 2, progress: true))
         try rig.advance(1_000_000)
-        #expect(rig.take().map(\.created) == [true])
+        #expect(rig.takeResponses().map(\.created) == [true])
     }
 
     @Test("on request: a cancelled watcher no longer holds it back")
@@ -446,7 +447,7 @@ struct WatchProgressTests {
         try rig.cancel(future)
         rig.received[1] = []
         for _ in 0..<10 { try rig.requestProgress() }
-        #expect(rig.take().count == 10 && rig.spent < 10)
+        #expect(rig.takeResponses().count == 10 && rig.spent < 10)
     }
 
     @Test("the watchers of a stream can be removed in slices")
@@ -473,19 +474,20 @@ struct WatchProgressTests {
         try rig.watch(watching("c", from: 9, progress: true))
         rig.received[1] = []
         let due = try #require(rig.nextWake)
+
         #expect((6000...6100).contains(due))
         try rig.advance(due - 1)
-        #expect(rig.take().isEmpty)
+        #expect(rig.takeResponses().isEmpty)
         try rig.advance(due)
-        #expect(rig.take().map(\.watchID) == [0])
+        #expect(rig.takeResponses().map(\.watchID) == [0])
         // After this event the watcher does not need the next notification.
         try rig.put("a")
         rig.received[1] = []
         try rig.advance(#require(rig.nextWake))
-        #expect(rig.take().isEmpty)
+        #expect(rig.takeResponses().isEmpty)
         try rig.put("other")
         try rig.advance(#require(rig.nextWake))
-        let responses = rig.take()
+        let responses = rig.takeResponses()
         #expect(responses.map(\.watchID) == [0] && responses.map { $0.header?.revision } == [3])
         rig.close(1)
         try rig.advance(1_000_000)
@@ -497,12 +499,12 @@ struct WatchProgressTests {
         let rig = try WatchRig()
         rig.open(1)
         try rig.watch(watching("a", from: 2, progress: true))
-        try rig.write([.put("other", "v")], isQuiet: true)
+        try rig.write([.put("other", "v")], defersEvents: true)
         rig.hub.storeReplaced(rig.store)
         #expect(try rig.catchUp() > 0)
         rig.received[1] = []
         try rig.advance(#require(rig.nextWake))
-        #expect(rig.take().map { $0.header?.revision } == [2])
+        #expect(rig.takeResponses().map { $0.header?.revision } == [2])
     }
 
     @Test("notifications are scheduled only while a watcher of the stream wants them")
@@ -532,16 +534,17 @@ struct WatchProgressTests {
     @Test("different streams send notifications at different times")
     func spread() throws {
         let rig = try WatchRig()
-        var ticks: Set<Int64> = []
+        var dueTimes: Set<Int64> = []
         for stream in 1...50 as ClosedRange<UInt64> {
             let rig = try WatchRig()
             rig.open(WatchStreamID(rawValue: stream))
             try rig.watch(watching("a", progress: true), on: WatchStreamID(rawValue: stream))
             let due = try #require(rig.nextWake)
+
             #expect((600_000..<660_000).contains(due))
-            ticks.insert(due)
+            dueTimes.insert(due)
         }
-        #expect(ticks.count > 40)
+        #expect(dueTimes.count > 40)
         #expect(rig.nextWake == nil)
     }
 }

@@ -61,10 +61,10 @@ struct GoldenBackendTests {
         #expect(hash.revision.rawValue == expect["status"]?["revision"]?.integer())
         #expect(frozen.byteCount == expect["status"]?["totalSize"]?.integer())
         // The result does not depend on the number of steps.
-        var slow = try DatabaseHash(of: frozen, .server)
+        var slicedHash = try DatabaseHash(of: frozen, .server)
         var slice = Budget(3)
-        while try slow.runSlice(&slice) != .finished { slice = Budget(3) }
-        #expect(slow.hash == expect["maintenanceHash"]?.integer())
+        while try slicedHash.runSlice(&slice) != .finished { slice = Budget(3) }
+        #expect(slicedHash.hash == expect["maintenanceHash"]?.integer())
     }
 
     @Test("the applied index is read from the databases of each version")
@@ -106,7 +106,7 @@ struct BatchTests {
         withExtendedLifetime(file) {}
     }
 
-    @Test("a value outside the buckets is damage")
+    @Test("a value outside the buckets is corruption")
     func valueOutsideBuckets() throws {
         let file = MemoryFile()
         defer { withExtendedLifetime(file) {} }
@@ -136,8 +136,8 @@ struct BatchTests {
         backend.becameDurable(first.transaction)
         for number in 0..<10_000 {
             #expect(try backend.commitIfDue(nowMilliseconds: 2000) == nil)
-            let many = ByteSlice(utf8: "key \(number)")
-            try backend.put(many.view, value.view, in: .key)
+            let numberedKey = ByteSlice(utf8: "key \(number)")
+            try backend.put(numberedKey.view, value.view, in: .key)
         }
         let second = try #require(try backend.commitIfDue(nowMilliseconds: 2000))
         file.execute(second)
@@ -199,8 +199,8 @@ struct BatchTests {
         try backend.commit(to: file)
         var waiting: [PageBatch] = []
         for now in 0..<50 as Range<Int64> {
-            let one = ByteSlice(utf8: "\(now)")
-            try backend.put(one.view, value.view, in: .lease)
+            let leaseKey = ByteSlice(utf8: "\(now)")
+            try backend.put(leaseKey.view, value.view, in: .lease)
             if let batch = try backend.commitIfDue(nowMilliseconds: now * 200) { waiting.append(batch) }
         }
         #expect(waiting.count == 2)
@@ -220,6 +220,7 @@ struct BatchTests {
         var backend = try file.open()
         var waiting: [PageBatch] = []
         var inFlight: Set<Int> = []
+
         for index in 1...60 as ClosedRange<UInt64> {
             backend.setApplied(LogIndex(rawValue: index), term: 1)
             if waiting.count < 2, index % 5 != 0, let batch = try backend.commit() { waiting.append(batch) }

@@ -20,7 +20,9 @@ extension MemoryFile {
 struct RealSoftwareTests {
     /// Random changes in etcd's buckets: revisions in ascending order, of which some are deleted again as by a
     /// compaction, values of several pages, and small buckets that change.
-    private func work(_ backend: inout Backend, _ file: MemoryFile, seed: UInt64, from first: Int64) throws {
+    private func writeRandomHistory(_ backend: inout Backend, _ file: MemoryFile, seed: UInt64, from first: Int64)
+        throws
+    {
         var random = RandomGenerator(seed: seed)
         var revision = first
         for _ in 0..<6 {
@@ -45,6 +47,7 @@ struct RealSoftwareTests {
     private func put(_ backend: inout Backend, _ revision: Int64, valueBytes: Int) throws {
         var value = ByteBuffer()
         let name = ByteSlice(utf8: "ours/\(revision)")
+
         value.append(UInt8(0x0A))
         value.append(varint: UInt64(name.count))
         value.append(name)
@@ -75,7 +78,7 @@ struct RealSoftwareTests {
         defer { withExtendedLifetime(directory) {} }
         let file = MemoryFile()
         var backend = try file.open()
-        try work(&backend, file, seed: seed, from: 2)
+        try writeRandomHistory(&backend, file, seed: seed, from: 2)
         // Add a bucket inside another one, which etcd never does.
         var plain = try BoltFile(mapping: file.image.view, fileLength: file.length)
         let outer: ByteSlice = "nested"
@@ -120,14 +123,15 @@ struct RealSoftwareTests {
         // Defragment the database with our own writer, and then add some keys.
         let file = MemoryFile(ByteSlice([UInt8](try Data(contentsOf: database))))
         var backend = try file.open()
-        var work = Defragmentation()
+        var defragmentation = Defragmentation()
         var slice = Budget(1000)
-        while try backend.defragment(&work, &slice) != .finished {
+        while try backend.defragment(&defragmentation, &slice) != .finished {
             slice = Budget(1000)
-            if work.pause == .forCommit { try backend.commit(to: file) }
+            if defragmentation.pause == .forCommit { try backend.commit(to: file) }
         }
         let keysBefore = try liveKeys(backend)
         #expect(backend.applied.index == 100)
+
         for revision in 63..<663 as Range<Int64> { try put(&backend, revision, valueBytes: Int(revision) * 7 % 9000) }
         try backend.commit(to: file)
         #expect(try file.version().check() == [])
@@ -139,6 +143,7 @@ struct RealSoftwareTests {
         #expect(reply["count"]?.string == "\(keysBefore + 600 + 3)")
         #expect(reply["header"]?["revision"]?.string == "665")
         let one = try server.post("/v3/kv/range", "{\"key\":\"\(Data("ours/100".utf8).base64EncodedString())\"}")
+
         let base64Length = (700 + 2) / 3 * 4
         #expect(one["kvs"]?.elements?.first?["value"]?.string?.count == base64Length)
         for number in 0..<50 {
@@ -159,11 +164,11 @@ struct RealSoftwareTests {
     private func liveKeys(_ backend: borrowing Backend) throws -> Int {
         var alive: Set<[UInt8]> = []
         var cursor = try backend.tree(.key).cursor()
-        var found = try cursor.first()
-        while found {
+        var hasRecord = try cursor.first()
+        while hasRecord {
             let name = cursor.value[2..<(2 + Int(cursor.value[1]))].array
             if cursor.key.count == 18 { alive.remove(name) } else { alive.insert(name) }
-            found = try cursor.next()
+            hasRecord = try cursor.next()
         }
         return alive.count
     }

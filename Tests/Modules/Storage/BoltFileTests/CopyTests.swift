@@ -74,6 +74,7 @@ struct CopyTests {
             var key = ByteBuffer(capacity: 8)
             key.append(bigEndian: UInt64(number))
             try file.put(key.view, value.view, in: bucket)
+
             payload += 16 + key.count + value.count
             if number % 1000 == 999 { try file.commit(to: disk) }
         }
@@ -99,6 +100,7 @@ struct CopyTests {
                 try file.commit(to: disk)
                 let version = file.pin()
                 expected[version.meta.transaction] = try file.tree(of: bucket).count()
+
                 group.addTask {
                     guard let tree = try version.root.bucket(bucketName.view) else { return (version, -1) }
                     for _ in 0..<20 { _ = try tree.count() }

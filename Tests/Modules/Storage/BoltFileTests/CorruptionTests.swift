@@ -12,7 +12,7 @@ struct CorruptionTests {
     private let key: ByteSlice = "k"
 
     /// A file in which each transaction has written its own number.
-    private func numbered(pageSize: Int, commits: Int) throws -> MemoryFile {
+    private func numberedFile(pageSize: Int, commits: Int) throws -> MemoryFile {
         let disk = MemoryFile(pageSize: pageSize, reserve: 4 << 20)
         var file = try disk.open()
         file.simulatedFile = nil  // Falling back to the older meta page reads free pages, so don't poison them.
@@ -38,7 +38,7 @@ struct CorruptionTests {
         let last = UInt64(commits + 1)
         let pages = [Int(last % 2) * pageSize, Int((last + 1) % 2) * pageSize]
         for byte in stride(from: 16, to: 80, by: 3) {
-            let disk = try numbered(pageSize: pageSize, commits: commits)
+            let disk = try numberedFile(pageSize: pageSize, commits: commits)
             #expect(try number(in: disk) == "\(last)")
             disk.image.write(disk.mapping[pages[0] + byte] ^ 0x10, at: pages[0] + byte)
             #expect(try number(in: disk) == "\(last - 1)", "byte \(byte)")
@@ -54,7 +54,7 @@ struct CorruptionTests {
         }
     }
 
-    @Test("a damaged file and a file of another format cause different errors")
+    @Test("a corrupt file and a file of another format cause different errors")
     func foreign() throws {
         func error(_ disk: MemoryFile) -> BoltError? {
             do { _ = try disk.open() } catch { return error as? BoltError }
@@ -62,11 +62,12 @@ struct CorruptionTests {
         }
         #expect(error(MemoryFile(ByteSlice([])))?.kind == .notABoltFile)
         #expect(error(MemoryFile("#!/bin/sh\necho this is something else entirely\n"))?.kind == .notABoltFile)
-        let disk = try numbered(pageSize: 4096, commits: 9)
+        let disk = try numberedFile(pageSize: 4096, commits: 9)
         disk.length = 3 * 4096
         #expect(error(disk)?.kind == .fileTooShort)
         #expect("\(try #require(error(disk)))".contains("healthy peer"))
-        let both = try numbered(pageSize: 4096, commits: 9)
+        let both = try numberedFile(pageSize: 4096, commits: 9)
+
         for page in [0, 4096] { both.image.write(UInt8(0), at: page + 40) }
         both.image.write(UInt8(7), at: 72)
         both.image.write(UInt8(7), at: 4096 + 72)
@@ -84,6 +85,7 @@ struct CorruptionTests {
         ]
         for row in rows {
             let disk = MemoryFile(reserve: 1 << 16)
+
             disk.image.zero(4096..<8192)
             disk.image.write(littleEndian: row.value, at: row.offset)
             disk.image.write(littleEndian: FNV1a.checksum64(disk.mapping[16..<72]), at: 72)
@@ -93,7 +95,7 @@ struct CorruptionTests {
 
     @Test("the search for the second meta page skips a stale one at the wrong offset")
     func misplacedMeta() throws {
-        let disk = try numbered(pageSize: 4096, commits: 2)
+        let disk = try numberedFile(pageSize: 4096, commits: 2)
         disk.write(try #require(try disk.version().metas.first), at: 1024)
         disk.image.zero(0..<1024)
         #expect(try number(in: disk) == "3", "the last commit is lost")
@@ -101,7 +103,7 @@ struct CorruptionTests {
 
     @Test("a stored freelist is not read, and no page of it is reused before a newer meta page is durable")
     func freeList() throws {
-        let disk = try numbered(pageSize: 1024, commits: 20)
+        let disk = try numberedFile(pageSize: 1024, commits: 20)
         let free = try disk.freePages()
         #expect(try disk.open().freePageCount == free.count)
         // Add a page with a freelist, in the form in which other tools write it.
@@ -110,6 +112,7 @@ struct CorruptionTests {
         meta.highWater += 1
         meta.transaction += 1
         var bytes = ByteBuffer(capacity: 1024)
+
         bytes.append(littleEndian: meta.freeList)
         bytes.append(littleEndian: UInt16(0x10))
         bytes.append(littleEndian: UInt16(free.count))
@@ -144,6 +147,7 @@ struct CorruptionTests {
         var file = try disk.open()
         let bucket = try file.createBucket(name.view)
         let none = ByteSlice()
+
         let long = ByteSlice([UInt8](repeating: 1, count: 32769))
         #expect(throws: BoltError(.keySize)) { try file.put(none.view, key.view, in: bucket) }
         #expect(throws: BoltError(.keySize)) { try file.put(long.view, key.view, in: bucket) }
@@ -161,18 +165,19 @@ struct CorruptionTests {
         withExtendedLifetime(disk) {}
     }
 
-    @Test("randomly damaged files cause errors, but never a trap or an endless loop")
+    @Test("randomly corrupted files cause errors, but never a trap or an endless loop")
     func random() throws {
-        var outcomes = (errors: 0, whole: 0)
+        var outcomes = (errors: 0, unaffected: 0)
         try Seeds.each(100) { seed in
             var random = RandomGenerator(seed: seed)
-            let disk = try workedFile(&random)
+            let disk = try randomFile(&random)
             // Do not corrupt the meta pages, because then the file could not be opened and nothing else would be
             // tested.
             let pageSize = try disk.version().meta.pageSize
             let bytes = try disk.version().byteCount
             for _ in 0...random.roll(6) {
                 let offset = 2 * pageSize + random.roll(bytes - 2 * pageSize - 8)
+
                 switch random.roll(4) {
                 case 0: disk.image.write(disk.mapping[offset] ^ 1 << UInt8(random.roll(8)), at: offset)
                 case 1: disk.image.write(littleEndian: UInt32(truncatingIfNeeded: random.next()), at: offset & ~3)
@@ -182,12 +187,12 @@ struct CorruptionTests {
                     disk.image.write(disk.mapping[from..<(from + pageSize)], at: offset / pageSize * pageSize)
                 }
             }
-            if visit(disk, &random) { outcomes.whole += 1 } else { outcomes.errors += 1 }
+            if exercise(disk, &random) { outcomes.unaffected += 1 } else { outcomes.errors += 1 }
         }
-        print("damaged files: \(outcomes.errors) caused errors, \(outcomes.whole) did not")
+        print("corrupt files: \(outcomes.errors) caused errors, \(outcomes.unaffected) did not")
     }
 
-    private func workedFile(_ random: inout RandomGenerator) throws -> MemoryFile {
+    private func randomFile(_ random: inout RandomGenerator) throws -> MemoryFile {
         let disk = MemoryFile(pageSize: random.pick([1024, 4096]), reserve: 4 << 20)
         var file = try disk.open()
         file.simulatedFile = nil  // Falling back to the older meta page reads free pages, so don't poison them.
@@ -205,15 +210,15 @@ struct CorruptionTests {
     }
 
     /// Calls every operation on a file. Returns true if there was no error.
-    private func visit(_ disk: MemoryFile, _ random: inout RandomGenerator) -> Bool {
+    private func exercise(_ disk: MemoryFile, _ random: inout RandomGenerator) -> Bool {
         defer { withExtendedLifetime(disk) {} }
         do {
             let version = try disk.version()
             let problems = version.check()
             if let tree = try version.root.bucket(name.view) {
                 var cursor = tree.cursor()
-                var found = try cursor.first()
-                while found { found = try cursor.next() }
+                var hasElement = try cursor.first()
+                while hasElement { hasElement = try cursor.next() }
             }
             var file = try disk.open()
             guard let bucket = try file.open(name) else { return false }

@@ -67,7 +67,8 @@ final class CrashRig {
     private var defragmentation: Defragmentation?
     private var needsCommit = false
     private var pinned: [(version: FrozenVersion, content: [[[UInt8]: [UInt8]]])] = []
-    private var finding: (any Error)?
+    /// An error from the crash point callback, which can't throw. `run` rethrows it.
+    private var firstFailure: (any Error)?
     private(set) var counts = Counts()
     private let pageSize: Int
 
@@ -102,27 +103,31 @@ final class CrashRig {
         disk.atCrashPoint = { [unowned self] point in
             counts.points[point.kind, default: 0] += 1
             // Only the first problem is reported.
-            guard finding == nil else { return }
-            do { try simulateCrashes() } catch { finding = error }
+            guard firstFailure == nil else { return }
+            do { try simulateCrashes() } catch { firstFailure = error }
         }
         for _ in 0..<actions {
             // With this bug, a reused page could still belong to a batch that is being written, so commit one at a
             // time.
-            let alone = bug == .pageReusedTooEarly
-            if waiting.isEmpty || !alone && random.happens(perMille: 500) { try work() } else { try executeStep() }
-            if let finding { throw finding }
+            let commitsSerially = bug == .pageReusedTooEarly
+            if waiting.isEmpty || !commitsSerially && random.happens(perMille: 500) {
+                try performRandomAction()
+            } else {
+                try executeStep()
+            }
+            if let firstFailure { throw firstFailure }
         }
         if let batch = try tree.freeze() {
             frozen[batch.transaction] = content
             waiting.append(batch)
         }
         while !waiting.isEmpty { try executeStep() }
-        if let finding { throw finding }
+        if let firstFailure { throw firstFailure }
         try mustBeValid(tree.check(), "after the run")
         return counts
     }
 
-    private func work() throws {
+    private func performRandomAction() throws {
         switch random.roll(100) {
         case 0..<12 where waiting.count < 3: try commit()
         case 12..<16: if pinned.count < 3 { pin() }
@@ -168,8 +173,8 @@ final class CrashRig {
         let bucket = random.roll(buckets.count)
         let key = ByteSlice(Array("key \(random.roll(bucket == 0 ? 150 : 8))".utf8))
         if random.happens(perMille: 350) {
-            let was = content[bucket].removeValue(forKey: key.array) != nil
-            try must(try tree.delete(key.view, in: buckets[bucket]) == was, "\(key) existed: \(was)")
+            let existed = content[bucket].removeValue(forKey: key.array) != nil
+            try must(try tree.delete(key.view, in: buckets[bucket]) == existed, "\(key) existed: \(existed)")
         } else {
             let length = random.happens(perMille: 30) ? random.roll(3 * pageSize) : random.roll(pageSize / 8)
             let value = ByteSlice([UInt8](repeating: UInt8(random.roll(256)), count: length))
@@ -207,67 +212,71 @@ final class CrashRig {
     // MARK: Crashes
 
     private func simulateCrashes() throws {
-        for survival in [random.pick(CrashMode.all), random.pick(CrashMode.all)] {
-            let after = disk.afterCrash(survival, random: &random)
-            if bug == .notSyncedWhenReopened { after.settings.ignoresSyncsOf = [""] }
-            try recover(after, "after \(survival), acknowledged \(acknowledged)")
+        for crashMode in [random.pick(CrashMode.all), random.pick(CrashMode.all)] {
+            let crashedDisk = disk.afterCrash(crashMode, random: &random)
+            if bug == .notSyncedWhenReopened { crashedDisk.settings.ignoresSyncsOf = [""] }
+            try recover(crashedDisk, "after \(crashMode), acknowledged \(acknowledged)")
             counts.recoveries += 1
         }
     }
 
-    private func recover(_ after: SimulatedDisk, _ note: String) throws {
-        let database = try DatabaseFile.open("/db", on: after, reserving: 2 << 20).get()
+    /// Opens the file that a crash left. It must hold a committed transaction no older than the last acknowledged one.
+    private func recover(_ crashedDisk: SimulatedDisk, _ context: String) throws {
+        let database = try DatabaseFile.open("/db", on: crashedDisk, reserving: 2 << 20).get()
         let file = database.file
         let mapping = database.mapping
         defer { withExtendedLifetime((file, mapping)) {} }
         let version = try FrozenVersion(mapping: mapping.reserved, fileLength: try file.size())
         let transaction = version.meta.transaction
-        try must(transaction >= acknowledged, "\(note): transaction \(transaction) was found")
+        try must(transaction >= acknowledged, "\(context): transaction \(transaction) was found")
         guard let content = frozen[transaction] else {
-            throw Finding(description: "\(note): transaction \(transaction) was never committed")
+            throw Finding(description: "\(context): transaction \(transaction) was never committed")
         }
         if transaction > acknowledged { counts.rolledForward += 1 }
-        try compare(version, content, note)
+        try compare(version, content, context)
 
         // The file can be opened for writing, and a new commit is valid.
         var tree = try BoltFile(mapping: mapping.reserved, fileLength: try file.size())
         let key = ByteSlice(utf8: "after the crash")
         guard let bucket = try tree.openBucket(Self.names[1].view) else {
-            throw Finding(description: "\(note): a bucket is missing")
+            throw Finding(description: "\(context): a bucket is missing")
         }
         try tree.put(key.view, key.view, in: bucket)
-        guard let batch = try tree.freeze() else { throw Finding(description: "\(note): nothing to commit") }
-        try must(batch.transaction == transaction + 1, "\(note): transaction \(batch.transaction) after \(transaction)")
-        try mustBeValid(tree.check(), "\(note), after one more commit")
+        guard let batch = try tree.freeze() else { throw Finding(description: "\(context): nothing to commit") }
+        try must(
+            batch.transaction == transaction + 1, "\(context): transaction \(batch.transaction) after \(transaction)")
+        try mustBeValid(tree.check(), "\(context), after one more commit")
 
         // The pages of that commit are written, and the power fails before its meta page is.
         for step in [CommitStep.resize, .writePages] { try database.execute(step, of: batch) }
-        let last = after.afterCrash(random.pick(CrashMode.powerFailures), random: &random)
-        let left = try DatabaseFile.open("/db", on: last, reserving: 2 << 20).get()
-        defer { withExtendedLifetime(left) {} }
-        let second = try FrozenVersion(mapping: left.mapping.reserved, fileLength: left.mapping.count)
+        let twiceCrashedDisk = crashedDisk.afterCrash(random.pick(CrashMode.powerFailures), random: &random)
+        let reopened = try DatabaseFile.open("/db", on: twiceCrashedDisk, reserving: 2 << 20).get()
+        defer { withExtendedLifetime(reopened) {} }
+        let second = try FrozenVersion(mapping: reopened.mapping.reserved, fileLength: reopened.mapping.count)
         try must(
             second.meta.transaction == transaction,
-            "\(note), then a power failure: transaction \(second.meta.transaction) was found instead of \(transaction)")
-        try compare(second, content, "\(note), then a power failure")
+            "\(context), then a power failure: found transaction \(second.meta.transaction) instead of \(transaction)"
+        )
+        try compare(second, content, "\(context), then a power failure")
     }
 
-    private func compare(_ version: FrozenVersion, _ content: [[[UInt8]: [UInt8]]], _ note: String) throws {
-        try mustBeValid(version.check(), note)
+    /// Throws unless `version` is a valid tree with exactly this content.
+    private func compare(_ version: FrozenVersion, _ content: [[[UInt8]: [UInt8]]], _ context: String) throws {
+        try mustBeValid(version.check(), context)
         for (name, expected) in zip(Self.names, content) {
             guard let bucket = try version.root.bucket(name.view) else {
-                throw Finding(description: "\(note): bucket \(name) is missing")
+                throw Finding(description: "\(context): bucket \(name) is missing")
             }
             var cursor = bucket.cursor()
-            var found = 0
+            var keyCount = 0
             try cursor.first()
             while cursor.isValid {
                 let value = expected[cursor.key.array]
-                try must(value == cursor.value.array, "\(note): \(cursor.key.quoted) in \(name) has another value")
-                found += 1
+                try must(value == cursor.value.array, "\(context): \(cursor.key.quoted) in \(name) has another value")
+                keyCount += 1
                 try cursor.next()
             }
-            try must(found == expected.count, "\(note): \(found) of \(expected.count) keys in \(name)")
+            try must(keyCount == expected.count, "\(context): \(keyCount) of \(expected.count) keys in \(name)")
         }
     }
 }

@@ -14,7 +14,7 @@ struct CrashTests {
         var points: [DiskOperation: Int] = [:]
         var recoveries = 0
         var batches = 0
-        var forward = 0
+        var rolledForward = 0
         var defragmentations = 0
         var shortened = 0
         try Seeds.each(isOptimized ? 40 : 8) { seed in
@@ -22,17 +22,17 @@ struct CrashTests {
             points.merge(counts.points, uniquingKeysWith: +)
             recoveries += counts.recoveries
             batches += counts.batches
-            forward += counts.rolledForward
+            rolledForward += counts.rolledForward
             defragmentations += counts.defragmentations
             shortened += counts.shortened
         }
         let kinds = points.sorted { $0.key.rawValue < $1.key.rawValue }.map { "\($0.key.rawValue) \($0.value)" }
         print("crash points: \(kinds.joined(separator: ", ")); \(recoveries) recoveries after \(batches) batches,")
-        print("of which \(forward) found a transaction that was durable before it was acknowledged;")
+        print("of which \(rolledForward) found a transaction that was durable before it was acknowledged;")
         print("\(defragmentations) defragmentations, and \(shortened) batches that made the file shorter")
         // Make sure that crashes of each kind were simulated.
         for kind in [DiskOperation.write, .sync, .truncate] { #expect(points[kind, default: 0] > 0, "\(kind)") }
-        #expect(forward > 0)
+        #expect(rolledForward > 0)
         // These are too rare for the few seeds of the quick build.
         if isOptimized { #expect(defragmentations > 0 && shortened > 0) }
     }

@@ -39,10 +39,12 @@ struct DefragmentationTests {
     }
 
     /// Does one slice, and the commit that it needs. Returns whether the work is finished.
-    private func slice(of work: inout Defragmentation, _ file: inout BoltFile, on disk: MemoryFile) throws -> Bool {
+    private func slice(of defragmentation: inout Defragmentation, _ file: inout BoltFile, on disk: MemoryFile) throws
+        -> Bool
+    {
         var budget = Budget(WorkLimits().slice)
-        let completion = try file.defragment(&work, &budget)
-        if work.pause == .forCommit { try file.commit(to: disk) }
+        let completion = try file.defragment(&defragmentation, &budget)
+        if defragmentation.pause == .forCommit { try file.commit(to: disk) }
         return completion == .finished
     }
 
@@ -50,9 +52,9 @@ struct DefragmentationTests {
     private func defragment(
         _ file: inout BoltFile, on disk: MemoryFile, meanwhile: (inout BoltFile) throws -> Void = { _ in }
     ) throws {
-        var work = Defragmentation()
-        while try !slice(of: &work, &file, on: disk) {
-            if work.pause == .forReaders { throw Finding(description: "the defragmentation is blocked") }
+        var defragmentation = Defragmentation()
+        while try !slice(of: &defragmentation, &file, on: disk) {
+            if defragmentation.pause == .forReaders { throw Finding(description: "the defragmentation is blocked") }
             try meanwhile(&file)
         }
     }
@@ -82,8 +84,8 @@ struct DefragmentationTests {
 
     @Test("random files keep their content and have almost no free pages afterwards")
     func content() throws {
-        var free = 0
-        var all = 0
+        var freePages = 0
+        var totalPages = 0
         for seed in 1...10 as ClosedRange<UInt64> {
             let (disk, model) = try grownFile(seed: seed, pageSize: 1024, buckets: [["a"], ["b"]])
             var file = try disk.open()
@@ -96,11 +98,11 @@ struct DefragmentationTests {
             #expect(file.byteCount < before.1 && disk.length < before.0, "seed \(seed)")
             #expect(disk.length == file.byteCount)
             #expect(file.freePageCount <= file.byteCount / 1024 / 4, "seed \(seed)")
-            free = free + file.freePageCount
-            all = all + file.byteCount / 1024
+            freePages = freePages + file.freePageCount
+            totalPages = totalPages + file.byteCount / 1024
         }
         // In files this small, the result depends on where the slices end: between 1 and 18 % stay free.
-        #expect(free <= all / 12)
+        #expect(freePages <= totalPages / 12)
     }
 
     @Test(
@@ -111,24 +113,24 @@ struct DefragmentationTests {
         var file = try disk.open()
         let bucket = try fill(&file, on: disk, 60_000, keeping: step, valueBytes: 200)
         let before = file.byteCount
-        var longest = 0
-        var turns = 0
+        var peakBytes = 0
+        var slices = 0
         try defragment(&file, on: disk) { file in
-            longest = max(longest, file.byteCount)
+            peakBytes = max(peakBytes, file.byteCount)
             // Writes continue.
-            turns += 1
-            let key = key(1_000_000 + turns % 10)
+            slices += 1
+            let key = key(1_000_000 + slices % 10)
             try file.put(key.view, name.view, in: bucket)
         }
         try file.commit(to: disk)
-        #expect(Double(longest) <= 1.1 * Double(before))
+        #expect(Double(peakBytes) <= 1.1 * Double(before))
         #expect(Double(disk.length) < 1.15 * Double(before) / Double(step))
-        #expect(try file.tree(of: bucket).count() == 60_000 / step + min(turns, 10))
+        #expect(try file.tree(of: bucket).count() == 60_000 / step + min(slices, 10))
         #expect(file.check() == [])
         // There is nothing left to do, so another run copies almost nothing.
-        let written = file.transaction
+        let transactionBefore = file.transaction
         try defragment(&file, on: disk)
-        #expect(file.transaction - written < 6)
+        #expect(file.transaction - transactionBefore < 6)
     }
 
     @Test("a bucket whose only leaf was moved still has its keys after a restart")
@@ -217,15 +219,17 @@ struct DefragmentationTests {
                 disk.mapping.littleEndian(at: $0, as: UInt64.self) == 0xEEEE_EEEE_EEEE_EEEE
             }
         }
+
         let secrets = stride(from: 0, to: 400, by: random.pick([2, 9, 100]))
         for number in 0..<400 { try put(number, byte: secrets.contains(number) ? 0xEE : 7, in: &file) }
         try file.commit(to: disk)
+
         var reader = seed % 3 == 0 ? file.pin() : nil
         for key in secrets.map(key) { try file.delete(key.view, in: bucket) }
         #expect(hasSecret())
-        var work = Defragmentation()
-        while try !slice(of: &work, &file, on: disk) {
-            if work.pause == .forReaders, let version = reader.take() { file.unpin(version) }
+        var defragmentation = Defragmentation()
+        while try !slice(of: &defragmentation, &file, on: disk) {
+            if defragmentation.pause == .forReaders, let version = reader.take() { file.unpin(version) }
             if seed % 2 == 0 { try put(random.roll(400), byte: 7, in: &file) }
         }
         #expect(!hasSecret())
@@ -240,14 +244,14 @@ struct DefragmentationTests {
         let bucket = try fill(&file, on: disk, 20_000, keeping: 10, valueBytes: 200)
         let version = file.pin()
         let before = version.byteCount
-        var work = Defragmentation()
-        _ = try slice(of: &work, &file, on: disk)
-        #expect(work.pause != .forReaders, "a reader blocks the work before it holds back any pages")
-        while work.pause != .forReaders { _ = try slice(of: &work, &file, on: disk) }
+        var defragmentation = Defragmentation()
+        _ = try slice(of: &defragmentation, &file, on: disk)
+        #expect(defragmentation.pause != .forReaders, "a reader blocks the work before it holds back any pages")
+        while defragmentation.pause != .forReaders { _ = try slice(of: &defragmentation, &file, on: disk) }
         #expect(disk.length >= before && version.check() == [])
         #expect(try version.root.bucket(name.view)?.count() == 2000)
         file.unpin(version)
-        while try !slice(of: &work, &file, on: disk) {}
+        while try !slice(of: &defragmentation, &file, on: disk) {}
         #expect(disk.length < before / 4)
         #expect(try file.tree(of: bucket).count() == 2000)
         withExtendedLifetime(disk) {}

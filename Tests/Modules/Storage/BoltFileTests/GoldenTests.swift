@@ -20,13 +20,13 @@ struct GoldenTests {
             let tree = try #require(try root.bucket(name.view))
             #expect(tree.isInline == bucket.value["inline"]?.bool, "\(bucket.name)")
             let entries = try #require(bucket.value["entries"]?.elements)
-            let found = try tree.everything()
-            #expect(found.count == entries.count, "\(bucket.name)")
-            for (entry, found) in zip(entries, found) {
+            let actual = try tree.everything()
+            #expect(actual.count == entries.count, "\(bucket.name)")
+            for (entry, actual) in zip(entries, actual) {
                 let keyValue = try #require(entry.elements).compactMap {
                     $0.string.flatMap { ByteSlice(hex: $0)?.array }
                 }
-                #expect(keyValue == [found.key, found.value], "\(bucket.name)")
+                #expect(keyValue == [actual.key, actual.value], "\(bucket.name)")
             }
         }
     }
@@ -37,20 +37,20 @@ struct GoldenTests {
         defer { withExtendedLifetime(file) {} }
         let expect = try #require(try Golden.json("etcd-\(version)-expect.json")["bbolt"])
         let frozen = try file.version()
-        func number(_ value: JSONValue?) -> UInt64? {
+        func hexNumber(_ value: JSONValue?) -> UInt64? {
             value?.string.flatMap { UInt64($0.dropFirst(2), radix: 16) }
         }
         let metas = try #require(expect["metas"]?.elements)
-        for (found, expected) in zip([frozen.metas.first, frozen.metas.second], metas) {
-            let found = try #require(found)
-            #expect(found.root == number(expected["root"]))
-            #expect(found.freeList == number(expected["freelist"]))
-            #expect(found.highWater == number(expected["hw"]))
-            #expect(found.transaction == number(expected["txid"]))
-            #expect(found.pageSize == 4096)
+        for (actual, expected) in zip([frozen.metas.first, frozen.metas.second], metas) {
+            let actual = try #require(actual)
+            #expect(actual.root == hexNumber(expected["root"]))
+            #expect(actual.freeList == hexNumber(expected["freelist"]))
+            #expect(actual.highWater == hexNumber(expected["hw"]))
+            #expect(actual.transaction == hexNumber(expected["txid"]))
+            #expect(actual.pageSize == 4096)
             // Encoding the same meta again produces the same bytes, checksum included.
-            let page = found.encoded(asPage: found.page)
-            #expect(page.view.prefix(80) == file.mapping[(Int(found.page) * 4096)..<(Int(found.page) * 4096 + 80)])
+            let page = actual.encoded(asPage: actual.page)
+            #expect(page.view.prefix(80) == file.mapping[(Int(actual.page) * 4096)..<(Int(actual.page) * 4096 + 80)])
         }
         #expect(frozen.meta.transaction == expect["chosen_txid"]?.integer())
         let writer = try file.open()
@@ -65,6 +65,7 @@ struct GoldenTests {
     @Test("a saved snapshot has the same content, although its meta pages are different")
     func saved() throws {
         let bytes = try Golden.bytes("etcd-3.5.1-saved.db")
+
         #expect(bytes.count % 512 == 32)
         let savedFile = MemoryFile(bytes, length: bytes.count - 32)
         let liveFile = try Golden.file("3.5.1")

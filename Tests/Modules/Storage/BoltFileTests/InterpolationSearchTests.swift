@@ -18,9 +18,10 @@ struct InterpolationSearchTests {
             func bytes(_ number: UInt64) -> [UInt8] {
                 (0..<8).map { UInt8(truncatingIfNeeded: number >> (56 - 8 * $0)) }
             }
-            let tail: [UInt8] = [0x5F] + bytes(index)
+            let separator = UInt8(ascii: "_")
+            let tail: [UInt8] = [separator] + bytes(index)
             switch self {
-            case .counted: return bytes(index + 2) + [0x5F] + bytes(0)
+            case .counted: return bytes(index + 2) + [separator] + bytes(0)
             case .gaps: return bytes(index * 1_000 + UInt64(random.roll(999))) + tail
             case .growing: return bytes(UInt64(1) << (index % 64)) + tail
             // Like the revisions of one transaction: the first eight bytes are all the same.
@@ -86,7 +87,7 @@ struct InterpolationSearchTests {
     }
 
     @Test(
-        "on damaged pages a search ends with a result or an error", arguments: [Shape.counted, .gaps, .high, .short])
+        "on corrupt pages a search ends with a result or an error", arguments: [Shape.counted, .gaps, .high, .short])
     func corrupt(shape: Shape) throws {
         let rounds = Int(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 8
         let name: ByteSlice = "b"

@@ -16,6 +16,7 @@ private struct Page {
     /// Lays out a node. `fields` returns the four 32-bit fields of an element, given the distance to its data.
     init(flags: UInt8, data: [[UInt8]], fields: (_ index: Int, _ distance: Int) -> [Int]) {
         var buffer = ByteBuffer()
+
         buffer.append(zeros: 8)
         buffer.append(littleEndian: UInt64(flags) | UInt64(data.count) << 16)
         for index in data.indices {

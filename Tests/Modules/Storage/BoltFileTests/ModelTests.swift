@@ -16,24 +16,24 @@ struct Model: Equatable {
     var buckets: [[String]: [[UInt8]: [UInt8]]] = [[]: [:]]
 
     /// Throws unless `tree` has exactly this content, in the right order.
-    func compare(to tree: Tree, at path: [String] = [], _ note: String) throws {
+    func compare(to tree: Tree, at path: [String] = [], _ context: String) throws {
         var expected = (buckets[path] ?? [:]).map { ($0.key, Optional($0.value)) }
         let children = buckets.keys.filter { $0.count == path.count + 1 && Array($0.dropLast()) == path }
         expected += children.map { (Array($0[path.count].utf8), nil) }
         expected.sort { $0.0.lexicographicallyPrecedes($1.0) }
         var cursor = tree.cursor()
-        var found = try cursor.first()
+        var hasElement = try cursor.first()
         for (key, value) in expected {
-            try must(found && cursor.key.array == key, "\(note): key \(key) is missing in \(path)")
-            try must(cursor.isBucket == (value == nil), "\(note): \(key) is a bucket or is not")
+            try must(hasElement && cursor.key.array == key, "\(context): key \(key) is missing in \(path)")
+            try must(cursor.isBucket == (value == nil), "\(context): \(key) is a bucket or is not")
             if let value {
-                try must(cursor.value.array == value, "\(note): the value of \(key) differs")
+                try must(cursor.value.array == value, "\(context): the value of \(key) differs")
             } else if let child = try cursor.bucket() {
-                try compare(to: child, at: path + [String(decoding: key, as: UTF8.self)], note)
+                try compare(to: child, at: path + [String(decoding: key, as: UTF8.self)], context)
             }
-            found = try cursor.next()
+            hasElement = try cursor.next()
         }
-        try must(!found, "\(note): more than expected in \(path)")
+        try must(!hasElement, "\(context): more than expected in \(path)")
     }
 }
 
@@ -61,9 +61,11 @@ struct Shape {
     func key(_ random: inout RandomGenerator) -> [UInt8] {
         var key = Array("k\(random.roll(keySpace))".utf8)
         // Derive the length from the key's number, so that the same key occurs again.
-        var stretch = RandomGenerator(seed: UInt64(key.reduce(0) { $0 &* 31 &+ Int($1) }))
-        let length = stretch.roll(max(1, largestKey - key.count))
-        if stretch.happens(perMille: 300) { key += [UInt8](repeating: UInt8(stretch.roll(256)), count: length) }
+        var paddingRandom = RandomGenerator(seed: UInt64(key.reduce(0) { $0 &* 31 &+ Int($1) }))
+        let length = paddingRandom.roll(max(1, largestKey - key.count))
+        if paddingRandom.happens(perMille: 300) {
+            key += [UInt8](repeating: UInt8(paddingRandom.roll(256)), count: length)
+        }
         return key
     }
 
@@ -113,40 +115,40 @@ struct ModelTests {
         }
         for round in 0..<6 {
             for _ in 0..<random.roll(400) { try Self.change(&file, &model, handles, shape, &random) }
-            let note = "\(shape.name), round \(round)"
+            let context = "\(shape.name), round \(round)"
             // The writer can read its uncommitted changes.
             let uncommitted = try file.tree(of: try #require(handles[["b"]])).everything()
-            try must(uncommitted.count == model.buckets[["b"]]?.count, "\(note): the writer's own view")
+            try must(uncommitted.count == model.buckets[["b"]]?.count, "\(context): the writer's own view")
             try file.commit(to: disk)
-            try expectSound(file, disk, model, note)
-            if random.happens(perMille: 300) { try reopen(&file, disk, &handles, note) }
+            try verify(file, disk, model, context)
+            if random.happens(perMille: 300) { try reopen(&file, disk, &handles, context) }
         }
         try emptyEverything(&file, &model, handles)
         try file.commit(to: disk)
-        try expectSound(file, disk, model, "\(shape.name), emptied")
+        try verify(file, disk, model, "\(shape.name), emptied")
         // Two meta pages, and one page for each bucket that contains another one. The others are inline again.
         try must(
             file.usedByteCount == 5 * shape.pageSize, "\(shape.name): \(file.usedByteCount) bytes without any keys")
     }
 
     /// Checks the structure of the file, the free pages of the writer, and the content.
-    private func expectSound(
-        _ file: borrowing BoltFile, _ disk: MemoryFile, _ model: Model, _ note: String
+    private func verify(
+        _ file: borrowing BoltFile, _ disk: MemoryFile, _ model: Model, _ context: String
     ) throws {
-        try mustBeValid(file.check(), note)
+        try mustBeValid(file.check(), context)
         let version = try disk.version()
-        try mustBeValid(version.check(), note)
-        try model.compare(to: version.root, note)
-        try model.compare(to: try file.tree(of: .root), note)
+        try mustBeValid(version.check(), context)
+        try model.compare(to: version.root, context)
+        try model.compare(to: try file.tree(of: .root), context)
     }
 
     /// Opens the file again. The content and the free pages must be the same.
     private func reopen(
-        _ file: inout BoltFile, _ disk: MemoryFile, _ handles: inout [[String]: BucketHandle], _ note: String
+        _ file: inout BoltFile, _ disk: MemoryFile, _ handles: inout [[String]: BucketHandle], _ context: String
     ) throws {
         let used = file.usedByteCount
         file = try disk.open()
-        try must(file.usedByteCount == used, "\(note): \(used) bytes in use, \(file.usedByteCount) after a restart")
+        try must(file.usedByteCount == used, "\(context): \(used) bytes in use, \(file.usedByteCount) after a restart")
         for path in handles.keys.sorted(by: { $0.count < $1.count }) where !path.isEmpty {
             let name = ByteSlice(utf8: path[path.count - 1])
             let parent = try #require(handles[Array(path.dropLast())])

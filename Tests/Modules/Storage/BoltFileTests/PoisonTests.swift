@@ -17,6 +17,7 @@ enum StaleView: CaseIterable, Codable {
         var arena = KeyArena()
         var buffer = ByteBuffer(capacity: 64)
         buffer.append(text)
+
         var view = buffer.view[48..<56]
         switch self {
         case .consumed: buffer.consume(56)
@@ -36,6 +37,7 @@ enum StaleView: CaseIterable, Codable {
         case .dirtyPage, .simulatedPage: return try plantInTree(use)
         }
         use(view)
+
         _ = (consume buffer).count + (consume arena).byteCount
     }
 

@@ -34,6 +34,7 @@ final class MemoryFile {
     /// Overwrites a meta page, with a valid checksum.
     func write(_ meta: Meta, at offset: Int? = nil) {
         let bytes = meta.encoded(asPage: meta.page)
+
         image.write(bytes.view.prefix(80), at: offset ?? Int(meta.page) * meta.pageSize)
     }
 
@@ -58,6 +59,7 @@ extension MemoryFile {
     func freePages() throws -> [UInt64] {
         let meta = try version().meta
         var used: Set<UInt64> = [0, 1]
+
         func visit(_ page: UInt64) {
             let start = Int(page) * meta.pageSize
             let isLeaf = mapping.littleEndian(at: start + 8, as: UInt16.self) == 2
@@ -99,14 +101,14 @@ extension BoltFile {
 extension Tree {
     /// All elements of the bucket, in order.
     func everything() throws -> [(key: [UInt8], value: [UInt8])] {
-        var found: [(key: [UInt8], value: [UInt8])] = []
+        var elements: [(key: [UInt8], value: [UInt8])] = []
         var cursor = cursor()
         try cursor.first()
         while cursor.isValid {
-            found.append((cursor.key.array, cursor.value.array))
+            elements.append((cursor.key.array, cursor.value.array))
             try cursor.next()
         }
-        return found
+        return elements
     }
 }
 

@@ -82,10 +82,11 @@ struct LogModel {
     }
 
     /// Whether `contents` is the result of the first n records, for some n that includes all acknowledged ones.
-    func explains(_ contents: LogContents) -> Bool {
+    func hasPrefixMatching(_ contents: LogContents) -> Bool {
         var entries: [Entry] = []
         var state: HardState?
         var snapshots: Set<LogPosition> = [LogPosition()]
+
         for count in 0...records.count {
             if count >= acknowledged, snapshots.contains(contents.start), state == contents.state,
                 contents.entries.count == entries.count - Int(contents.start.index.rawValue),
@@ -107,7 +108,7 @@ struct LogModel {
 }
 
 /// A crash after which acknowledged data is missing or wrong.
-struct Loss: Error, CustomStringConvertible {
+struct DataLoss: Error, CustomStringConvertible {
     let description: String
 }
 
@@ -159,12 +160,14 @@ enum RandomLog {
             batch.add(state)
             model.add(state)
         }
+
         var index = model.last.index.rawValue + 1
         if model.state.term > model.last.term, random.happens(perMille: 400) {
             index = UInt64(random.roll(Int(model.state.commit.rawValue) + 1...Int(model.last.index.rawValue) + 1))
         }
         for _ in 0..<random.roll(0...3) {
             let size = random.happens(perMille: 200) ? random.roll(1000...4000) : random.roll(0...200)
+
             let byte = random.happens(perMille: 100) ? 0 : UInt8(random.roll(256))
             let entry = Entry(
                 term: max(model.state.term, 1), index: LogIndex(rawValue: index),
@@ -197,6 +200,7 @@ enum RandomLog {
         var written = model.value.records.count
         try log.sync()
         model.value.acknowledged = written
+
         var file = Snapshot()
         file.data = "{}"
         file.metadata.index = position.index
@@ -212,6 +216,7 @@ enum RandomLog {
         written = model.value.records.count
         try log.sync()
         model.value.acknowledged = written
+
         log.release(upTo: position.index)
         if random.happens(perMille: 500) {
             _ = try Purge.files(endingIn: ".wal", keeping: 2, in: LogFixture.directory, on: disk)
@@ -223,7 +228,7 @@ enum RandomLog {
     /// log and none was acknowledged.
     static func recover<Store: Disk>(on disk: Store, model: LogModel) throws -> WriteAheadLog<Store>.Opened? {
         guard try disk.status(of: LogFixture.directory) != nil else {
-            if model.exists { throw Loss(description: "the log does not exist") }
+            if model.exists { throw DataLoss(description: "the log does not exist") }
             return nil
         }
         let recorded = try LogReader.survey(LogFixture.directory, on: disk)
@@ -231,13 +236,13 @@ enum RandomLog {
         let start = snapshot.map { LogPosition(term: $0.metadata.term, index: $0.metadata.index) } ?? LogPosition()
         let promised = model.acknowledgedSnapshot
         guard start.index >= promised.index else {
-            throw Loss(description: "it starts at \(start), but the snapshot at \(promised) was acknowledged")
+            throw DataLoss(description: "it starts at \(start), but the snapshot at \(promised) was acknowledged")
         }
         var opened = try WriteAheadLog.open(LogFixture.directory, on: disk, from: start, segmentBytes: segmentBytes)
         try opened.log.prepareForAppending()
         let contents = opened.contents
-        guard model.explains(contents) else {
-            throw Loss(
+        guard model.hasPrefixMatching(contents) else {
+            throw DataLoss(
                 description: """
                     \(contents.entries.count) entries after \(contents.start) up to \(contents.last) and the state \
                     \(String(describing: contents.state)) were read. This is not the result of the first n records for any n \
@@ -261,29 +266,31 @@ struct CrashChecker<Store: Disk> {
     mutating func check(_ disk: SimulatedDisk, _ random: inout RandomGenerator, _ model: LogModel, depth: Int = 1)
         throws
     {
-        for survival in CrashMode.all {
-            let left = disk.afterCrash(survival, random: &random)
+        for crashMode in CrashMode.all {
+            let crashedDisk = disk.afterCrash(crashMode, random: &random)
             do {
-                if depth > 0, random.happens(perMille: 30) { try checkRecovery(on: left, &random, model) }
-                try restart(on: left, &random, model)
+                if depth > 0, random.happens(perMille: 30) { try checkRecovery(on: crashedDisk, &random, model) }
+                try restart(on: crashedDisk, &random, model)
             } catch {
-                throw Loss(description: "after a crash with \(survival): \(error)")
+                throw DataLoss(description: "after a crash with \(crashMode): \(error)")
             }
         }
     }
 
     /// Recovers the log, simulates another crash, and appends an entry.
-    private mutating func restart(on left: SimulatedDisk, _ random: inout RandomGenerator, _ model: LogModel) throws {
+    private mutating func restart(on crashedDisk: SimulatedDisk, _ random: inout RandomGenerator, _ model: LogModel)
+        throws
+    {
         checked += 1
-        if opensWithoutSync { left.settings.ignoresSyncsOf = [""] }
-        guard let opened = try RandomLog.recover(on: wrap(left), model: model) else { return }
-        left.settings.ignoresSyncsOf = []
+        if opensWithoutSync { crashedDisk.settings.ignoresSyncsOf = [""] }
+        guard let opened = try RandomLog.recover(on: wrap(crashedDisk), model: model) else { return }
+        crashedDisk.settings.ignoresSyncsOf = []
         let contents = opened.contents
         // Everything that was read must survive the second crash.
         let again = try LogReader.read(
-            LogFixture.directory, on: left.afterCrash(.synced, random: &random), from: contents.start)
-        guard same(again, contents) else {
-            throw Loss(description: "a second crash lost records that were read after the first one")
+            LogFixture.directory, on: crashedDisk.afterCrash(.synced, random: &random), from: contents.start)
+        guard haveSameRecords(again, contents) else {
+            throw DataLoss(description: "a second crash lost records that were read after the first one")
         }
         // An entry that is appended and synced now must survive a crash, too.
         var log = opened.takeLog()
@@ -294,17 +301,19 @@ struct CrashChecker<Store: Disk> {
         try log.append(LogFixture.batch([next]))
         try log.sync()
         let more = try LogReader.read(
-            LogFixture.directory, on: left.afterCrash(.synced, random: &random), from: contents.start)
+            LogFixture.directory, on: crashedDisk.afterCrash(.synced, random: &random), from: contents.start)
         guard more.entries.count == contents.entries.count + 1, more.entries.last == next else {
-            throw Loss(description: "a second crash lost the entry that was written after the recovery")
+            throw DataLoss(description: "a second crash lost the entry that was written after the recovery")
         }
     }
 
     /// Crashes during the recovery and recovers again.
-    private mutating func checkRecovery(on left: SimulatedDisk, _ random: inout RandomGenerator, _ model: LogModel)
+    private mutating func checkRecovery(
+        on crashedDisk: SimulatedDisk, _ random: inout RandomGenerator, _ model: LogModel
+    )
         throws
     {
-        let copy = left.afterCrash(.everything, random: &random)
+        let copy = crashedDisk.afterCrash(.everything, random: &random)
         copy.crashAt(point: random.roll(1...6))
         do {
             if let opened = try RandomLog.recover(on: wrap(copy), model: model) {
@@ -317,8 +326,8 @@ struct CrashChecker<Store: Disk> {
         try check(copy, &random, model, depth: 0)
     }
 
-    private func same(_ left: LogContents, _ right: LogContents) -> Bool {
-        left.entries == right.entries && left.state == right.state && left.metadata == right.metadata
+    private func haveSameRecords(_ lhs: LogContents, _ rhs: LogContents) -> Bool {
+        lhs.entries == rhs.entries && lhs.state == rhs.state && lhs.metadata == rhs.metadata
     }
 }
 
@@ -334,13 +343,13 @@ struct CrashTests {
         let checker = Box(CrashChecker(wrap: wrap, opensWithoutSync: opensWithoutSync))
         let crashRandom = Box(random.fork("crashes"))
         let model = Box(LogModel())
-        let loss = Box<Loss?>(nil)
+        let loss = Box<DataLoss?>(nil)
         disk.atCrashPoint = { [unowned disk] point in
             guard loss.value == nil else { return }
             do {
                 try checker.value.check(disk, &crashRandom.value, model.value)
             } catch {
-                loss.value = Loss(
+                loss.value = DataLoss(
                     description: "at \(point.kind.rawValue) \(point.path) (crash point \(point.number)) \(error)")
             }
         }

@@ -35,8 +35,8 @@ struct RecordingDisk: Disk {
             journal.writes += 1
             if !offset.isMultiple(of: 4096) || !bytes.count.isMultiple(of: 4096) { journal.unaligned += 1 }
             var before = ByteBuffer()
-            let there = try inner.read(bytes.count, at: offset, into: &before)
-            for index in 0..<there where before.view[index] != 0 && before.view[index] != bytes[index] {
+            let existingCount = try inner.read(bytes.count, at: offset, into: &before)
+            for index in 0..<existingCount where before.view[index] != 0 && before.view[index] != bytes[index] {
                 journal.overwritten += 1
             }
             try inner.write(bytes, at: offset)
@@ -95,7 +95,10 @@ struct FailingDisk: Disk {
     let plan = Plan()
     init(_ inner: SimulatedDisk) { self.inner = inner }
 
-    private static func reject(_ plan: Plan, _ call: Call, _ name: DiskError.Call, _ path: String) throws(DiskError) {
+    /// Counts a call, and throws EIO (errno 5) if it's the kind that should fail.
+    private static func failIfPlanned(_ plan: Plan, _ call: Call, _ name: DiskError.Call, _ path: String)
+        throws(DiskError)
+    {
         plan.calls += 1
         if plan.failing == call { throw DiskError(name, path, .inputOutput, code: 5) }
     }
@@ -114,7 +117,8 @@ struct FailingDisk: Disk {
             try inner.read(count, at: offset, into: &buffer)
         }
         func write(_ bytes: ByteView, at offset: Int) throws(DiskError) {
-            try FailingDisk.reject(plan, .write, .write, path)
+            try FailingDisk.failIfPlanned(plan, .write, .write, path)
+
             guard plan.forgetsChain, offset == 0, path.hasSuffix(".tmp") else {
                 return try inner.write(bytes, at: offset)
             }
@@ -122,19 +126,19 @@ struct FailingDisk: Disk {
             try inner.write(planted.view, at: offset)
         }
         func write(gathering pieces: [ByteView], at offset: Int) throws(DiskError) {
-            try FailingDisk.reject(plan, .write, .write, path)
+            try FailingDisk.failIfPlanned(plan, .write, .write, path)
             try inner.write(gathering: pieces, at: offset)
         }
         func syncData() throws(DiskError) {
-            try FailingDisk.reject(plan, .sync, .fdatasync, path)
+            try FailingDisk.failIfPlanned(plan, .sync, .fdatasync, path)
             if !plan.forgetsSyncs { try inner.syncData() }
         }
         func sync() throws(DiskError) {
-            try FailingDisk.reject(plan, .sync, .fsync, path)
+            try FailingDisk.failIfPlanned(plan, .sync, .fsync, path)
             if !plan.forgetsSyncs { try inner.sync() }
         }
         func truncate(to size: Int) throws(DiskError) {
-            try FailingDisk.reject(plan, .truncate, .truncate, path)
+            try FailingDisk.failIfPlanned(plan, .truncate, .truncate, path)
             try inner.truncate(to: max(0, size - plan.cutsWrongBy))
         }
         func preallocate(_ size: Int) throws(DiskError) { try inner.preallocate(size) }
@@ -162,13 +166,13 @@ struct FailingDisk: Disk {
     func list(_ path: String) throws(DiskError) -> [String] { try inner.list(path) }
     func status(of path: String) throws(DiskError) -> FileStatus? { try inner.status(of: path) }
     func rename(_ old: String, to new: String) throws(DiskError) {
-        try Self.reject(plan, .rename, .rename, old)
+        try Self.failIfPlanned(plan, .rename, .rename, old)
         try inner.rename(old, to: new)
     }
     func remove(_ path: String) throws(DiskError) { try inner.remove(path) }
     func removeDirectory(_ path: String) throws(DiskError) { try inner.removeDirectory(path) }
     func syncDirectory(_ path: String) throws(DiskError) {
-        try Self.reject(plan, .syncDirectory, .syncDirectory, path)
+        try Self.failIfPlanned(plan, .syncDirectory, .syncDirectory, path)
         if !plan.forgetsDirectories { try inner.syncDirectory(path) }
     }
 }

@@ -44,23 +44,23 @@ struct FrameTests {
         var random = RandomGenerator(seed: 7)
         for _ in 0..<200 {
             var buffer = ByteBuffer()
-            var written: UInt32 = 0
+            var writerChecksum: UInt32 = 0
             var expected: [(RecordType, [UInt8])] = []
             for _ in 0..<random.roll(1...8) {
                 let type = [RecordType.entry, .state, .metadata, .snapshot][random.roll(0...3)]
                 let data = (0..<random.roll(0...700)).map { _ in UInt8(random.roll(0...255)) }
                 let slice = ByteSlice(data)
-                buffer.appendFrame(type, slice.view, continuing: &written)
+                buffer.appendFrame(type, slice.view, continuing: &writerChecksum)
                 #expect(buffer.count.isMultiple(of: 8))
                 expected.append((type, data))
             }
             var offset = 0
-            var running: UInt32 = 0
+            var readerChecksum: UInt32 = 0
             for (type, data) in expected {
                 let (length, padding) = Frame.split(buffer.view.littleEndian(at: offset))
                 let record = try Record(decoding: buffer.view[(offset + 8)..<(offset + 8 + length)])
-                running = CRC32C.checksum(record.data.view, continuing: running)
-                #expect(record == Record(type: type, crc: running, data: ByteSlice(data)))
+                readerChecksum = CRC32C.checksum(record.data.view, continuing: readerChecksum)
+                #expect(record == Record(type: type, crc: readerChecksum, data: ByteSlice(data)))
                 offset += 8 + length + padding
             }
             #expect(offset == buffer.count)

@@ -22,12 +22,13 @@ struct GoldenLogTests {
             let location = "\(segment) @\(record.offset) len=\(record.recordBytes) pad=\(record.paddingBytes)"
             let sum = String(record.checksum, radix: 16)
             let head = "\(location) crc=\(String(repeating: "0", count: 8 - sum.count))\(sum) \(record.type)"
-            lines.append((head + " " + numbers(record)).trimmingCharacters(in: .whitespaces))
+            lines.append((head + " " + describeFields(record)).trimmingCharacters(in: .whitespaces))
         }
         return lines
     }
 
-    private func numbers(_ record: LogRecord) -> String {
+    /// A record's fields as the listing shows them, or "?" if they can't be decoded.
+    private func describeFields(_ record: LogRecord) -> String {
         switch record.type {
         case .crc, .invalid, .unrecognized: return ""
         case .metadata:
@@ -65,11 +66,13 @@ struct GoldenLogTests {
         arguments: ["single", "single-3.4", "single-3.6"])
     func single(directoryPath: String) throws {
         let disk = try LogFixture.disk()
-        try place(try Golden.bytes("\(directoryPath)/log.bytes"), length: 64_000_000, on: disk)
+        try installSegment(try Golden.bytes("\(directoryPath)/log.bytes"), length: 64_000_000, on: disk)
         let lines = try listing(LogFixture.directory, on: disk)
-        let wanted = try expected("\(directoryPath)/wal.txt")
-        #expect(lines.count == wanted.count)
-        for (line, want) in zip(lines, wanted) where line != want { #expect(line == want) }
+        let expectedLines = try expected("\(directoryPath)/wal.txt")
+        #expect(lines.count == expectedLines.count)
+        for (line, expectedLine) in zip(lines, expectedLines) where line != expectedLine {
+            #expect(line == expectedLine)
+        }
 
         let contents = try LogReader.read(LogFixture.directory, on: disk)
         #expect(contents.entries.count == 572 && contents.state?.commit == 572)
@@ -87,23 +90,25 @@ struct GoldenLogTests {
     func rewritten(directoryPath: String) throws {
         let golden = try Golden.bytes("\(directoryPath)/log.bytes")
         let source = try LogFixture.disk()
-        try place(golden, length: 64_000_000, on: source)
+        try installSegment(golden, length: 64_000_000, on: source)
         let target = try LogFixture.disk()
         let segments = try LogReader.segments(in: LogFixture.directory, on: source, reachingBackTo: nil)
         let metadata = try LogReader.read(LogFixture.directory, on: source).metadata
         var log = try WriteAheadLog.create(LogFixture.directory, on: target, metadata: metadata)
         var batch = LogBatch()
-        var seen = 0
+        var recordCount = 0
         _ = try LogReader.walk(segments, in: LogFixture.directory, on: source) { (_, record) throws(LogError) in
-            seen += 1
-            guard seen > 3 else { return }
+            recordCount += 1
+
+            // Creating the WAL has already written the first three records: checksum, metadata and empty snapshot.
+            guard recordCount > 3 else { return }
             switch record.type {
             case .entry: batch.add(try! Entry(decoding: record.data))
             case .state: batch.add(try! HardState(decoding: record.data))
             case .snapshot: batch.add(try! SnapshotRecord(decoding: record.data))
             default: Issue.record("the file has a second head")
             }
-            if seen.isMultiple(of: 7) {
+            if recordCount.isMultiple(of: 7) {
                 try log.append(batch)
                 batch.removeAll()
             }
@@ -113,6 +118,7 @@ struct GoldenLogTests {
         let name = segments[0].description
         let written = try target.contents(of: joinPath(LogFixture.directory, name), limit: 1 << 30)
         #expect(written.count == 64_000_000)
+
         var frames = ByteBuffer()
         _ = try LogReader.walk(segments, in: LogFixture.directory, on: target) { (_, record) throws(LogError) in
             if record.type != .crc || record.offset == 0 { frames.append(written.view[record.offset..<record.end]) }
@@ -132,24 +138,26 @@ struct GoldenLogTests {
             #expect(try disk.status(of: joinPath(directory, line[0]))?.size == Int(line[1]))
         }
         let lines = try listing(directory, on: disk)
-        let wanted = try expected("wal-two-segments/wal.txt").map { line in
+        let expectedLines = try expected("wal-two-segments/wal.txt").map { line in
             line.split(separator: " ").filter { !$0.hasPrefix("datalen") }.joined(separator: " ")
         }
-        #expect(lines.count == wanted.count && lines.count > 100)
-        for (line, want) in zip(lines, wanted) where line != want { #expect(line == want) }
+        #expect(lines.count == expectedLines.count && lines.count > 100)
+        for (line, expectedLine) in zip(lines, expectedLines) where line != expectedLine {
+            #expect(line == expectedLine)
+        }
     }
 
     /// Ten logs, intact and damaged, with the result of starting etcd 3.5.1 on each.
     @Test(
-        "a damaged log is accepted, repaired or rejected, as by a real etcd",
+        "a corrupt log is accepted, repaired or rejected, as by a real etcd",
         arguments: try! Golden.table("damaged/verdicts.txt"))
     func corrupt(row: [String]) throws {
         let length = try #require(Int(row[1]))
-        // etcd removes the bytes after a length of zero without a copy.
-        let starts = row[2] == "true"
+        let etcdStarts = row[2] == "true"
+
         let repaired = row[3] == "true" || row[0] == "garbage-after-end"
         let disk = try LogFixture.disk()
-        try place(try Golden.bytes("damaged/\(row[0]).bytes"), length: length, on: disk)
+        try installSegment(try Golden.bytes("damaged/\(row[0]).bytes"), length: length, on: disk)
         var last = LogIndex.zero
         var records = 0
         var end = 0
@@ -166,22 +174,22 @@ struct GoldenLogTests {
         let before = try LogFixture.bytes(of: segments[0].description, on: disk)
         do {
             let opened = try LogFixture.open(on: disk, segmentBytes: 16 << 10)
-            #expect(starts, "a real etcd rejects this log")
+            #expect(etcdStarts, "a real etcd rejects this log")
             #expect((opened.contents.end.row.verdict == .repair) == repaired)
             #expect(opened.contents.last.index == last)
             #expect(try disk.list(LogFixture.directory).contains(segments[0].description + ".broken") == repaired)
         } catch {
-            #expect(!starts, "a real etcd accepts this log: \(error)")
+            #expect(!etcdStarts, "a real etcd accepts this log: \(error)")
             let reason = row[7...].joined(separator: " ")
-            guard case .corrupt(let found, let location)? = error as? LogError else { throw error }
-            #expect(found.name == (reason.contains("crc mismatch") ? "changed-bytes" : "absurd-length"))
+            guard case .corrupt(let recoveryRow, let location)? = error as? LogError else { throw error }
+            #expect(recoveryRow.name == (reason.contains("crc mismatch") ? "changed-bytes" : "absurd-length"))
             #expect(location.offset == end)
             #expect(try LogFixture.bytes(of: segments[0].description, on: disk) == before)
         }
     }
 
     @Test(
-        "a lost sector in a log of etcd is damage if a later write shows that it had been synced",
+        "a lost sector in a log of etcd is corruption if a later write shows that it had been synced",
         arguments: ["single", "single-3.4", "single-3.6"])
     func lostSector(directoryPath: String) throws {
         let golden = try Golden.bytes("\(directoryPath)/log.bytes").array
@@ -190,14 +198,14 @@ struct GoldenLogTests {
             var bytes = golden
             bytes.replaceSubrange((sector * 512)..<(sector * 512 + 512), with: repeatElement(0, count: 512))
             let disk = try LogFixture.disk()
-            try place(ByteSlice(bytes), length: golden.count + 4096, on: disk)
+            try installSegment(ByteSlice(bytes), length: golden.count + 4096, on: disk)
             let error = #expect(throws: LogError.self, "sector \(sector)") { _ = try LogFixture.open(on: disk) }
             #expect(error?.description.contains("(hole-in-synced-part)") != false)
         }
     }
 
     /// Creates a log with one file, filled with zeros up to `length`.
-    private func place(_ bytes: ByteSlice, length: Int, on disk: SimulatedDisk) throws {
+    private func installSegment(_ bytes: ByteSlice, length: Int, on disk: SimulatedDisk) throws {
         try disk.createDirectory(LogFixture.directory, permissions: .privateDirectory)
         let file = try disk.open(joinPath(LogFixture.directory, "0000000000000000-0000000000000000.wal"), .creatingNew)
         try file.write(bytes.view, at: 0)

@@ -128,8 +128,8 @@ struct LogReaderTests {
         try log.append(LogFixture.batch(snapshot: LogFixture.snapshot(6, term: 1)))
         try log.append(LogFixture.batch(snapshot: LogFixture.snapshot(8, term: 1)))
         try log.sync()
-        let found = try LogReader.survey(LogFixture.directory, on: disk)
-        #expect(found == [LogPosition(), LogFixture.position(4, 1), LogFixture.position(6, 1)])
+        let snapshots = try LogReader.survey(LogFixture.directory, on: disk)
+        #expect(snapshots == [LogPosition(), LogFixture.position(4, 1), LogFixture.position(6, 1)])
     }
 
     @Test("a snapshot that a crash interrupted doesn't keep a member from restarting after it has caught up")
@@ -241,12 +241,12 @@ struct LogReaderTests {
         // The second file continues the checksum of the first one, but belongs to another member.
         var checksum = try LogReader.read(LogFixture.directory, on: disk).end.checksum
         let names = try SegmentName.list(in: LogFixture.directory, on: disk)
-        let first = try SegmentNameScan.endChecksum(of: names[0], on: disk)
+        let first = try SegmentChecksum.endChecksum(of: names[0], on: disk)
         var bytes = ByteBuffer()
         checksum = first
         bytes.appendFrame(.crc, nil, continuing: &checksum)
-        let stranger: ByteSlice = "member 9 of cluster 9"
-        bytes.appendFrame(.metadata, stranger.view, continuing: &checksum)
+        let foreignMetadata: ByteSlice = "member 9 of cluster 9"
+        bytes.appendFrame(.metadata, foreignMetadata.view, continuing: &checksum)
         try LogFixture.replace(names[1].description, with: bytes.view.array, on: disk)
         let error = #expect(throws: LogError.self) { try LogReader.read(LogFixture.directory, on: disk) }
         guard case .inconsistent(.metadataDiffers, _, _)? = error else { return #expect(Bool(false), "\(error!)") }
@@ -267,7 +267,7 @@ struct LogReaderTests {
 }
 
 /// Computes the running checksum at the end of one file.
-enum SegmentNameScan {
+enum SegmentChecksum {
     static func endChecksum(of name: SegmentName, on disk: SimulatedDisk) throws -> UInt32 {
         try LogReader.walk([name], in: LogFixture.directory, on: disk) { (_, _) throws(LogError) in }.checksum
     }

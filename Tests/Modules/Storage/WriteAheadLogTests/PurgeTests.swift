@@ -14,6 +14,7 @@ struct PurgeTests {
     func log() throws {
         let disk = try LogFixture.disk()
         var log = try LogFixture.create(on: disk, segmentBytes: 4096)
+
         let data = ByteSlice([UInt8](repeating: 1, count: 5000))
         for index in 1...9 {
             try log.append(

@@ -86,7 +86,7 @@ struct RecoveryTableTests {
         (.lengthWordLost, "torn-length", "hole-in-earlier-file"),
     ]
 
-    @Test("damage in the newest file", arguments: cases)
+    @Test("corruption in the newest file", arguments: cases)
     func newest(corruption: Corruption, row name: String, earlier: String) throws {
         let disk = try LogFixture.disk()
         // Two files, so that the newest one has a previous checksum to continue from.
@@ -100,8 +100,8 @@ struct RecoveryTableTests {
         let row = try #require(Recovery.table.first { $0.name == name })
         if row.verdict == .reject {
             let error = #expect(throws: LogError.self) { _ = try LogFixture.open(on: disk) }
-            guard case .corrupt(let found, let location)? = error else { return #expect(Bool(false), "\(error!)") }
-            #expect(found.name == name)
+            guard case .corrupt(let actualRow, let location)? = error else { return #expect(Bool(false), "\(error!)") }
+            #expect(actualRow.name == name)
             #expect(location.file == file)
             #expect(location.offset == (corruption == .brokenChain ? 0 : last))
             // The error explains the problem and the remedy, and the file is unchanged.
@@ -109,11 +109,11 @@ struct RecoveryTableTests {
             #expect(try LogFixture.bytes(of: file, on: disk) == bytes)
             return
         }
-        let kept = [.none, .cutAfterLast, .garbageAfterEnd].contains(corruption)
+        let keepsLastRecord = [.none, .cutAfterLast, .garbageAfterEnd].contains(corruption)
         let opened = try LogFixture.open(on: disk)
         #expect(opened.contents.end.row.name == name)
-        #expect(opened.contents.end.offset == (kept ? end : last))
-        #expect(opened.contents.end.records == records - (kept ? 0 : 1))
+        #expect(opened.contents.end.offset == (keepsLastRecord ? end : last))
+        #expect(opened.contents.end.records == records - (keepsLastRecord ? 0 : 1))
         let names = try disk.list(LogFixture.directory)
         #expect(names.contains(file + ".broken") == (row.verdict == .repair))
         if row.verdict == .repair {
@@ -150,13 +150,14 @@ struct RecoveryTableTests {
         #expect(contents.entries.isEmpty && contents.end.row.name == "torn-record")
     }
 
-    @Test("damage in an earlier file", arguments: cases)
+    @Test("corruption in an earlier file", arguments: cases)
     func earlier(corruption: Corruption, newest: String, row name: String) throws {
         let disk = try LogFixture.disk()
         try twoFiles(on: disk)
         let file = "0000000000000000-0000000000000000.wal"
         var bytes = try LogFixture.bytes(of: file, on: disk)
         let (last, end, _) = try positions(in: file, on: disk)
+
         bytes += [UInt8](repeating: 0, count: 512)
         if corruption == .none { bytes.removeLast(512) }
         corruption.apply(to: &bytes, last: last, end: end)
@@ -166,12 +167,12 @@ struct RecoveryTableTests {
         switch (corruption, result) {
         case (.none, .success(let contents)), (.cutAfterLast, .success(let contents)):
             #expect(contents.entries.count == 22)
-        case (.brokenChain, .failure(LogError.corrupt(let found, let location))):
+        case (.brokenChain, .failure(LogError.corrupt(let actualRow, let location))):
             // This is the first file that is read, so its first checksum is not compared. The next record does not
             // match it.
-            #expect(found.name == "changed-bytes" && location.offset == 16)
-        case (_, .failure(LogError.corrupt(let found, let location))):
-            #expect(row.verdict == .reject && found.name == name && location.file == file)
+            #expect(actualRow.name == "changed-bytes" && location.offset == 16)
+        case (_, .failure(LogError.corrupt(let actualRow, let location))):
+            #expect(row.verdict == .reject && actualRow.name == name && location.file == file)
             #expect(location.offset == (corruption == .garbageAfterEnd ? end : last))
             #expect(try LogFixture.bytes(of: file, on: disk) == bytes)
         default: #expect(Bool(false), "\(corruption): \(result)")

@@ -65,18 +65,18 @@ struct SnapshotFileTests {
             try disk.status(of: "/member/" + SnapshotFiles.name(of: LogFixture.position(5, 1)))?.permissions == .shared)
     }
 
-    @Test("the snapshot before a damaged one is used, and each damaged file is kept under a name of its own")
+    @Test("the snapshot before a corrupt one is used, and each corrupt file is kept under a name of its own")
     func corrupt() throws {
         let disk = try LogFixture.disk()
         try SnapshotFiles.write(snapshot(5, term: 1), in: directory, on: disk)
         try SnapshotFiles.write(snapshot(9, term: 1), in: directory, on: disk)
         let name = SnapshotFiles.name(of: LogFixture.position(9, 1))
-        let whole = try disk.contents(of: "/member/\(name)", limit: 1 << 20).array
-        var flipped = whole
+        let intact = try disk.contents(of: "/member/\(name)", limit: 1 << 20).array
+        var flipped = intact
         flipped[20] ^= 1
         let renamed = SnapshotFiles.encode(snapshot(8, term: 1)).array
-        for (bytes, word) in [
-            ([], "interrupted"), (Array(whole.prefix(4)), "not a snapshot"), (flipped, "corrupt"),
+        for (bytes, expectedReason) in [
+            ([], "interrupted"), (Array(intact.prefix(4)), "not a snapshot"), (flipped, "corrupt"),
             (renamed, "renamed"), ([0x08, 0x00, 0x12, 0x00], "interrupted"), ([0x1F], "not a snapshot"),
             // Only a checksum, and only data.
             ([0x08, 0x07], "interrupted"), ([0x12, 0x01, 0x07], "interrupted"),
@@ -84,39 +84,42 @@ struct SnapshotFileTests {
             let file = try disk.open("/member/\(name)", .replacing)
             try file.write(bytes, at: 0)
             var reasons: [String] = []
-            let found = try SnapshotFiles.newest(
+            let loaded = try SnapshotFiles.newest(
                 among: [LogFixture.position(5, 1), LogFixture.position(9, 1)], in: directory, on: disk
             ) { reasons.append("\($0)") }
-            #expect(found?.metadata.index == 5)
-            #expect(reasons.count == 1 && reasons[0].contains(word) && reasons[0].contains(name), "\(reasons)")
+            #expect(loaded?.metadata.index == 5)
+            #expect(
+                reasons.count == 1 && reasons[0].contains(expectedReason) && reasons[0].contains(name), "\(reasons)")
             try SnapshotFiles.setAside(name, in: directory, on: disk)
         }
         #expect(try disk.list(directory).count { $0.hasPrefix(name) && $0.hasSuffix(".broken") } == 8)
     }
 
-    @Test("a crash does not damage a snapshot that is saved again")
+    @Test("a crash does not corrupt a snapshot that is saved again")
     func again() throws {
         let disk = try LogFixture.disk()
         try SnapshotFiles.write(snapshot(9, term: 1), in: directory, on: disk)
         let random = Box(RandomGenerator(seed: 1))
-        let left = Box<[SimulatedDisk]>([])
+        let crashedDisks = Box<[SimulatedDisk]>([])
         disk.atCrashPoint = { [unowned disk] _ in
-            for survival in CrashMode.all { left.value.append(disk.afterCrash(survival, random: &random.value)) }
+            for crashMode in CrashMode.all {
+                crashedDisks.value.append(disk.afterCrash(crashMode, random: &random.value))
+            }
         }
         try SnapshotFiles.write(snapshot(9, term: 1), in: directory, on: disk)
-        #expect(left.value.count > 10)
-        for disk in left.value {
+        #expect(crashedDisks.value.count > 10)
+        for disk in crashedDisks.value {
             #expect(try SnapshotFiles.newest(among: [LogFixture.position(9, 1)], in: directory, on: disk) != nil)
         }
     }
 
     @Test("a change of any bit is detected")
     func flips() throws {
-        let whole = SnapshotFiles.encode(snapshot(9, term: 1)).array
-        let good = try SnapshotFiles.decode(ByteSlice(whole), named: "x")
-        for index in whole.indices {
+        let intact = SnapshotFiles.encode(snapshot(9, term: 1)).array
+        let good = try SnapshotFiles.decode(ByteSlice(intact), named: "x")
+        for index in intact.indices {
             for bit in 0..<8 {
-                var bytes = whole
+                var bytes = intact
                 bytes[index] ^= 1 << bit
                 let read = try? SnapshotFiles.decode(ByteSlice(bytes), named: "x")
                 #expect(read == nil || read == good, "byte \(index), bit \(bit)")

@@ -82,16 +82,17 @@ struct SyncMarkTests {
 
     @Test("a value that contains a log is no proof")
     func logInValue() throws {
-        let inner = try LogFixture.bytes(of: name, on: sixWrites(syncing: true).0).prefix(4600)
+        let embeddedLog = try LogFixture.bytes(of: name, on: sixWrites(syncing: true).0).prefix(4600)
+
         for shift in 0..<8 {
             let (disk, starts) = try sixWrites(
-                syncing: true, data: ByteSlice([UInt8](repeating: 1, count: shift) + inner))
+                syncing: true, data: ByteSlice([UInt8](repeating: 1, count: shift) + embeddedLog))
             try zero(starts[5]..<(starts[5] + 512), on: disk)
             #expect(try LogFixture.open(on: disk).contents.entries.count == 5)
 
             // With the hole near the start of the segment, the marks in the value claim an fsync beyond it.
             let (unsynced, _) = try sixWrites(
-                syncing: false, data: ByteSlice([UInt8](repeating: 1, count: shift) + inner))
+                syncing: false, data: ByteSlice([UInt8](repeating: 1, count: shift) + embeddedLog))
             try zero(512..<1024, on: unsynced)
             #expect(try LogFixture.open(on: unsynced).contents.end.row.verdict == .repair)
         }
@@ -129,8 +130,8 @@ struct SyncMarkTests {
             var checksum: UInt32 = 0
             file.append(zeros: 512)
             for type in types { file.appendFrame(type, data.view, continuing: &checksum) }
-            let found = Frame.mayBeTorn(at: 0, in: file.view)
-            #expect(found == mayBeTorn, "\(types)")
+            let actual = Frame.mayBeTorn(at: 0, in: file.view)
+            #expect(actual == mayBeTorn, "\(types)")
         }
     }
 
@@ -144,11 +145,12 @@ struct SyncMarkTests {
         ]
         for (name, length, fileBytes, mayBeTorn) in cases {
             var file = ByteBuffer()
+
             file.append(littleEndian: length)
             file.append([UInt8](repeating: 7, count: 504))
             file.append(zeros: 1536)
-            let found = Frame.mayBeTorn(at: 0, in: file.view.prefix(fileBytes))
-            #expect(found == mayBeTorn, "\(name)")
+            let actual = Frame.mayBeTorn(at: 0, in: file.view.prefix(fileBytes))
+            #expect(actual == mayBeTorn, "\(name)")
         }
     }
 

@@ -22,6 +22,7 @@ struct WriteAheadLogTests {
         #expect(try disk.status(of: joinPath(LogFixture.directory, name))?.size == 64_000_000)
         #expect(try disk.status(of: joinPath(LogFixture.directory, name))?.permissions == .private)
         #expect(try disk.status(of: LogFixture.directory)?.permissions == .privateDirectory)
+
         #expect(log.position.offset == 16 + 40 + 24)
         let waiting = log.needsSync
         #expect(!waiting)
@@ -248,12 +249,14 @@ struct WriteAheadLogTests {
         let checksum = try LogReader.read(LogFixture.directory, on: disk).end.checksum
         let data = LogFixture.entry(1).encoded()
         let sum = CRC32C.checksum(data.view, continuing: checksum)
+
         var record = ByteBuffer()
         record.append([0x08, 0x02, 0x10])
         record.append(varint: UInt64(sum))
         record.append(0x1A)
         record.append(varint: UInt64(data.count))
         record.append(data)
+
         var bytes = Array(try LogFixture.bytes(of: name, on: disk).prefix(80))
         var frame = ByteBuffer()
         frame.append(littleEndian: UInt64(record.count))
