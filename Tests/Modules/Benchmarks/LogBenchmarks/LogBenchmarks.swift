@@ -27,6 +27,7 @@ struct LogBenchmarks {
     static let isFullSize = benchmarksAreFull
 
     struct Latencies {
+        /// The duration of each operation, in nanoseconds.
         var samples: [UInt64] = []
 
         func microseconds(at quantile: Double) -> Double {
@@ -63,6 +64,7 @@ struct LogBenchmarks {
         }
     }
 
+    /// Times batches of `records` entries. Returns the WAL's median latency divided by that of the bare system calls.
     private func run(records: Int) throws -> Double {
         let rounds = Self.isFullSize ? 4000 : 250
         let path = try makeScratchDirectory()
@@ -142,7 +144,7 @@ struct LogBenchmarks {
                 let start = SystemClock.monotonicNanoseconds
                 thread.submit(&writes)
                 times.samples.append(SystemClock.monotonicNanoseconds - start)
-                // Simulates other work between two batches.
+                // Simulates 5 microseconds of other work between two batches.
                 while SystemClock.monotonicNanoseconds - start < 5000 {}
             }
             thread.stop()
@@ -162,6 +164,7 @@ struct LogBenchmarks {
         #expect(syncs.load(ordering: .relaxed) < rounds)
     }
 
+    /// What the WAL thread has reported: the last durable index, and the number of fsyncs.
     final class Counters: Sendable {
         let stored = Atomic<UInt64>(0)
         let syncs = Atomic<Int>(0)

@@ -70,12 +70,14 @@ private final class Workload {
     static func key(_ number: Int, bytes: Int) -> ByteSlice {
         var buffer = ByteBuffer(capacity: bytes)
 
+        // Multiplying by an odd constant scatters the numbers without collisions. Bytes after the eighth are filler.
         let word = UInt64(number) &* 0x9E37_79B9_7F4A_7C15
         buffer.append(bigEndian: word)
         while buffer.count < bytes { buffer.append(UInt8(truncatingIfNeeded: word >> UInt64(buffer.count % 7))) }
         return buffer.slice()
     }
 
+    /// Applies encoded puts, and returns the CPU time per request in nanoseconds.
     func put(_ requests: [ByteSlice]) throws -> Int {
         let start = cpuNanoseconds()
         for request in requests {
@@ -88,6 +90,7 @@ private final class Workload {
         return (cpuNanoseconds() - start) / max(requests.count, 1)
     }
 
+    /// Encodes a put for each number. A `step` that's coprime to their count visits the same keys in another order.
     static func puts(_ numbers: Range<Int>, keyBytes: Int, valueBytes: Int, step: Int = 1) -> [ByteSlice] {
         let value = ByteSlice([UInt8](repeating: UInt8(ascii: "v"), count: valueBytes))
         return numbers.map { number in

@@ -26,7 +26,7 @@ final class AuthRig {
 
     private let image: StableBytes
 
-    /// Returns the text of the error, or an empty one.
+    /// Applies a change and saves it. Returns the error message if it's rejected, or "" on success.
     @discardableResult
     func change(_ body: (inout Auth) throws -> Void) throws -> String {
         do { try body(&auth) } catch let error as APIError { return "\(error.text)" }
@@ -34,7 +34,7 @@ final class AuthRig {
         return ""
     }
 
-    /// What the database contains.
+    /// The auth state that a restart would load from the database.
     func restored() throws -> Auth { try #require(try Auth(restoring: backend, trace: .off)) }
 
     func add(user: String, roles: [String] = []) throws {
@@ -104,6 +104,7 @@ struct AuthTests {
         for (count, change) in changes.enumerated() {
             #expect(try rig.change(change) == "")
 
+            // The revision starts at 1, so the first change makes it 2.
             #expect(rig.auth.revision == UInt64(count) + 2)
             #expect(try Self.text(rig.restored()) == Self.text(rig.auth))
         }
@@ -351,6 +352,7 @@ struct AuthTests {
         #expect(Tokens.index(of: "abc") == nil && Tokens.index(of: "a.b.1") == nil && Tokens.index(of: "a.") == nil)
         #expect(Tokens.index(of: ByteSlice(utf8: "abc.\(UInt64.max)")) == .zero)
 
+        // The tokens were issued at 5 s and have a TTL of 300 s. Use two of them just before they expire.
         rig.auth.tokens.advance(toMilliseconds: 304_999)
         #expect(rig.auth.tokens.user(of: tokens[0]) == "alice" && rig.auth.tokens.user(of: tokens[1]) == "root")
         for token in tokens[..<2] { rig.auth.tokens.noteUse(of: token, at: 304_999) }

@@ -9,8 +9,8 @@ import Testing
 
 @Suite("Permissions")
 struct PermissionTests {
-    /// Keys between which all ranges of these tests begin and end. Each letter is followed by a key that only a range
-    /// contains.
+    /// The keys that the brute-force check tries. Ranges begin and end at single letters, so a key such as "a1" stands
+    /// for everything between "a" and "b".
     private static let keys = "abcdefgh".flatMap { ["\($0)", "\($0)1"] }
 
     private struct Span {
@@ -34,10 +34,12 @@ struct PermissionTests {
     func ranges() throws {
         var generator = SystemRandomNumberGenerator()
 
+        // How many requests were denied, and how many allowed.
         var outcomes = [0, 0]
         for _ in 0..<300 {
             let rig = try AuthRig()
 
+            // Give Alice a few roles with random permissions.
             let roles = (1...Int.random(in: 1...5, using: &generator)).map { "r\($0)" }
             for role in roles {
                 try rig.add(role: role)
@@ -57,6 +59,7 @@ struct PermissionTests {
             let name: ByteSlice = "alice"
             let caller = Caller(name: name.view, revision: rig.auth.revision)
 
+            // She may read a range exactly if she may read each key in it. "zzz" is only in open-ended ranges.
             for _ in 0..<40 {
                 let requested = Span.random(&generator)
                 let selected = (Self.keys + ["zzz"]).filter { requested.contains($0) }

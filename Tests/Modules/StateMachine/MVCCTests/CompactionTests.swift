@@ -12,6 +12,7 @@ import Work
 
 @Suite("Compaction")
 struct CompactionTests {
+    /// The revisions in the database, as "main_sub" followed by "t" for a tombstone.
     private func stored(_ fixture: Fixture) throws -> [String] {
         var history = try History(of: fixture.backend, from: KeyRevision(main: 0, sub: 0))
         var list: [String] = []
@@ -26,6 +27,7 @@ struct CompactionTests {
     func keeps() throws {
         let fixture = try Fixture()
 
+        // The trailing comments give each write's revision.
         try fixture.put("a", "1")  // 2
         try fixture.put("b", "1")  // 3
         try fixture.put("a", "2")  // 4
@@ -260,6 +262,7 @@ struct CompactionTests {
         #expect(fixture.store.check() == nil)
         for number in 1_000..<5_000 { try fixture.put("m\(number)", "") }
 
+        // The 20 keys that survived the deletion, "a", and the 4,000 new ones.
         #expect(try fixture.range(RangeRequest(key: "a", rangeEnd: "z", countOnly: true)).count == 4_021)
     }
 

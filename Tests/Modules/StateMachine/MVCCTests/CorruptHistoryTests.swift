@@ -10,6 +10,7 @@ import Testing
 
 @Suite("Corrupt histories")
 struct CorruptHistoryTests {
+    /// Encodes a revision as a database key. The defaults are valid, and so is the `mark` "t", for a tombstone.
     private func revision(main: Int64 = 2, separator: ByteSlice = "_", sub: Int64 = 0, mark: ByteSlice = "")
         -> ByteSlice
     {

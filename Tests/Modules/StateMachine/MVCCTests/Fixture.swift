@@ -24,6 +24,7 @@ final class MemoryFile {
 
     func open() throws -> Backend { try Backend(try BoltFile(simulated: image, fileLength: length)) }
 
+    /// Writes a committed batch to the file.
     func execute(_ batch: PageBatch) {
         if let fileLength = batch.fileLength { length = fileLength }
         for write in batch.pages { image.write(write.bytes, at: write.offset) }
@@ -31,7 +32,7 @@ final class MemoryFile {
     }
 }
 
-/// What has arrived of a response.
+/// The client's side of an incremental response, which collects the bytes that each slice produces.
 final class Receiver {
     let response: Response
     var bytes = ByteBuffer()
@@ -48,6 +49,7 @@ final class Fixture {
     let file: MemoryFile
     var backend: Backend
     var store: Store
+    /// The IDs of the leases that exist. A put with any other lease is rejected.
     var leases: Set<Int64> = []
     let header = HeaderFields(cluster: 7, member: 8, term: 2)
     /// The budget for one slice of the response to a write.
@@ -99,6 +101,7 @@ final class Fixture {
         return try RangeResponse(decoding: finish(Receiver(of: response), budget: budget))
     }
 
+    /// Runs a response to completion, calling `between` between slices, and returns its bytes.
     private func finish(_ receiver: Receiver, budget: Int, between: (Fixture) throws -> Void = { _ in }) throws
         -> ByteSlice
     {
@@ -106,7 +109,7 @@ final class Fixture {
         return receiver.bytes.slice()
     }
 
-    /// Returns whether the response is complete.
+    /// Runs one slice of a response. Returns whether the response is complete.
     func runSlice(_ receiver: Receiver, budget: Int) throws -> Bool {
         var slice = Budget(budget)
         let output = try receiver.response.runSlice(in: &store, backend, &slice, into: &receiver.bytes)
@@ -129,6 +132,7 @@ final class Fixture {
         return Receiver(of: try #require(response))
     }
 
+    /// Runs one slice of a hash. Returns whether the hash is complete.
     func runSlice(_ cursor: HashCursor, budget: Int) throws -> Bool {
         var slice = Budget(budget)
         return try store.runSlice(cursor, from: backend, &slice) == .finished
@@ -179,6 +183,7 @@ final class Fixture {
         return try TxnResponse(decoding: response(to: result))
     }
 
+    /// Records a write's changes and returns its encoded response.
     private func response(to result: OperationResult) throws -> ByteSlice {
         changes = store.changes
         var buffer = ByteBuffer()
@@ -198,6 +203,7 @@ final class Fixture {
         try store.compact(at: Revision(rawValue: revision), in: &backend, header: header, into: &buffer)
     }
 
+    /// Computes HashKV at a revision, where 0 means the latest.
     func hash(_ revision: Int64 = 0, budget: Int = 1000) throws -> (hash: UInt32, compacted: Int64) {
         let cursor = try store.openHash(at: Revision(rawValue: revision))
         while try !runSlice(cursor, budget: budget) {}

@@ -111,7 +111,7 @@ struct GoldenStoreTests {
         #expect(try fixture.hash(40) == next)
         #expect(try rejection { _ = try fixture.hash(39) } == .compacted)
         #expect(try rejection { _ = try fixture.hash(43) } == .futureRevision)
-        // No revision is included in a hash up to -1.
+        // No revision is included in a hash up to -1, so this is the CRC of just the bucket's name.
         #expect(try fixture.hash(-1).hash == 1_084_519_789)
     }
 }

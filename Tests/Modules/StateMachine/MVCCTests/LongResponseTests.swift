@@ -29,6 +29,7 @@ struct LongResponseTests {
         let reference = try Fixture()
         let sliced = try Fixture()
 
+        // Give both stores the same 20 keys. Stepping by 7 makes their revision order differ from their key order.
         for number in 0..<20 {
             let value = ByteSlice([UInt8](repeating: UInt8(random.roll(3)), count: 900 + random.roll(300)))
             for fixture in [reference, sliced] { try fixture.put(PutRequest(key: key(number * 7 % 20), value: value)) }
@@ -42,6 +43,8 @@ struct LongResponseTests {
             randomRange(&random),
         ])
 
+        // One store responds in tiny slices, with a put and a compaction after each. That put has a response too, so
+        // `isInterfering` keeps the callback from recursing.
         var slices = 0
         var isInterfering = false
         sliced.budget = 1 + random.roll(6)

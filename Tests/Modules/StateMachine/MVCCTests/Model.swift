@@ -9,6 +9,7 @@ import Identifiers
 import Protobuf
 
 struct StoreModel {
+    /// One put or deletion. `main` is its transaction's revision, and `sub` its position in that transaction.
     struct Record: Equatable {
         var main: Int64
         var sub: Int64
@@ -16,6 +17,7 @@ struct StoreModel {
         /// Nil for a deletion.
         var keyValue: KeyValue?
 
+        /// The record's key in the database. A trailing "t" marks a tombstone.
         var storedKey: ByteSlice {
             var buffer = ByteBuffer()
             buffer.append(bigEndian: main)
@@ -31,7 +33,9 @@ struct StoreModel {
     /// All changes, including compacted ones.
     var history: [Record] = []
     var revision: Int64 = 1
+    /// The revision of the last compaction, or -1 if there hasn't been one.
     var compacted: Int64 = -1
+    /// The IDs of the leases that exist.
     var leases: Set<Int64> = [5, 6]
 
     // MARK: History
@@ -48,6 +52,7 @@ struct StoreModel {
         newest(at: revision).values.compactMap(\.keyValue).sorted { $0.key.view < $1.key.view }
     }
 
+    /// Whether `key` is in a request's range. An empty `end` means a single key, and a zero byte means no upper bound.
     func contains(_ key: ByteSlice, _ from: ByteSlice, _ end: ByteSlice) -> Bool {
         if end.isEmpty { return key == from }
         if end == ByteSlice([0]) { return from.view <= key.view }
@@ -64,11 +69,14 @@ struct StoreModel {
         }
     }
 
+    /// Computes HashKV: a CRC over the bucket's name and the stored records up to `revision`.
     func hash(at revision: Int64) -> UInt32 {
         let deleted = Set(stored.filter { $0.main == revision && $0.keyValue == nil }.map(\.key))
         let keep = newest(at: revision).filter { $0.value.keyValue != nil && !deleted.contains($0.key) }
         var hash = CRC32C.checksum("key")
         for record in stored where record.main <= revision {
+            // Up to the compacted revision, only records that are still current at `revision` count, unless no key is
+            // live at all. Tombstones at the compacted revision never count.
             if record.main <= compacted, !keep.isEmpty, keep[record.key] != record { continue }
             if record.main == compacted, record.keyValue == nil { continue }
             let key = record.storedKey
@@ -81,12 +89,14 @@ struct StoreModel {
 
     // MARK: Requests
 
+    /// A response header with the IDs that `Fixture` uses. Inside a transaction, a header has only the revision.
     func header(_ revision: Int64, isInner: Bool) -> ResponseHeader {
         isInner
             ? ResponseHeader(revision: Revision(rawValue: revision))
             : ResponseHeader(clusterID: 7, memberID: 8, revision: Revision(rawValue: revision), raftTerm: 2)
     }
 
+    /// Evaluates a range read. Inside a transaction, `current` is the revision that includes its writes so far.
     func range(_ request: RangeRequest, at current: Int64? = nil) -> Result<RangeResponse, APIError> {
         let now = current ?? revision
         let at = request.revision.rawValue <= 0 ? now : request.revision.rawValue
@@ -101,6 +111,7 @@ struct StoreModel {
         let maxCreate = request.maxCreateRevision
         let isFiltered = minMod != 0 || maxMod != 0 || minCreate != 0 || maxCreate != 0
 
+        // Without a sort order or a filter, etcd only fetches one key more than the limit, even if it then sorts them.
         if request.limit > 0, request.sortOrder == .unordered, !isFiltered {
             keyValues = Array(keyValues.prefix(Int(request.limit) + 1))
         }
@@ -120,6 +131,7 @@ struct StoreModel {
         return .success(response)
     }
 
+    /// Sorts by the request's target. Ties stay in key order.
     private func sorted(_ keyValues: [KeyValue], _ request: RangeRequest) -> [KeyValue] {
         if request.sortOrder == .unordered, request.sortTarget == .key { return keyValues }
         let isDescending = request.sortOrder == .descend
@@ -149,6 +161,7 @@ struct StoreModel {
         return .success(response)
     }
 
+    /// Records a validated put in the next revision and advances `sub`. The caller advances `revision`.
     private mutating func put(_ request: PutRequest, _ sub: inout Int64, isInner: Bool) -> PutResponse {
         let before = newest(at: revision + 1)[request.key]?.keyValue
         history.append(
@@ -192,6 +205,8 @@ struct StoreModel {
         var inner: [SelectedBranch]
     }
 
+    /// Runs a transaction in three passes: evaluate all the comparisons, validate the selected operations, and execute
+    /// them. Only the last pass writes, so a rejected transaction changes nothing.
     mutating func txn(_ request: TxnRequest, isReadOnly: Bool) -> Result<TxnResponse, APIError> {
         let branch = selectBranch(request)
         if let error = firstPutError(branch) ?? firstRangeError(branch) { return .failure(error) }
@@ -212,6 +227,8 @@ struct StoreModel {
         return branch
     }
 
+    /// Whether a comparison is true for every key in its range. A missing key has zeros in its numeric fields, and
+    /// fails any comparison of its value.
     private func holds(_ compare: Compare) -> Bool {
         let keyValues = liveKeyValues(at: revision).filter { contains($0.key, compare.key, compare.rangeEnd) }
         if keyValues.isEmpty { return compare.target == .value ? false : holds(compare, KeyValue()) }
@@ -247,6 +264,7 @@ struct StoreModel {
             bytes = ByteSlice()
         }
 
+        // Reduce every target to two integers. For values, compare the sign of their ordering with 0.
         var left: Int64 = 0
         switch compare.target {
         case .version: left = keyValue.version

@@ -26,6 +26,7 @@ private final class Trial {
     /// The model at the time of the last commit.
     var durable = StoreModel()
     var fixture: Fixture
+    /// The range reads and hashes in progress, each with the model's answer from the moment it began.
     var ranges: [(receiver: Receiver, expected: RangeResponse)] = []
     var hashes: [(cursor: HashCursor, expected: UInt32)] = []
 
@@ -39,6 +40,7 @@ private final class Trial {
 
     // MARK: One step
 
+    /// Performs one random action. The width of each case is its probability in percent.
     func step() throws {
         requests.revision = model.revision
         requests.compacted = model.compacted
@@ -108,6 +110,7 @@ private final class Trial {
     }
 
     private func compact() throws {
+        // The target can be already compacted or in the future, so both errors are covered.
         let target = model.compacted + Int64(random.roll(max(2, Int(model.revision - model.compacted) + 2)))
         if let error = model.compact(target) {
             #expect(try rejection { try fixture.beginCompaction(target) } == error, "\(label)")
@@ -119,8 +122,8 @@ private final class Trial {
     private func hash() throws {
         let at = max(model.compacted, 1) + Int64(random.roll(Int(model.revision - max(model.compacted, 1)) + 1))
         let computed = try fixture.hash(at, budget: random.pick([1, 5, 1000]))
-        // At C itself, the store may return the hash that the compaction computed, which starts at the previous
-        // compaction.
+        // At the compacted revision itself, the store may return the hash that the compaction saved. That one starts
+        // at the previous compaction, which the model doesn't remember.
         guard computed.compacted == model.compacted else { return }
         #expect(computed.hash == model.hash(at: at), "\(label) at \(at)")
     }
@@ -166,6 +169,7 @@ private final class Trial {
         }
     }
 
+    /// Restarts the store from its file, and rolls the model back to the last commit.
     private func crash() throws {
         ranges = []
         hashes = []
@@ -178,6 +182,7 @@ private final class Trial {
     func finish() throws {
         while !ranges.isEmpty || !hashes.isEmpty || fixture.store.isCompacting { try advanceBackgroundWork() }
 
+        // The file must have exactly the model's records, byte for byte.
         let stored = model.stored
         var history = try History(of: fixture.backend, from: KeyRevision(main: 0, sub: 0))
         var index = 0
@@ -192,6 +197,7 @@ private final class Trial {
         #expect(index == stored.count && !history.isValid, "\(label): \(index) of \(stored.count) records")
         checkState()
 
+        // Every revision that hasn't been compacted must read the same.
         for revision in max(model.compacted, 1)...model.revision {
             let expected = try model.range(
                 RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), revision: Revision(rawValue: revision))
@@ -208,6 +214,7 @@ private final class Trial {
         #expect(fixture.store.check() == nil, "\(label)")
     }
 
+    /// Checks that the changes reported for the last write match the end of the model's history.
     private func checkChanges() {
         #expect(fixture.store.revision.rawValue == model.revision, "\(label)")
         // A compaction during the response may have removed them.
@@ -222,6 +229,7 @@ private final class Trial {
         }
     }
 
+    /// The environment variables that replay this run.
     var label: String { "ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1" }
 }
 

@@ -38,6 +38,8 @@ struct PageCountTests {
             #expect(response.count == keys - 10 * number && response.more == (response.count > 10))
             #expect(response.kvs.map(\.key.lossyText) == (0..<10).map { key(20 * number + 2 * $0) })
 
+            // The next page starts just after the last key. Meanwhile, insert and delete scattered keys, which a list
+            // at a fixed revision must not see.
             request.key = ByteSlice((response.kvs.last?.key.array ?? []) + [0])
             for store in stores {
                 try store.put(key(2 * (number * 37 % keys) + 1), "new")

@@ -35,7 +35,8 @@ import Testing
         #expect(try later.put("c", "3").header?.revision == 105)
     }
 
-    /// After the compaction, only the put of b and the raise are left.
+    /// Recomputes HashKV as a CRC over the bucket's name and all its records. After the compaction, only two are
+    /// left: the put of b, and the record that bumped the revision.
     private func hashOfEverything(in backend: borrowing Backend) throws -> UInt32 {
         var cursor = try backend.tree(.key).cursor()
         var hash = CRC32C.checksum("key")

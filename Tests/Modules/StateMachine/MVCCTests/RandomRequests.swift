@@ -26,6 +26,7 @@ struct RandomRequests {
         while keys.count < count {
             var key = random.pick(prefixes)
             for _ in 0..<(1 + random.roll(random.once(in: 5) ? 30 : 3)) {
+                // A tiny alphabet (the extreme bytes, "a" and "b") makes shared prefixes likely.
                 key.append(random.pick([0, 1, 97, 98, 255]))
             }
             if random.once(in: 40) { key += [UInt8](repeating: 7, count: 600) }
@@ -45,6 +46,7 @@ struct RandomRequests {
         !usesOnlyListedKeys && random.once(in: 20) ? ByteSlice([UInt8(random.roll(256))]) : random.pick(keys)
     }
 
+    /// A range end: empty for a single key, a zero byte for an open-ended range, or another key.
     mutating func end() -> ByteSlice {
         switch random.roll(5) {
         case 0, 1: ByteSlice()
@@ -86,12 +88,14 @@ struct RandomRequests {
         if random.once(in: 8) {
             request.ignoreValue = true
         } else {
+            // An occasional value spans several database pages.
             let size = random.once(in: 50) ? 9000 : random.roll(20)
             request.value = ByteSlice((0..<size).map { _ in UInt8(random.roll(3)) })
         }
         if random.once(in: 8) {
             request.ignoreLease = true
         } else if random.once(in: usesOnlyListedKeys ? 12 : 4) {
+            // The model has leases 5 and 6. Lease -7 never exists.
             request.lease = LeaseID(rawValue: random.pick([5, 6, 6, -7]))
         }
         return request
@@ -101,6 +105,7 @@ struct RandomRequests {
         DeleteRangeRequest(key: key(), rangeEnd: end(), prevKV: random.once(in: 2))
     }
 
+    /// A comparison, which may have unknown enum values or an operand that doesn't match its target.
     mutating func compare() -> Compare {
         var compare = Compare(
             result: random.pick([.equal, .greater, .less, .notEqual, .unrecognized(9)]),
@@ -123,6 +128,7 @@ struct RandomRequests {
         return request
     }
 
+    /// One operation of a transaction. From depth 3 on, it's never another transaction.
     private mutating func operation(_ depth: Int) -> RequestOp {
         switch random.roll(depth < 3 ? 10 : 9) {
         case 0..<3: RequestOp(request: .requestRange(range()))

@@ -63,6 +63,7 @@ struct RealStoreTests {
         header.map { ResponseHeader(revision: $0.revision) }
     }
 
+    /// Sends one random put, delete, range read or transaction to both stores, and compares the responses.
     private func compare(_ real: ServerProcess, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String)
         throws
     {
@@ -143,6 +144,7 @@ struct RealStoreTests {
         }
     }
 
+    /// Compacts both stores at a random revision. Both must succeed, or fail with the same error.
     private func compareCompaction(
         _ real: ServerProcess, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String
     ) throws {
@@ -159,6 +161,7 @@ struct RealStoreTests {
         }
     }
 
+    /// Compares HashKV at six random revisions between the compacted one and the latest.
     private func compareHashes(
         _ real: ServerProcess, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String
     ) throws {

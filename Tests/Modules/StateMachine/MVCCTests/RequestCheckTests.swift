@@ -23,6 +23,7 @@ private func txn(_ then: [RequestOp], else otherwise: [RequestOp] = []) -> Reque
     RequestOp(request: .requestTxn(TxnRequest(success: then, failure: otherwise)))
 }
 
+/// Validates a transaction with these two branches. Returns nil if it's accepted.
 private func check(_ then: [RequestOp], else otherwise: [RequestOp] = [], limit: Int = 128) throws -> APIError? {
     let bytes = TxnRequest(success: then, failure: otherwise).encoded()
     return RequestCheck.check(try TxnRequest.View(decoding: bytes.view), maximumOperations: limit)

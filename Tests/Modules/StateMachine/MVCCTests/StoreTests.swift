@@ -103,6 +103,7 @@ struct StoreTests {
         try fixture.put("a", "3")
         try fixture.put("b", "2")
         try fixture.put("c", "1")
+        /// The returned keys joined together, followed by "+" if the limit left some out.
         func keys(_ target: RangeRequest.SortTarget, _ order: RangeRequest.SortOrder, limit: Int64 = 0) throws -> String
         {
             let response = try fixture.range(

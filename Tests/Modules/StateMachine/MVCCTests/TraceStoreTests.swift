@@ -81,7 +81,8 @@ struct TraceStoreTests {
     private struct KnownChanges {
         var all: [(main: Int64, isDelete: Bool)] = []
 
-        /// The generation that the event of the last change should contain.
+        /// The generation that the last change's event should report: one more than the number of earlier deletions.
+        /// With eight or more earlier changes, the store doesn't count them and reports 0.
         var generation: Int {
             let older = all.dropLast()
             return older.count < 8 ? 1 + older.count(where: \.isDelete) : 0

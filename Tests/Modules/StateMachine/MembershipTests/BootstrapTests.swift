@@ -108,6 +108,7 @@ struct AnnouncementTests {
     func golden() throws {
         var membership = try bootstrappedMembership()
 
+        // The request IDs are part of the encoding, so they have to match those in etcd's entries.
         let name = try #require(
             membership.attributesCommand(
                 name: "m1", clientURLs: ["http://127.0.0.1:27179"], requestID: 18_095_359_914_654_028_289, as: .v2))

@@ -32,6 +32,7 @@ struct JoiningTests {
         return try running(members, try id ?? bootstrap(0).membership.clusterID)
     }
 
+    /// A cluster as a joining member sees it, parsed from the JSON member list that a peer would serve.
     private func running(_ members: [ClusterPeer], _ id: ClusterID) throws -> RunningCluster {
         let text = ByteSlice(utf8: "[" + members.map { $0.json.lossyText }.joined(separator: ",") + "]\n")
         return try #require(RunningCluster(members: text.view, clusterID: "\(id)"))
@@ -105,6 +106,7 @@ struct JoiningTests {
 
     // MARK: The state "existing"
 
+    /// Tries to join as `name`, with `listed` as --initial-cluster. Returns the member's ID, or the error message.
     private func join(_ cluster: RunningCluster, _ name: String, _ listed: [Bootstrap.InitialMember]) throws -> String {
         let own = try #require(listed.first { $0.name == name })
         do throws(JoiningError) {

@@ -10,6 +10,7 @@ import Membership
 import RaftMessages
 import Testing
 
+// Paths, bucket keys and error messages have member IDs in hex: 10 is "a", 20 is "14", 30 is "1e" and 99 is "63".
 private let alice = ClusterPeer(id: 10, name: "alice", peerURLs: ["http://10.0.0.1:2380"])
 private let bob = ClusterPeer(id: 20, name: "bob", peerURLs: ["http://10.0.0.2:2380"])
 private let carol = ClusterPeer(id: 30, peerURLs: ["http://10.0.0.3:2380"], isLearner: true)
@@ -24,6 +25,7 @@ private func promotion(of id: MemberID) -> ConfChange {
         context: ByteSlice(utf8: "{\"id\":\(id.rawValue),\"peerURLs\":null,\"isPromote\":true}"))
 }
 
+/// A write to the v2 store, which is how older releases publish member attributes and the cluster version.
 private func put(_ path: String, _ value: String) -> V2Request {
     var request = V2Request()
     request.method = "PUT"
@@ -94,6 +96,7 @@ struct ChangeTests {
             return
         }
 
+        // For an unreadable change, compare only the kind of error and not its wording.
         if case .unreadable = reason {
             guard case .unreadable = error else {
                 Issue.record("\(error)")
@@ -298,6 +301,7 @@ struct SavingTests {
         let before = backend.changes
         try membership.repair(&backend)
 
+        // Carol is rewritten, Bob and the foreign member are deleted, and Bob is recorded as removed.
         #expect(backend.changes - before == 4)
         #expect(try bucket(.members, of: backend).keys.sorted() == ["1e", "a"])
         #expect(try bucket(.members, of: backend)["1e"] == carol.json.lossyText)
@@ -307,7 +311,7 @@ struct SavingTests {
         #expect(backend.changes == changes)
     }
 
-    /// A database with the members of `family` and this cluster version.
+    /// A database with the members of `sampleMembership` and this cluster version.
     private func saved(version: String) throws -> Backend {
         var backend = try emptyBackend()
         var membership = sampleMembership()

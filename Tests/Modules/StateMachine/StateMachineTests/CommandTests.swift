@@ -87,6 +87,7 @@ struct CommandTests {
         #expect(command.kind == .put && command.index == 5 && command.term == 2 && command.number == 7)
         #expect(command.user.lossyText == "alice" && command.authRevision == 3)
 
+        // The header (field 100, with ID 7) comes before the put (field 4, with the key "k").
         let swapped = Entry(data: [0xa2, 0x06, 0x02, 0x08, 0x07, 0x22, 0x03, 0x0a, 0x01, 0x6b])
         #expect(try Command(swapped).number == 7)
         let old = Entry(data: InternalRaftRequest(id: 8, command: .range(RangeRequest(key: "k"))).encoded())
@@ -114,9 +115,11 @@ struct CommandTests {
     func extremes() throws {
         #expect(try Command(Entry()).kind == .nothing)
 
+        // An empty field 125, which isn't a known command.
         let later = Entry(data: [0xea, 0x07, 0x00])
         #expect(try Command(later).kind == .unrecognized)
 
+        // A truncated tag, and a put that claims five bytes but has only one.
         for corruption in [[0xFF], [0x22, 0x05, 0x0A]] as [ByteSlice] {
             #expect(throws: StopReason.self) { try Command(Entry(index: 3, data: corruption)) }
         }

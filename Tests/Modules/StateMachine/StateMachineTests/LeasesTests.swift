@@ -52,7 +52,7 @@ struct LeasesTests {
         #expect(try rig.apply(put("c")) == "applied")
         #expect(try rig.apply(put("d", 8)) == "etcdserver: requested lease not found")
         #expect(keys(rig, 7) == ["a", "d"] && keys(rig, 9) == ["b"])
-        // It keeps its lease, too.
+        // A put with `ignoreLease` leaves the key attached to its current lease.
         #expect(try rig.apply(.put(PutRequest(key: "b", value: "2", ignoreLease: true))) == "applied")
         #expect(try rig.apply(.deleteRange(DeleteRangeRequest(key: "a", rangeEnd: "b"))) == "applied")
         #expect(keys(rig, 7) == ["d"] && keys(rig, 9) == ["b"])
@@ -98,7 +98,7 @@ struct LeasesTests {
         try rig.reopen()
         #expect(rig.state.leases.ids == [-9, 7] && rig.state.leases[7]?.ttl == 60)
         #expect(keys(rig, 7) == ["a"] && keys(rig, -9) == ["c"])
-        // Without the option, checkpoints are only in memory.
+        // Checkpoints aren't persisted by default, so the restart has lost this one.
         #expect(rig.state.leases[7]?.checkpointedTTL == 0)
         rig.lastIndex = rig.state.backend.applied.index.rawValue
         #expect(try rig.apply(revoke(7)) == "applied")

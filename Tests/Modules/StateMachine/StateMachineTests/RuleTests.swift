@@ -43,10 +43,13 @@ struct RuleTests {
     }
 
     private struct Row {
+        /// The etcd release that introduced the rule.
         let since: String
         let command: Command
         let user: String
+        /// Whether the entry carries an outdated auth revision.
         var hasOldRevision = false
+        /// Whether the NOSPACE alarm is active.
         var hasAlarm = false
         let error: APIError?
     }
@@ -85,6 +88,8 @@ struct RuleTests {
             return try rig.apply(.put(put), by: user, at: rig.state.auth.revision)
         }
 
+        // Alice may only use a lease if she can write all its keys, so "other" locks her out until it's deleted. Root
+        // attaches 300 more keys, which must show up in the cost of her puts.
         #expect(try put("other", by: "root") == "applied")
         for number in 100..<400 { #expect(try put("a\(number)", by: "alice") != "applied") }
         for number in 100..<400 { #expect(try put("a\(number)", by: "root") == "applied") }
@@ -180,6 +185,7 @@ struct RuleTests {
         let one = try time(puts: 1)
         let many = try time(puts: 100)
 
+        // Checking the lease once per put would take about 100 times as long.
         #expect(many < one * 20, "\(one) for one put, and \(many) for 100")
     }
 }

@@ -42,6 +42,7 @@ struct StateMachineTests {
             return try StateMachine(restoring: backend, membership: members, seeds: .fixed, trace: .off)
         }
 
+        /// Writes the backend's open batch to `image`, so that it survives `reopen`.
         func commit() throws {
             guard let batch = try state.backend.commit() else { return }
             if let fileLength = batch.fileLength { length = fileLength }
@@ -52,6 +53,7 @@ struct StateMachineTests {
 
         func reopen() throws { state = try Self.open(image, length) }
 
+        /// Returns "applied", "repeated" if the database already has the entry, or the error message of a rejection.
         func apply(_ entry: Entry) throws -> String {
             var bytes = ByteBuffer()
             let command = try Command(entry)
@@ -78,6 +80,7 @@ struct StateMachineTests {
         }
     }
 
+    /// The log entry that adds member `id` as a voter.
     private static func add(_ id: UInt64, at index: UInt64) -> Entry {
         let peer = ClusterPeer(id: MemberID(rawValue: id), peerURLs: ["http://127.0.0.1:\(id)"])
         let change = ConfChange(type: .addNode, nodeID: peer.id, context: peer.json)
@@ -125,6 +128,7 @@ struct StateMachineTests {
                 return Entry(term: 1, index: LogIndex(rawValue: index), data: request.encoded())
             }
 
+        // Crash with each prefix of the log committed to the database, and then replay the whole log.
         for durable in 0...entries.count {
             let rig = try Rig()
             for (count, entry) in entries.enumerated() {
@@ -168,6 +172,7 @@ struct StateMachineTests {
         let rig = try Rig()
         _ = try rig.apply(Self.add(1, at: 1))
 
+        // These bytes are an empty field 125, which isn't a known command.
         try rig.state.check([Entry(term: 1, index: 1, data: [0xea, 0x07, 0x00])])
         // A put's value has the same field number as a v2 request's method.
         let put = InternalRaftRequest(command: .put(PutRequest(value: "SYNC")))
@@ -272,7 +277,7 @@ struct StateMachineTests {
     @Test("StateMachine-3: what `isSupported` names is applied, and everything else stops the member")
     func supported() throws {
         for kind in Command.Kind.allCases {
-            // Requests without a key are rejected before they are proposed.
+            // Requests without a key are rejected before they are proposed, so these two get the key "k".
             let body: ByteSlice = [.put, .deleteRange].contains(kind) ? [0x0a, 0x01, 0x6b] : []
             guard let data = try? Command.data(kind, body.view, number: 1) else { continue }
             let rig = try Rig()

@@ -35,6 +35,7 @@ struct WatchCrowdTests {
         rig.open(1)
         rig.open(2)
 
+        // Five watchers with 10 KB keys use up this client's half, so the other 15 are rejected.
         for _ in 0..<20 { try rig.watch(watching(long, to: "b")) }
         #expect(rig.takeResponses().map(\.cancelReason).count { $0 == "etcdserver: too many requests" } == 15)
         try rig.watch(watching("a"), on: 2)
@@ -52,6 +53,7 @@ struct WatchCrowdTests {
         limits.watcherBytes = 100_000
         let rig = try WatchRig(limits)
 
+        // Fill the memory: each client adds watchers with ever shorter keys until it's refused.
         for number in 1...30 as ClosedRange<UInt64> {
             let stream = WatchStreamID(rawValue: number)
             rig.open(stream)
@@ -122,6 +124,7 @@ struct WatchCrowdTests {
         for number in 10..<60 { try rig.put(ByteSlice(utf8: "a\(number)"), value) }
         for number in 10..<60 { try rig.delete(ByteSlice(utf8: "a\(number)")) }
 
+        // The puts were revisions 2 to 51, so this watcher only sees the deletions.
         try rig.watch(watching("a", to: "b", from: 52, previous: true))
         try rig.catchUp()
         let responses = rig.takeResponses().dropFirst()
@@ -200,6 +203,7 @@ struct WatchCrowdTests {
         for number in 0..<500 { try rig.put(ByteSlice(utf8: "a\(number)"), value) }
         let stuck = rig.takeResponses(1)
 
+        // The limit can be exceeded by one response.
         #expect(stuck.map(\.encodedSize).reduce(0, +) < 10_000 + 1100)
         #expect(rig.takeResponses(2).flatMap(\.events).count == 500)
         #expect(rig.hub.counts.unsynced == 1 && !rig.hub.needsCatchUp)

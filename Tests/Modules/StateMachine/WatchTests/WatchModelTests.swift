@@ -39,6 +39,7 @@ private struct ModelWatcher {
     /// The last revision in the last response.
     var lastRevision = Revision.zero
 
+    /// Whether the event matches this watcher's start revision, filters and key range.
     func wants(_ event: Event) -> Bool {
         let key = event.kv!.key
         guard event.kv!.modRevision >= start else { return false }
@@ -54,6 +55,7 @@ private final class Coverage {
     var counts: [String: Int] = [:]
 }
 
+/// One random run, which drives a hub and tracks what each of its watchers should receive.
 private final class Model {
     let rig: WatchRig
     var random: RandomGenerator
@@ -88,6 +90,7 @@ private final class Model {
 
     // MARK: Steps
 
+    /// Performs one random action and checks the responses. The width of each case is its probability in percent.
     func step(_ number: Int) throws {
         switch random.roll(100) {
         case 0..<40: try write()
@@ -106,6 +109,7 @@ private final class Model {
         try checkResponses()
     }
 
+    /// A key of one to three letters from "abc", so that writes and watchers often overlap.
     private func key() -> ByteSlice {
         let letters: [UInt8] = Array("abc".utf8)
         return ByteSlice((0...random.roll(3)).map { _ in random.pick(letters) })
@@ -191,6 +195,7 @@ private final class Model {
         #expect(created.created)
         let first: ByteSlice = create.key.isEmpty ? [0] : create.key
 
+        // The hub must reject the watcher if, and only if, its range is empty or its ID is taken.
         let isEmpty = !end.isEmpty && end != [0] && end <= first
         let isDuplicate = create.watchID != 0 && watchers.contains { $0.stream == stream && $0.id == create.watchID }
         #expect(created.canceled == (isEmpty || isDuplicate), "\(create)")
@@ -223,6 +228,7 @@ private final class Model {
     func checkResponses() throws {
         for stream in open {
             for response in rig.takeResponses(stream) where !response.created {
+                // ID -1 marks the reply to a progress request, which covers every watcher on the stream.
                 if response.watchID == -1 {
                     coverage.counts["progress on request", default: 0] += 1
                     for index in watchers.indices where watchers[index].stream == stream {
@@ -247,12 +253,14 @@ private final class Model {
             return
         }
 
+        // A response without events is a periodic progress notification.
         guard let first = response.events.first?.kv?.modRevision else {
             watchers[index].progress = response.header!.revision
             coverage.counts["progress at intervals", default: 0] += 1
             return
         }
 
+        // Revisions must advance. Only a fragment may continue the previous response's revision.
         #expect(first > watchers[index].progress, "an event that the last progress notification excluded")
         if !watchers[index].isMidFragment {
             #expect(first > watchers[index].lastRevision, "a revision is split")

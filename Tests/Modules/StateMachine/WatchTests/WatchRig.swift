@@ -54,9 +54,11 @@ final class WatchRig {
     var work = WorkLimits()
     /// The work of the last call.
     private(set) var spent = 0
-    /// How often the hub found a revision expensive, and how many responses were long.
+    /// How often the hub found a revision too expensive for a slice, so that a member would have run it as a job.
     private(set) var jobs = 0
+    /// How many responses came in parts instead of a single buffer.
     private(set) var longReplies = 0
+    /// How many catch-up calls ended partway through a revision.
     private(set) var largeRevisionCalls = 0
     /// The size of each response.
     var sizes: [Int] = []
@@ -108,12 +110,14 @@ final class WatchRig {
 
     // MARK: The hub
 
+    /// Sends one slice of new events to the synced watchers.
     func notify() throws {
         try callOrJob(work.slice) { try hub.notify(store, backend, header, &$0, limit: $1) }
     }
 
     func notifyAll() throws { while hub.notified < store.revision { try notify() } }
 
+    /// Sends all new events, and then replays one slice of history to the watchers that are behind.
     func catchUpOnce() throws {
         try notifyAll()
         try call(work.history) { _ = try hub.catchUp(store, backend, header, &$0, limit: work.expensive) }
@@ -143,13 +147,14 @@ final class WatchRig {
         return slices
     }
 
+    /// Sets the hub's clock to this time, which sends the progress notifications that are due.
     func advance(_ milliseconds: Int64) throws {
         try call(work.slice) { _ = hub.advance(toMilliseconds: milliseconds, header, &$0) }
     }
 
     var nextWake: Int64? { hub.nextWakeMilliseconds }
 
-    /// Without `connection`, the stream has one of its own.
+    /// Opens a watch stream. By default, each stream gets its own connection.
     func open(_ stream: WatchStreamID, over connection: UInt64? = nil, at now: Int64 = 0) {
         hub.open(stream, over: connection ?? stream.rawValue, nowMilliseconds: now)
     }

@@ -267,6 +267,7 @@ struct WatchTests {
         let rig = try WatchRig()
         rig.open(1)
 
+        // A create request that claims five bytes but has only one.
         let broken = ByteSlice([0x0A, 0x05, 0x0A])
         #expect(throws: (any Error).self) {
             try rig.requestUnchecked(broken, rig.store)
@@ -475,6 +476,7 @@ struct WatchProgressTests {
         rig.received[1] = []
         let due = try #require(rig.nextWake)
 
+        // One interval after the stream opened, plus up to 10% jitter.
         #expect((6000...6100).contains(due))
         try rig.advance(due - 1)
         #expect(rig.takeResponses().isEmpty)
@@ -541,6 +543,7 @@ struct WatchProgressTests {
             try rig.watch(watching("a", progress: true), on: WatchStreamID(rawValue: stream))
             let due = try #require(rig.nextWake)
 
+            // The default interval is ten minutes, plus up to 10% jitter.
             #expect((600_000..<660_000).contains(due))
             dueTimes.insert(due)
         }

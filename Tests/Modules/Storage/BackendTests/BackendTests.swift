@@ -221,6 +221,7 @@ struct BatchTests {
         var waiting: [PageBatch] = []
         var inFlight: Set<Int> = []
 
+        // Start batches more often than we finish them, so that the number in flight varies.
         for index in 1...60 as ClosedRange<UInt64> {
             backend.setApplied(LogIndex(rawValue: index), term: 1)
             if waiting.count < 2, index % 5 != 0, let batch = try backend.commit() { waiting.append(batch) }

@@ -48,6 +48,8 @@ struct RealSoftwareTests {
         var value = ByteBuffer()
         let name = ByteSlice(utf8: "ours/\(revision)")
 
+        // The protobuf tags are 0x0A for the key, 0x10 and 0x18 for the create and mod revisions, 0x20 for the version
+        // and 0x2A for the value.
         value.append(UInt8(0x0A))
         value.append(varint: UInt64(name.count))
         value.append(name)
@@ -132,6 +134,7 @@ struct RealSoftwareTests {
         let keysBefore = try liveKeys(backend)
         #expect(backend.applied.index == 100)
 
+        // Add 600 keys of varying sizes, at revisions 63 to 662.
         for revision in 63..<663 as Range<Int64> { try put(&backend, revision, valueBytes: Int(revision) * 7 % 9000) }
         try backend.commit(to: file)
         #expect(try file.version().check() == [])
@@ -144,6 +147,7 @@ struct RealSoftwareTests {
         #expect(reply["header"]?["revision"]?.string == "665")
         let one = try server.post("/v3/kv/range", "{\"key\":\"\(Data("ours/100".utf8).base64EncodedString())\"}")
 
+        // The value written at revision 100 has 700 bytes.
         let base64Length = (700 + 2) / 3 * 4
         #expect(one["kvs"]?.elements?.first?["value"]?.string?.count == base64Length)
         for number in 0..<50 {
@@ -166,6 +170,8 @@ struct RealSoftwareTests {
         var cursor = try backend.tree(.key).cursor()
         var hasRecord = try cursor.first()
         while hasRecord {
+            // A record starts with a tag, a one-byte length and the key. A revision has 17 bytes, or 18 for a
+            // tombstone.
             let name = cursor.value[2..<(2 + Int(cursor.value[1]))].array
             if cursor.key.count == 18 { alive.remove(name) } else { alive.insert(name) }
             hasRecord = try cursor.next()

@@ -75,6 +75,7 @@ struct CopyTests {
             key.append(bigEndian: UInt64(number))
             try file.put(key.view, value.view, in: bucket)
 
+            // Each key-value pair also needs a 16-byte element header in its leaf.
             payload += 16 + key.count + value.count
             if number % 1000 == 999 { try file.commit(to: disk) }
         }
@@ -101,6 +102,8 @@ struct CopyTests {
                 let version = file.pin()
                 expected[version.meta.transaction] = try file.tree(of: bucket).count()
 
+                // Each reader scans repeatedly so that it overlaps with later commits. It returns its key count, or a
+                // negative number on failure: -1 for a missing bucket, and -2 for an invalid tree.
                 group.addTask {
                     guard let tree = try version.root.bucket(bucketName.view) else { return (version, -1) }
                     for _ in 0..<20 { _ = try tree.count() }

@@ -35,6 +35,8 @@ struct CorruptionTests {
         "the newest valid meta page is used, for every page size",
         arguments: [1024, 2048, 4096, 16384, 65536], [4, 5])
     func torn(pageSize: Int, commits: Int) throws {
+        // A new file is at transaction 1, and commits alternate between the two meta pages. `pages` has the offset of
+        // the newer one first. Bytes 16 to 79 of each are its fields and checksum.
         let last = UInt64(commits + 1)
         let pages = [Int(last % 2) * pageSize, Int((last + 1) % 2) * pageSize]
         for byte in stride(from: 16, to: 80, by: 3) {
@@ -68,6 +70,7 @@ struct CorruptionTests {
         #expect("\(try #require(error(disk)))".contains("healthy peer"))
         let both = try numberedFile(pageSize: 4096, commits: 9)
 
+        // Invalidate the checksum (offset 72) of both meta pages, but leave their magic numbers intact.
         for page in [0, 4096] { both.image.write(UInt8(0), at: page + 40) }
         both.image.write(UInt8(7), at: 72)
         both.image.write(UInt8(7), at: 4096 + 72)
@@ -86,6 +89,7 @@ struct CorruptionTests {
         for row in rows {
             let disk = MemoryFile(reserve: 1 << 16)
 
+            // Wipe the second meta page. Then change a field in the first, and recompute its checksum.
             disk.image.zero(4096..<8192)
             disk.image.write(littleEndian: row.value, at: row.offset)
             disk.image.write(littleEndian: FNV1a.checksum64(disk.mapping[16..<72]), at: 72)
@@ -113,6 +117,7 @@ struct CorruptionTests {
         meta.transaction += 1
         var bytes = ByteBuffer(capacity: 1024)
 
+        // The page header: page number, flags (0x10 means a freelist), element count and overflow page count.
         bytes.append(littleEndian: meta.freeList)
         bytes.append(littleEndian: UInt16(0x10))
         bytes.append(littleEndian: UInt16(free.count))
@@ -148,6 +153,7 @@ struct CorruptionTests {
         let bucket = try file.createBucket(name.view)
         let none = ByteSlice()
 
+        // One byte more than the longest key allowed.
         let long = ByteSlice([UInt8](repeating: 1, count: 32769))
         #expect(throws: BoltError(.keySize)) { try file.put(none.view, key.view, in: bucket) }
         #expect(throws: BoltError(.keySize)) { try file.put(long.view, key.view, in: bucket) }
@@ -178,6 +184,7 @@ struct CorruptionTests {
             for _ in 0...random.roll(6) {
                 let offset = 2 * pageSize + random.roll(bytes - 2 * pageSize - 8)
 
+                // Flip a bit, write a random 32-bit field, write a plausible page number, or copy a page over another.
                 switch random.roll(4) {
                 case 0: disk.image.write(disk.mapping[offset] ^ 1 << UInt8(random.roll(8)), at: offset)
                 case 1: disk.image.write(littleEndian: UInt32(truncatingIfNeeded: random.next()), at: offset & ~3)

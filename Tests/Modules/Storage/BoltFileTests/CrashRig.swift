@@ -43,8 +43,10 @@ final class CrashRig {
         var points: [DiskOperation: Int] = [:]
         var recoveries = 0
         var batches = 0
+        /// Recoveries that found a transaction newer than the last acknowledged one.
         var rolledForward = 0
         var defragmentations = 0
+        /// Batches that truncated the file.
         var shortened = 0
     }
 
@@ -59,13 +61,17 @@ final class CrashRig {
     /// The current content, and the content of each committed transaction that may be found after a crash.
     private var content: [[[UInt8]: [UInt8]]] = [[:], [:]]
     private var frozen: [UInt64: [[[UInt8]: [UInt8]]]] = [:]
+    /// The newest transaction that was reported durable. No crash may lose it.
     private var acknowledged: UInt64 = 0
+    /// The batches that aren't durable yet, oldest first.
     private var waiting: [PageBatch] = []
     /// The steps that are left of the first waiting batch.
     private var steps = CommitStep.allCases[...]
-    /// The defragmentation in progress. It continues only when all batches are durable if it needs a commit.
+    /// The defragmentation in progress, if any.
     private var defragmentation: Defragmentation?
+    /// Whether the defragmentation is paused until all the waiting batches are durable.
     private var needsCommit = false
+    /// The versions that readers hold, each with the content it must keep.
     private var pinned: [(version: FrozenVersion, content: [[[UInt8]: [UInt8]]])] = []
     /// An error from the crash point callback, which can't throw. `run` rethrows it.
     private var firstFailure: (any Error)?
@@ -99,6 +105,7 @@ final class CrashRig {
 
     // MARK: Random changes
 
+    /// Interleaves tree operations with disk steps, checking recovery at every crash point. Throws the first failure.
     func run(actions: Int) throws -> Counts {
         disk.atCrashPoint = { [unowned self] point in
             counts.points[point.kind, default: 0] += 1
@@ -169,6 +176,7 @@ final class CrashRig {
         }
     }
 
+    /// Puts or deletes a random key. As in etcd, the first bucket has many keys and the second only a few.
     private func change() throws {
         let bucket = random.roll(buckets.count)
         let key = ByteSlice(Array("key \(random.roll(bucket == 0 ? 150 : 8))".utf8))
@@ -211,6 +219,7 @@ final class CrashRig {
 
     // MARK: Crashes
 
+    /// Checks recovery from two random kinds of crash at this moment. They use copies of the disk, so the run goes on.
     private func simulateCrashes() throws {
         for crashMode in [random.pick(CrashMode.all), random.pick(CrashMode.all)] {
             let crashedDisk = disk.afterCrash(crashMode, random: &random)

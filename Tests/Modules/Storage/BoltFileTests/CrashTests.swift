@@ -33,7 +33,7 @@ struct CrashTests {
         // Make sure that crashes of each kind were simulated.
         for kind in [DiskOperation.write, .sync, .truncate] { #expect(points[kind, default: 0] > 0, "\(kind)") }
         #expect(rolledForward > 0)
-        // These are too rare for the few seeds of the quick build.
+        // These are too rare for the few seeds of the debug build.
         if isOptimized { #expect(defragmentations > 0 && shortened > 0) }
     }
 

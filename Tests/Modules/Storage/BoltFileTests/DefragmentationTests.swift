@@ -73,7 +73,7 @@ struct DefragmentationTests {
         let disk = MemoryFile()
         var file = try disk.open()
         _ = try fill(&file, on: disk, 600, keeping: step, valueBytes: 6000)
-        // Alone, each value would need two pages.
+        // Alone, each value would need two pages. We require fewer than 1.7 on average.
         let pages = file.usedByteCount / 4096
         #expect(pages < 600 / step * 17 / 10, "\(pages) pages contain \(600 / step) values")
         #expect(step > 1 || file.freePageCount < 10, "growing leaves have left holes")
@@ -220,10 +220,12 @@ struct DefragmentationTests {
             }
         }
 
+        // The values to be deleted consist of 0xEE bytes, so we can search the raw file for them.
         let secrets = stride(from: 0, to: 400, by: random.pick([2, 9, 100]))
         for number in 0..<400 { try put(number, byte: secrets.contains(number) ? 0xEE : 7, in: &file) }
         try file.commit(to: disk)
 
+        // Every third seed has a concurrent reader, and every second one a concurrent writer.
         var reader = seed % 3 == 0 ? file.pin() : nil
         for key in secrets.map(key) { try file.delete(key.view, in: bucket) }
         #expect(hasSecret())

@@ -66,6 +66,7 @@ struct GoldenTests {
     func saved() throws {
         let bytes = try Golden.bytes("etcd-3.5.1-saved.db")
 
+        // A saved snapshot is the database followed by its 32-byte SHA-256 hash.
         #expect(bytes.count % 512 == 32)
         let savedFile = MemoryFile(bytes, length: bytes.count - 32)
         let liveFile = try Golden.file("3.5.1")

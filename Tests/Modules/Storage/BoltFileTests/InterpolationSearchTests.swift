@@ -14,6 +14,7 @@ struct InterpolationSearchTests {
         case counted, gaps, growing, oneNumber, twoNumbers, short, high, words
         var testDescription: String { rawValue }
 
+        /// Most shapes imitate etcd's revision keys: two big-endian 64-bit numbers with an underscore between them.
         func key(_ index: UInt64, _ random: inout RandomGenerator) -> [UInt8] {
             func bytes(_ number: UInt64) -> [UInt8] {
                 (0..<8).map { UInt8(truncatingIfNeeded: number >> (56 - 8 * $0)) }
@@ -27,6 +28,7 @@ struct InterpolationSearchTests {
             // Like the revisions of one transaction: the first eight bytes are all the same.
             case .oneNumber: return bytes(77) + tail
             case .twoNumbers: return bytes(index % 2 == 0 ? 0 : .max) + tail
+            // Keys of up to eight bytes, scattered by a multiplicative hash.
             case .short: return Array(bytes(index &* 0x9E37_79B9_7F4A_7C15).prefix(Int(index % 9) + 1))
             // These include the largest possible number, which has no upper bound above it.
             case .high: return bytes(UInt64.max - index / 3) + tail
@@ -35,6 +37,7 @@ struct InterpolationSearchTests {
         }
     }
 
+    /// Builds a file with keys of this shape in the bucket "b". Returns it with its expected content.
     private func file(_ shape: Shape, _ count: Int, _ random: inout RandomGenerator) throws -> (
         MemoryFile, [[UInt8]: [UInt8]]
     ) {

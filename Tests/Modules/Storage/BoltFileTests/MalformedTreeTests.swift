@@ -9,6 +9,7 @@ import Bytes
 import Testing
 import Work
 
+/// The raw bytes of a tree page.
 private struct Page {
     static let size = 1024
     var bytes: [UInt8]
@@ -17,6 +18,8 @@ private struct Page {
     init(flags: UInt8, data: [[UInt8]], fields: (_ index: Int, _ distance: Int) -> [Int]) {
         var buffer = ByteBuffer()
 
+        // The header has the page number (filled in later), the flags (1 for a branch, 2 for a leaf) and the element
+        // count. It's followed by 16 bytes per element, and then the elements' data.
         buffer.append(zeros: 8)
         buffer.append(littleEndian: UInt64(flags) | UInt64(data.count) << 16)
         for index in data.indices {
@@ -26,6 +29,7 @@ private struct Page {
         bytes = buffer.slice().array + data.joined()
     }
 
+    /// A copy with one byte overwritten.
     func with(_ byte: UInt8, at offset: Int) -> Page {
         var page = self
         page.bytes[offset] = byte
@@ -33,10 +37,12 @@ private struct Page {
     }
 }
 
+/// A leaf with empty values. An element's fields are its flags, distance, key length and value length.
 private func leaf(_ keys: String...) -> Page {
     Page(flags: 2, data: keys.map { Array($0.utf8) }) { index, distance in [0, distance, keys[index].count, 0] }
 }
 
+/// A branch that maps separator keys to pages. An element's fields are its distance, key length and 64-bit child page.
 private func branch(_ children: KeyValuePairs<String, Int>) -> Page {
     Page(flags: 1, data: children.map { Array($0.key.utf8) }) { index, distance in
         [distance, children[index].key.count, children[index].value, 0]
@@ -82,6 +88,9 @@ struct MalformedTreeTests {
     private static let uneven = [root, leaf("a", "b"), branch(["m": 5, "x": 6]), leaf("m"), leaf("x")]
     private static let root = branch(["a": 3, "m": 4])
 
+    /// The patched offsets are in the page number (0), flags (8), element count (10) and overflow count (12), or in the
+    /// first leaf element's distance (20), key length (24) and value length (28). The second element is 16 bytes
+    /// further on. Fields are little-endian, so setting a field's second byte adds a multiple of 256.
     private static let rows: [Row] = [
         ("none", [root, leaf("a", "b"), leaf("m")], nil, [.open, .check, .get, .scan, .put, .delete, .defragment]),
 

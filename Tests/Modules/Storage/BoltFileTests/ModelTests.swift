@@ -17,6 +17,7 @@ struct Model: Equatable {
 
     /// Throws unless `tree` has exactly this content, in the right order.
     func compare(to tree: Tree, at path: [String] = [], _ context: String) throws {
+        // A bucket lists its values and nested buckets together, in key order. A nil value stands for a bucket.
         var expected = (buckets[path] ?? [:]).map { ($0.key, Optional($0.value)) }
         let children = buckets.keys.filter { $0.count == path.count + 1 && Array($0.dropLast()) == path }
         expected += children.map { (Array($0[path.count].utf8), nil) }
@@ -41,6 +42,7 @@ struct Model: Equatable {
 struct Shape {
     let name: String
     let pageSize: Int
+    /// The number of distinct keys.
     let keySpace: Int
     let largestKey: Int
     let largestValue: Int
@@ -102,6 +104,7 @@ struct ModelTests {
         try Seeds.each(6) { seed in try run(Shape.all[shape], seed) }
     }
 
+    /// Runs six rounds of random changes, each with a commit and sometimes a restart, and then deletes every key.
     private func run(_ shape: Shape, _ seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
         let disk = MemoryFile(pageSize: shape.pageSize)

@@ -6,6 +6,7 @@ import Containers
 import Foundation
 import Testing
 
+/// The ways in which a view can outlive the bytes it points to.
 enum StaleView: CaseIterable, Codable {
     case consumed, cleared, truncated, moved, reallocated, freedSlice, removedKey, dirtyPage, simulatedPage
 
@@ -18,6 +19,7 @@ enum StaleView: CaseIterable, Codable {
         var buffer = ByteBuffer(capacity: 64)
         buffer.append(text)
 
+        // The text fills all 64 bytes, so reserving one more has to move or reallocate the contents.
         var view = buffer.view[48..<56]
         switch self {
         case .consumed: buffer.consume(56)
@@ -38,9 +40,11 @@ enum StaleView: CaseIterable, Codable {
         }
         use(view)
 
+        // Keep both owners alive until here, so that only the operation above can have invalidated the view.
         _ = (consume buffer).count + (consume arena).byteCount
     }
 
+    /// Keeps a view of a value across a later write and commit.
     private func plantInTree(_ use: (ByteView) -> Void) throws {
         let disk = MemoryFile()
         let text = Self.text

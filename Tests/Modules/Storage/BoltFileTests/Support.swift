@@ -35,6 +35,7 @@ final class MemoryFile {
     func write(_ meta: Meta, at offset: Int? = nil) {
         let bytes = meta.encoded(asPage: meta.page)
 
+        // Only the 16-byte page header and the 64 bytes of meta fields matter.
         image.write(bytes.view.prefix(80), at: offset ?? Int(meta.page) * meta.pageSize)
     }
 
@@ -60,6 +61,9 @@ extension MemoryFile {
         let meta = try version().meta
         var used: Set<UInt64> = [0, 1]
 
+        // A page's 16-byte header has its flags at offset 8 (2 means a leaf), its element count at 10 and its overflow
+        // page count at 12. The 16-byte elements follow. A branch element has its child page at offset 8. A leaf
+        // element has its flags at 0 (1 means a bucket), the distance to its key at 4 and the key's length at 8.
         func visit(_ page: UInt64) {
             let start = Int(page) * meta.pageSize
             let isLeaf = mapping.littleEndian(at: start + 8, as: UInt16.self) == 2

@@ -53,6 +53,7 @@ struct LogModel {
     var last = LogPosition()
     var state = HardState()
     var snapshot = LogPosition()
+    /// The term of each entry in the Raft log, starting with index 1.
     var terms: [Term] = []
 
     mutating func add(_ entry: Entry) {
@@ -87,6 +88,7 @@ struct LogModel {
         var state: HardState?
         var snapshots: Set<LogPosition> = [LogPosition()]
 
+        // Replay the records one at a time, comparing each intermediate state with what was recovered.
         for count in 0...records.count {
             if count >= acknowledged, snapshots.contains(contents.start), state == contents.state,
                 contents.entries.count == entries.count - Int(contents.start.index.rawValue),
@@ -135,6 +137,7 @@ enum RandomLog {
         for _ in 0..<steps { try step(&log, on: disk, &random, model) }
     }
 
+    /// Appends (60%), fsyncs (30%), preallocates the next segment (4%) or saves a snapshot (6%).
     static func step<Store: Disk>(
         _ log: inout WriteAheadLog<Store>, on disk: Store, _ random: inout RandomGenerator, _ model: Box<LogModel>
     ) throws {
@@ -161,6 +164,7 @@ enum RandomLog {
             model.add(state)
         }
 
+        // Entries normally go at the end, but a new leader may overwrite anything after the commit index.
         var index = model.last.index.rawValue + 1
         if model.state.term > model.last.term, random.happens(perMille: 400) {
             index = UInt64(random.roll(Int(model.state.commit.rawValue) + 1...Int(model.last.index.rawValue) + 1))
@@ -168,6 +172,7 @@ enum RandomLog {
         for _ in 0..<random.roll(0...3) {
             let size = random.happens(perMille: 200) ? random.roll(1000...4000) : random.roll(0...200)
 
+            // Some entries are all zeros, which look like sectors that were never written.
             let byte = random.happens(perMille: 100) ? 0 : UInt8(random.roll(256))
             let entry = Entry(
                 term: max(model.state.term, 1), index: LogIndex(rawValue: index),
@@ -201,6 +206,7 @@ enum RandomLog {
         try log.sync()
         model.value.acknowledged = written
 
+        // Write the file before the WAL record that refers to it.
         var file = Snapshot()
         file.data = "{}"
         file.metadata.index = position.index
@@ -217,6 +223,7 @@ enum RandomLog {
         try log.sync()
         model.value.acknowledged = written
 
+        // Only now that the record is durable can older files be purged.
         log.release(upTo: position.index)
         if random.happens(perMille: 500) {
             _ = try Purge.files(endingIn: ".wal", keeping: 2, in: LogFixture.directory, on: disk)
@@ -321,7 +328,9 @@ struct CrashChecker<Store: Disk> {
                 return
             }
         } catch LogError.disk(let error, _) where error.kind == .crashed {
+            // This is the crash we scheduled. We check what it left below.
         } catch let error as DiskError where error.kind == .crashed {
+            // The same crash, reported directly by the disk.
         }
         try check(copy, &random, model, depth: 0)
     }

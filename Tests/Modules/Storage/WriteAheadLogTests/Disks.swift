@@ -10,7 +10,9 @@ import WriteAheadLog
 struct RecordingDisk: Disk {
     final class Journal {
         var writes = 0
+        /// Writes that don't cover whole 4 KiB pages.
         var unaligned = 0
+        /// Nonzero bytes that a later write changed.
         var overwritten = 0
     }
 
@@ -119,6 +121,7 @@ struct FailingDisk: Disk {
         func write(_ bytes: ByteView, at offset: Int) throws(DiskError) {
             try FailingDisk.failIfPlanned(plan, .write, .write, path)
 
+            // A new segment's first records are written while it still has its temporary name.
             guard plan.forgetsChain, offset == 0, path.hasSuffix(".tmp") else {
                 return try inner.write(bytes, at: offset)
             }

@@ -10,7 +10,7 @@ import WriteAheadLog
 
 @Suite("Frames")
 struct FrameTests {
-    /// Length words from a log of etcd.
+    /// Length words from a WAL that etcd wrote. If a record is padded, the top byte is 0x80 plus the padding's length.
     @Test(
         "length words are the same as etcd's",
         arguments: [
@@ -80,6 +80,7 @@ struct FrameTests {
 
     @Test("after a hole, where checksums are no help, bytes only count as a frame if the whole header is right")
     func headers() throws {
+        // A frame is an 8-byte length, and then the type (tag 08), checksum (tag 10) and data (tag 1a, with a length).
         let cases: [(name: String, hex: String, isFrame: Bool)] = [
             ("an entry", "0800000000000000 0802 1007 1a02 6162", true),
             ("the end of the file", "080000", false),

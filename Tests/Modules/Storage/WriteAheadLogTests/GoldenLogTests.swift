@@ -32,7 +32,7 @@ struct GoldenLogTests {
         switch record.type {
         case .crc, .invalid, .unrecognized: return ""
         case .metadata:
-            // Two varint fields and nothing else.
+            // Exactly two varint fields: the member ID (tag 0x08) and the cluster ID (tag 0x10).
             var cursor = ByteCursor(record.data)
             guard (try? cursor.readByte()) == 0x08, let member = try? cursor.readVarint(),
                 (try? cursor.readByte()) == 0x10,
@@ -119,6 +119,7 @@ struct GoldenLogTests {
         let written = try target.contents(of: joinPath(LogFixture.directory, name), limit: 1 << 30)
         #expect(written.count == 64_000_000)
 
+        // Leave out our sync marks, which are the checksum records after the first. The rest must match etcd's bytes.
         var frames = ByteBuffer()
         _ = try LogReader.walk(segments, in: LogFixture.directory, on: target) { (_, record) throws(LogError) in
             if record.type != .crc || record.offset == 0 { frames.append(written.view[record.offset..<record.end]) }
@@ -147,14 +148,17 @@ struct GoldenLogTests {
         }
     }
 
-    /// Ten logs, intact and damaged, with the result of starting etcd 3.5.1 on each.
+    /// Ten logs, intact and corrupt, with the result of starting etcd 3.5.1 on each.
     @Test(
         "a corrupt log is accepted, repaired or rejected, as by a real etcd",
         arguments: try! Golden.table("damaged/verdicts.txt"))
     func corrupt(row: [String]) throws {
+        // The columns are the name, file length, whether etcd starts, whether it repairs the file, the end of the valid
+        // records, the last entry's index, the record count, and etcd's error.
         let length = try #require(Int(row[1]))
         let etcdStarts = row[2] == "true"
 
+        // etcd silently drops garbage after the last record, whereas we treat that as a repair and keep a copy.
         let repaired = row[3] == "true" || row[0] == "garbage-after-end"
         let disk = try LogFixture.disk()
         try installSegment(try Golden.bytes("damaged/\(row[0]).bytes"), length: length, on: disk)

@@ -13,6 +13,7 @@ enum LogFixture {
     static let directory = "/member/wal"
     static let metadata: ByteSlice = "member 1 of cluster 2"
 
+    /// A disk with an empty, durable member directory.
     static func disk() throws -> SimulatedDisk {
         let disk = SimulatedDisk(random: RandomGenerator(seed: 1))
         try disk.createDirectory("/member", permissions: .privateDirectory)
@@ -26,6 +27,7 @@ enum LogFixture {
         try WriteAheadLog.create(directory, on: disk, metadata: metadata, segmentBytes: segmentBytes)
     }
 
+    /// Reads the WAL from the snapshot at `start`, repairs a torn tail, and makes it ready for appending.
     static func open(
         on disk: SimulatedDisk, from start: LogPosition = LogPosition(), segmentBytes: Int = 16 << 10
     ) throws -> WriteAheadLog<SimulatedDisk>.Opened {
@@ -75,7 +77,7 @@ enum LogFixture {
         try disk.contents(of: joinPath(directory, name), limit: 1 << 30).array
     }
 
-    /// Replaces the content of a file and syncs it. Used to simulate damage.
+    /// Replaces the content of a file and syncs it. Used to simulate corruption.
     static func replace(_ name: String, with bytes: [UInt8], on disk: SimulatedDisk) throws {
         let file = try disk.open(joinPath(directory, name), .replacing)
         try file.write(bytes, at: 0)

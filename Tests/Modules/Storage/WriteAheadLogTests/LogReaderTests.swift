@@ -11,6 +11,7 @@ import WriteAheadLog
 
 @Suite("Reading a log")
 struct LogReaderTests {
+    /// Creates a WAL, lets `batches` append to it, and reads it back from the snapshot at `start`.
     private func read(
         from start: LogPosition = LogPosition(), _ batches: (inout WriteAheadLog<SimulatedDisk>) throws -> Void
     ) throws -> LogContents {
@@ -21,6 +22,7 @@ struct LogReaderTests {
         return try LogReader.read(LogFixture.directory, on: disk, from: start)
     }
 
+    /// Lists the entries as "index@term".
     private func summary(_ contents: LogContents) -> String {
         contents.entries.map { "\($0.index)@\($0.term)" }.joined(separator: " ")
     }

@@ -15,6 +15,7 @@ struct PurgeTests {
         let disk = try LogFixture.disk()
         var log = try LogFixture.create(on: disk, segmentBytes: 4096)
 
+        // Each entry overflows a segment, so nine entries leave nine full segments and a new one.
         let data = ByteSlice([UInt8](repeating: 1, count: 5000))
         for index in 1...9 {
             try log.append(

@@ -1,4 +1,4 @@
-// RecoveryTableTests.swift: tests each row of the recovery table with a damaged file.
+// RecoveryTableTests.swift: tests each row of the recovery table with a corrupt file.
 
 import Bytes
 import Disk
@@ -27,7 +27,7 @@ struct RecoveryTableTests {
         #expect(Recovery.table.allSatisfy { $0.verdict != .reject || !$0.remedy.isEmpty })
     }
 
-    /// Ways to damage a file. `last` is the start of its last record, `end` the end of that record.
+    /// Ways to corrupt a file. `last` is the start of its last record, `end` the end of that record.
     enum Corruption: String, CaseIterable {
         case none, cutAfterLast, cutInWord, cutInRecord, missingSector, flippedBit, absurdLength, longLengthIntoZeros
         case unknownType, brokenChain, garbageAfterEnd, lengthWordLost, cutInPadding, zeroType, onlyLengthSaved
@@ -52,6 +52,7 @@ struct RecoveryTableTests {
                 bytes.replaceSubrange(last..<(last + 8), with: [0, 0, 0xB0, 0, 0, 0, 0, 0])
             case .unknownType: rewriteLast(&bytes, last: last, type: 9)
             case .zeroType: rewriteLast(&bytes, last: last, type: 0)
+            // Byte 11 is in the checksum that the segment's first record carries over from the previous segment.
             case .brokenChain: bytes[11] ^= 1
             case .garbageAfterEnd:
                 for index in (end + 8)..<(end + 80) { bytes[index] = UInt8(index & 255) | 1 }
@@ -67,7 +68,7 @@ struct RecoveryTableTests {
         }
     }
 
-    /// The expected row for each kind of damage, in the newest file and in an earlier one.
+    /// The expected row for each kind of corruption, in the newest file and in an earlier one.
     static let cases: [(corruption: Corruption, newest: String, earlier: String)] = [
         (.none, "end-of-records", "end-of-file"),
         (.cutAfterLast, "end-of-file", "end-of-file"),
@@ -158,6 +159,7 @@ struct RecoveryTableTests {
         var bytes = try LogFixture.bytes(of: file, on: disk)
         let (last, end, _) = try positions(in: file, on: disk)
 
+        // A finished segment ends at its last record, so add room for the corruptions that write past it.
         bytes += [UInt8](repeating: 0, count: 512)
         if corruption == .none { bytes.removeLast(512) }
         corruption.apply(to: &bytes, last: last, end: end)

@@ -15,6 +15,7 @@ struct SnapshotFileTests {
 
     @Test("real snapshot files are read and written unchanged", arguments: ["single", "single-3.4", "single-3.6"])
     func golden(directoryPath: String) throws {
+        // Column 0 is the file name. Columns 2 to 5 are the index, term, voters and learners.
         let row = try #require(try Golden.table("\(directoryPath)/snap.txt").first)
         let bytes = try Golden.bytes("\(directoryPath)/\(row[0])")
         let snapshot = try SnapshotFiles.decode(bytes, named: row[0])

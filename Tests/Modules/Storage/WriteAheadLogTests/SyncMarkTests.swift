@@ -84,6 +84,7 @@ struct SyncMarkTests {
     func logInValue() throws {
         let embeddedLog = try LogFixture.bytes(of: name, on: sixWrites(syncing: true).0).prefix(4600)
 
+        // Frames are 8-byte aligned, so try the embedded WAL at every alignment.
         for shift in 0..<8 {
             let (disk, starts) = try sixWrites(
                 syncing: true, data: ByteSlice([UInt8](repeating: 1, count: shift) + embeddedLog))
@@ -114,7 +115,8 @@ struct SyncMarkTests {
         }
     }
 
-    /// Missing a proof loses acknowledged entries. Imagining one keeps a member down after a mere power failure.
+    /// If we overlook an fsync, the repair discards acknowledged entries. If we infer one that never happened, the
+    /// member refuses to start after an ordinary power failure.
     @Test("without marks, only an entry, a hard state and one more record prove an fsync")
     func withoutMarks() {
         let cases: [(afterHole: [RecordType], mayBeTorn: Bool)] = [
@@ -146,6 +148,7 @@ struct SyncMarkTests {
         for (name, length, fileBytes, mayBeTorn) in cases {
             var file = ByteBuffer()
 
+            // The length word and 504 bytes of data fill the first 512-byte sector. Three zeroed sectors follow.
             file.append(littleEndian: length)
             file.append([UInt8](repeating: 7, count: 504))
             file.append(zeros: 1536)

@@ -23,6 +23,7 @@ struct WriteAheadLogTests {
         #expect(try disk.status(of: joinPath(LogFixture.directory, name))?.permissions == .private)
         #expect(try disk.status(of: LogFixture.directory)?.permissions == .privateDirectory)
 
+        // The checksum, metadata and empty snapshot records.
         #expect(log.position.offset == 16 + 40 + 24)
         let waiting = log.needsSync
         #expect(!waiting)
@@ -250,6 +251,7 @@ struct WriteAheadLogTests {
         let data = LogFixture.entry(1).encoded()
         let sum = CRC32C.checksum(data.view, continuing: checksum)
 
+        // Encode a record by hand: its type (tag 0x08, 2 for an entry), checksum (tag 0x10) and data (tag 0x1A).
         var record = ByteBuffer()
         record.append([0x08, 0x02, 0x10])
         record.append(varint: UInt64(sum))
@@ -257,6 +259,7 @@ struct WriteAheadLogTests {
         record.append(varint: UInt64(data.count))
         record.append(data)
 
+        // Put it after the 80 bytes that a new WAL starts with, in a frame without padding.
         var bytes = Array(try LogFixture.bytes(of: name, on: disk).prefix(80))
         var frame = ByteBuffer()
         frame.append(littleEndian: UInt64(record.count))
