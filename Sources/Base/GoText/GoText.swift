@@ -45,7 +45,7 @@ package enum GoText {
         "\"": "\\\"", "\\": "\\\\",
     ]
 
-    /// Returns a printable character unchanged, and Go's escape sequence for any other.
+    /// Returns Go's escape sequence for a double quote, a backslash or an unprintable character. Others are unchanged.
     private static func escaped(_ scalar: Unicode.Scalar) -> String {
         if let escape = escapes[scalar] { return escape }
         if scalar.value < 0x20 || scalar.value == 0x7F { return "\\x" + hex(scalar.value, width: 2) }

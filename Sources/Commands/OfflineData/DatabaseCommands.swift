@@ -133,7 +133,7 @@ extension SavedDatabase {
         }
         func size(_ pages: Int) -> String { GoText.size(Int64(pages * version.meta.pageSize)) }
 
-        // The file starts with two meta pages. We count every other page that isn't part of a tree as free.
+        // The file starts with two meta pages. We count all remaining pages that aren't part of a tree as free.
         let metaPages = 2
         let freePages = totalPages - metaPages - nodes.reduce(0) { $0 + $1.pages }
         output.table(

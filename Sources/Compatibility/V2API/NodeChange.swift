@@ -39,7 +39,8 @@ package struct NodeChange: Sendable {
         default: try prepareRemoval()
         }
 
-        // Store the action with the node, since watch events are built from it. A refresh produces no event.
+        // Store the action with the node, since watch events are built from it. A refresh produces no event, unless the
+        // request is a create.
         node.action = request.refreshes && action != .create ? .refresh : action
     }
 

@@ -77,9 +77,8 @@ struct V2ClientResponse {
         json = try? JSONValue(parsing: body.view)
     }
 
-    /// The body of a response about members. Throws the server's error.
-    @discardableResult
     /// Returns the body of a successful (2xx) response from /v2/members, or throws the server's error message.
+    @discardableResult
     func accepted() throws(V2Failure) -> JSONValue {
         guard status / 100 == 2 else { throw .request(json?["message"]?.string ?? "unexpected status code \(status)") }
         return json ?? .null

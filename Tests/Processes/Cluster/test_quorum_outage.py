@@ -1,6 +1,6 @@
 """test_quorum_outage.py: how a member without a quorum treats clients that don't want to wait.
 
-ETCD_TEST_KIND=newest shows what etcd does.
+Set ETCD_TEST_KIND=newest to run these tests against etcd 3.5 for comparison.
 """
 
 import queue
@@ -60,11 +60,17 @@ def wait_for_response(incoming, stream):
 
 @pytest.mark.parametrize("deadline", [0.005, 0.05])
 def test_reads_that_time_out_are_not_mistaken_for_an_attack(survivor, deadline):
-    """Behind a proxy, closing the connection would end other clients' watches too."""
+    """Clients that time out during an outage must not trigger the defense against HTTP/2 rapid reset.
+
+    In that attack, a client opens streams and cancels them immediately, so the server closes a connection after a burst
+    of 1,000 such resets. We cancel about twice as many, but wait 5 or 50 ms first, which makes each count for much less
+    (HTTP2Server.swift). Behind a proxy, closing the connection would end other clients' watches too.
+    """
     with socket.create_connection(("127.0.0.1", survivor.port), PATIENCE) as client, client.makefile("rb") as incoming:
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         client.sendall(START)
-        # Send 16 batches of 128 reads, on odd stream IDs, and cancel the blocked ones after the deadline.
+        # Send 16 batches of 128 reads, and cancel the 127 blocked ones in each after the deadline. A client's stream
+        # IDs are odd, so a batch spans 256 IDs.
         for first in range(1, 4096, 256):
             # The last read needs no quorum. Its response tells us that the member has seen the others.
             *blocked, last = range(first, first + 256, 2)

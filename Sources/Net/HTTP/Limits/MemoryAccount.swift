@@ -56,7 +56,8 @@ package final class MemoryAccount {
     let memory: ClientMemory
     /// Nil when the connection is closed.
     private var socket: Socket?
-    /// The exchanges that wait for memory: the first one, and the others.
+    /// The exchanges waiting for memory, oldest first. The head of the queue is stored separately, so a connection with
+    /// only one waiter doesn't allocate any queue storage.
     private var firstWaiter: HTTPExchange?
     private var otherWaiters = Queue<HTTPExchange>()
     /// Whether this account is in the wait queue of `memory`.
@@ -77,7 +78,8 @@ package final class MemoryAccount {
         memory.add(bytes, for: use, isClosing: isClosed)
     }
 
-    /// Whether the connection must be refused further memory (M2). Each `true` is counted as a refusal.
+    /// Decides whether to refuse the connection more memory (M2). This has a side effect: a refusal is counted in the
+    /// metrics and may be logged, so only call it if you'll act on the result.
     func refuses() -> Bool {
         guard memory.isOverdrawn(self) else { return false }
         memory.count(.refused, self)
@@ -94,6 +96,8 @@ package final class MemoryAccount {
     /// The memory that we blame the client for (M4). Responses only count while there's output to read, since the
     /// client can't read one that the server is still preparing.
     var bytesAwaitingClient: Int {
+        // Events that the client has read leave `total`, but their producer counts them until the stream drains
+        // completely. Unread events are in both numbers, so take the larger one instead of adding them.
         let outstanding = max(total, undrainedEventBytes)
         return outstanding > held[.requests] && hasOutput() ? outstanding : held[.requests]
     }
@@ -126,7 +130,8 @@ package final class MemoryAccount {
         isQueued = true
     }
 
-    /// Grants the first waiting reservation if it fits, skipping exchanges that have ended. Returns whether it did.
+    /// Grants the oldest waiting reservation if it fits: dequeues its exchange, charges the memory and starts its work.
+    /// Exchanges that have ended are dropped along the way. Returns whether any work was started.
     func beginNext() -> Bool {
         while let exchange = firstWaiter {
             if let (bytes, use) = exchange.pendingReservation, !memory.admits(bytes, as: use, for: self) {
@@ -138,7 +143,8 @@ package final class MemoryAccount {
         return false
     }
 
-    /// Called after the account was taken off the wait queue. If it returns true, the caller must put it back.
+    /// Updates `isQueued` after the caller has taken this account off the shared wait queue. Returns true if it still
+    /// has waiters, in which case the caller must put it back.
     func staysQueued() -> Bool {
         isQueued = firstWaiter != nil
         return isQueued

@@ -49,7 +49,7 @@ final class HTTP2ServerConnection {
     private var headerBlockSince: UInt64?
     /// How many streams nghttp2 has visited for the SETTINGS frames of the current read.
     private var adjustedStreams = 0
-    /// How many of the client's pings came too early (`countPing`).
+    /// How many of the client's pings came too early since `countPing` last reset the count.
     private var pingStrikes = 0
     private var lastPing: UInt64?
     /// When we sent our keepalive ping, or nil if none is outstanding.

@@ -89,11 +89,17 @@ extension TestServer {
         let idle = try test.open(streams: 20)
         let converting = try test.open(streams: 1)
         let other = try test.open(streams: 1)
+
+        // Reservations may use 12 of the 16 MB. The conversion holds 6 MB and the slow client leaves 4 MB unread, so
+        // another 5 MB only fits once one of them is gone.
         converting.exchanges[0].hold(6 * megabyte, for: .conversions)
         for exchange in slow.exchanges { exchange.send { $0.append(zeros: megabyte) } }
         var isGranted = false
         other.exchanges[0].reserve(5 * megabyte, for: .responses) { isGranted = true }
         #expect(!isGranted)
+
+        // Only the slow client is to blame. The conversion is larger, but it's waiting for the server, and the 20 idle
+        // streams hold very little memory.
         #expect(test.loop.run(forAtMost: 60) { slow.exchanges.allSatisfy(\.isEnded) })
         #expect(test.server.clientMemory.counts[.closed] == 1)
         #expect(!idle.exchanges[0].isEnded && !converting.exchanges[0].isEnded)

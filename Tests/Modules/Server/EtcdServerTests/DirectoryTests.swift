@@ -122,7 +122,9 @@ extension Processes {
             #expect(
                 noEntriesError.contains("but the WAL contains no entries")
                     && !noEntriesError.contains("contains no data"))
-            // A cluster of a later etcd stores its version in the same place.
+
+            // Simulate a directory from a newer etcd release by changing the stored cluster version from 3.7 to 3.8.
+            // The length stays the same and data pages have no checksums, so the database is still valid.
             let newerVersionError = try failure { scratch in
                 let file = URL(fileURLWithPath: scratch[database])
                 var data = try Data(contentsOf: file)

@@ -76,6 +76,9 @@ struct SnapshotFileTests {
         var flipped = intact
         flipped[20] ^= 1
         let renamed = SnapshotFiles.encode(snapshot(8, term: 1)).array
+
+        // The raw bytes are protobuf: 0x08 is the checksum's tag, and 0x12 is the data's tag, followed by its length. A
+        // zero checksum or empty data counts as an interrupted write. 0x1F is a tag with the invalid wire type 7.
         for (bytes, expectedReason) in [
             ([], "interrupted"), (Array(intact.prefix(4)), "not a snapshot"), (flipped, "corrupt"),
             (renamed, "renamed"), ([0x08, 0x00, 0x12, 0x00], "interrupted"), ([0x1F], "not a snapshot"),
@@ -123,6 +126,9 @@ struct SnapshotFileTests {
                 var bytes = intact
                 bytes[index] ^= 1 << bit
                 let read = try? SnapshotFiles.decode(ByteSlice(bytes), named: "x")
+
+                // A flip may go unnoticed as long as the snapshot is unchanged. For example, the checksum's varint can
+                // hold more than 32 bits, and the decoder ignores the extra ones.
                 #expect(read == nil || read == good, "byte \(index), bit \(bit)")
             }
         }

@@ -164,6 +164,9 @@ private final class EchoHandler: SocketHandler {
             socket.startReading()
         }
         let client = EchoHandler()
+
+        // One read takes at most 64 KiB, so most of this is still unread when the server finishes. Closing right then
+        // would reset the connection and could lose the goodbye. Instead, the server reads and discards up to 4 MiB.
         client.toSend = [UInt8](repeating: 7, count: 1_000_000)
         let socket = Socket.connect(to: listener.address, on: loop, handler: client)
         socket.wantsFlush()

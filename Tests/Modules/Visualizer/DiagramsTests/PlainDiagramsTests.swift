@@ -1,6 +1,7 @@
 // PlainDiagramsTests.swift: the diagrams at the plain and lecture levels are true, and fit one screen and one slide.
 //
-// All episodes of random simulated runs are drawn, and compared with what the simulator knows, as in ClaimTests.swift.
+// For each random simulated run, we draw five default diagrams, the first eight episodes, and every 40th put and range
+// request. Their claims are compared with what the simulator knows, as in ClaimTests.swift.
 // test_true_pictures.py does the same for real playgrounds, and measures the rendered slides.
 
 import Diagrams

@@ -8,7 +8,7 @@
 //
 //     a write                is one of the entries 41 to 43, and has the result that the model has computed for it
 //     a linearizable read    shows the state after one of the entries 40 to 43
-//     a serializable read    may show an earlier state, but none that all members have left
+//     a serializable read    may be stale, but no older than the slowest member was when it was sent
 //     a refused write        never takes effect
 //
 // READ NEXT  StateChecks.swift
@@ -35,25 +35,28 @@ final class History {
         var written: ModelKeys.Version?
     }
 
-    /// One for each index of the log, from 0.
+    /// The committed entries, by log index. Element 0 is the empty initial state.
     private(set) var steps = [Step()]
     /// Checks Raft's invariants across members.
     var raft = Raft.ClusterChecker()
     private(set) var leaders: [Term: MemberID] = [:]
-    /// The hashes that members have reported, by their compacted and their last revision.
+    /// The key-value hashes that members have reported, keyed by [compacted revision, last hashed revision].
     var hashes: [[Revision]: UInt32] = [:]
-    /// The logs of all members, also of those that were replaced.
+    /// Every member's durable log, including members that have since been replaced.
     var logs: [MemberID: SyncedLog] = [:]
-    /// The alarms for which the operator has given a reason.
+    /// The alarms that the test has deliberately provoked. Any other alarm fails the run.
     var expectedAlarms: Set<AlarmType> = []
-    /// The v2 API compacts the history by rules of its own (V2Compactor.swift).
+    /// Whether the v2 API may compact to free space (V2Compactor.swift), in which case we don't check the retention.
     var compactsForV2 = false
+    /// Whether automatic compaction retains a period of time, rather than a number of revisions.
     var compactsByTime = false
-    /// The revisions whose clients have received their response from the proxy.
+    /// The writes that the gRPC proxy has acknowledged. Its cache must reflect them (see `checkAge`).
     var proxyWrites: [ModelKeys.Version] = []
-    /// What clients have requested, although they may never learn the result.
+    /// Commands that clients have sent, answered or not. A lease revocation or compaction that isn't in here was
+    /// started by the server.
     var requested: Set<Command> = []
-    /// The values that were written or refused. Each request has new ones (`newValue`).
+    /// The unique tags (`newValue`) of values that were written or refused. Seeing one again means that a write was
+    /// applied twice, or applied despite being refused.
     private var usedValues: Set<ByteSlice> = []
     /// The time until which clients may rely on each lease.
     private var guaranteedUntil: [LeaseID: Int] = [:]
@@ -72,7 +75,7 @@ final class History {
             require(next >= raft.log.first, "entry \(next) was deleted before the simulator saw it")
             let entry = raft.log[next]
             var step = Step(model: model)
-            // With a copy, the model holds no memory of the server.
+            // Decode a copy of the entry, so the model doesn't keep the server's buffers alive.
             if entry.type == .normal, let request = try? InternalRaftRequest(decoding: .init(copying: entry.data.view)),
                 let command = request.command
             {
@@ -123,7 +126,7 @@ final class History {
     func recordGuarantee(_ lease: LeaseID, until time: Int) {
         let promised = max(time, guaranteedUntil[lease] ?? 0)
         guaranteedUntil[lease] = promised
-        // Members count whole milliseconds.
+        // Allow a millisecond for rounding, since members keep time in whole milliseconds.
         if let expiry = expiries[lease], expiry < promised - millisecond {
             fail(.leasesEndInTime, "lease \(lease) has expired \((promised - expiry) / millisecond) ms too early")
         }
@@ -131,7 +134,7 @@ final class History {
 
     // MARK: Responses
 
-    /// What was true when a client sent a request.
+    /// The cluster's progress at the moment a client sent a request. It limits how stale the response may be.
     struct Start {
         /// The last committed index.
         let index: Int
@@ -173,8 +176,8 @@ final class History {
         }
     }
 
-    /// Whether a transaction that names a revision would have had this error at some moment of its call. A member
-    /// rejects those without an entry (DisputedWrites.swift).
+    /// Whether a transaction that reads at an explicit revision would have failed with this error at some point during
+    /// the call. A member can reject it before proposing it (DisputedWrites.swift), leaving no log entry to check.
     private func wouldFail(_ command: Command, with error: APIError, of client: Client, since start: Start) -> Bool {
         let namesRevision = command.operation?.all.contains {
             if case .requestRange(let range) = $0 { range.revision != .zero } else { false }
@@ -243,12 +246,16 @@ final class History {
         }
     }
 
-    /// The lease must have had this TTL and exactly these keys at one moment of the call.
+    /// Checks that the lease had the reported granted TTL and exactly these keys at some point during the call. A
+    /// negative remaining TTL means that the lease didn't exist.
     func check(_ response: LeaseTimeToLiveResponse, of lease: LeaseID, since start: Start) {
         let models = steps[start.index...].map(\.model)
         let ttl = response.ttl < 0 ? nil : response.grantedTTL
         let listed = Set(response.keys)
         let attached = models.map { Set($0.keys.keys(of: lease)) }
+
+        // The remaining TTL can exceed the granted one, because a new leader extends every lease by an election
+        // timeout, which is one second here.
         guard zip(models, attached).contains(where: { $0.leases[lease] == ttl && $1 == listed }),
             response.ttl <= response.grantedTTL + 1, listed.count == response.keys.count
         else { fail(.readsAreCorrect, "lease \(lease) has the keys \(attached), but the response is \(response)") }

@@ -1,6 +1,7 @@
 """versions.py: the steps of an upgrade or a downgrade, as an operator takes them.
 
 A `program` is one of the kinds in servers.py. `ours` runs without --cluster-version, and `ours@3.6` sets it to 3.6.
+The kind `newest` is a recent patch release of etcd 3.5, so it's older than the kinds `3.6` and `3.7`.
 """
 
 import contextlib
@@ -16,7 +17,10 @@ FAST_DOWNGRADE_CHECK = "--downgrade-check-time=200ms"
 
 
 def choose(member, program):
-    """Sets the version for the next start, and returns the kind."""
+    """Configures the member's next start for `program`, overwriting its cluster version and extra flags.
+
+    Returns the kind of binary to run, such as "ours" for "ours@3.6". It doesn't restart the member.
+    """
     kind, _, member.version = program.partition("@")
     member.flags = [FAST_DOWNGRADE_CHECK] if kind in ("ours", "3.6", "3.7") else []
     return kind
@@ -34,7 +38,7 @@ def set_up(programs, flags=(), starts=True):
 def replace(cluster, load, program, members=None):
     """Does a rolling restart, in which each member switches to this binary and keeps its data directory."""
     for member in members or cluster.members:
-        # etcd 3.5 needs seconds to stop while it has watchers.
+        # Stop gracefully, except for etcd 3.5 ("newest"), which takes seconds if it has watchers. `become` kills it.
         if member.kind != "newest":
             member.stop()
         member.become(choose(member, program)).wait_until_ready()
@@ -48,7 +52,10 @@ def versions(member):
 
 
 def has_version(member, version):
-    """Whether the cluster has this version, and the storage, too, if the member reports that."""
+    """Whether the member reports `version`, such as "3.6", as both its cluster version and its storage version.
+
+    Releases before 3.6 don't report a storage version, so only the cluster version is checked for them.
+    """
     reported = versions(member)
     return reported["etcdcluster"] == reported.get("storage", reported["etcdcluster"]) == f"{version}.0"
 
