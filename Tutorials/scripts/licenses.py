@@ -142,12 +142,12 @@ def notice(components):
     parts = [INTRODUCTION, *(entry(component, components[component]) for component in sorted(components))]
 
     # Packages that were built from the same source share a copyright file, so print it only once.
-    users = {}
+    names_by_license = {}
     for component in sorted(components):
-        users.setdefault(component.license, []).append(component.name)
-    parts += [section(", ".join(names), text) for text, names in users.items()]
+        names_by_license.setdefault(component.license, []).append(component.name)
+    parts += [section(", ".join(names), text) for text, names in names_by_license.items()]
 
-    mentioned = set(re.findall(r"common-licenses/([\w.-]*\w)", "\n".join(users)))
+    mentioned = set(re.findall(r"common-licenses/([\w.-]*\w)", "\n".join(names_by_license)))
     parts += [
         section(str(file), file.read_text("utf-8"))
         for file in sorted(COMMON_LICENSES.iterdir())

@@ -81,7 +81,7 @@ class PretendNode:
 
     def register(self):
         """Creates the Node, or marks an existing one as ready. Returns whether that succeeded."""
-        room = {"cpu": "64", "memory": "256Gi", "pods": "1000"}
+        capacity = {"cpu": "64", "memory": "256Gi", "pods": "1000"}
         ready = {
             "type": "Ready",
             "status": "True",
@@ -89,7 +89,7 @@ class PretendNode:
             "lastHeartbeatTime": now(),
             "lastTransitionTime": now(),
         }
-        status = {"capacity": room, "allocatable": room, "conditions": [ready]}
+        status = {"capacity": capacity, "allocatable": capacity, "conditions": [ready]}
         labels = {"kubernetes.io/hostname": self.name, "kubernetes.io/os": "linux"}
         return bool(
             self.api.call(
@@ -156,15 +156,15 @@ class PretendNode:
 
 def status_of(pod):
     """The status a kubelet would report if the pod's containers ran successfully."""
-    runs = pod["spec"]["restartPolicy"] == "Always"
+    keeps_running = pod["spec"]["restartPolicy"] == "Always"
     state = (
         {"running": {"startedAt": now()}}
-        if runs
+        if keeps_running
         else {"terminated": {"exitCode": 0, "reason": "Completed", "finishedAt": now()}}
     )
-    conditions = {"PodScheduled": True, "Initialized": True, "ContainersReady": runs, "Ready": runs}
+    conditions = {"PodScheduled": True, "Initialized": True, "ContainersReady": keeps_running, "Ready": keeps_running}
     return {
-        "phase": "Running" if runs else "Succeeded",
+        "phase": "Running" if keeps_running else "Succeeded",
         "startTime": now(),
         "conditions": [
             {"type": name, "status": str(holds), "lastTransitionTime": now()} for name, holds in conditions.items()
@@ -175,7 +175,7 @@ def status_of(pod):
                 "image": container["image"],
                 "imageID": "",
                 "restartCount": 0,
-                "ready": runs,
+                "ready": keeps_running,
                 "state": state,
             }
             for container in pod["spec"]["containers"]

@@ -53,8 +53,8 @@ def start(lab, choose):
 
 def check(lab):
     (prediction,) = lab.yes_or_no("prediction")
-    accident = any("put /orders/late/1" in command for _, command in lab.trace())
-    if not os.path.exists(lab.path("backup.db")) and accident:
+    accident_happened = any("put /orders/late/1" in command for _, command in lab.trace())
+    if not os.path.exists(lab.path("backup.db")) and accident_happened:
         raise Mistake(
             "backup after the accident",
             """The orders have been deleted and there's no backup.db. It's too late to take a snapshot, so run `labs
@@ -77,7 +77,7 @@ def check(lab):
                 "backup.db: put <- the last one in the copy, which can be older",
             ],
         )
-    if not accident:
+    if not accident_happened:
         raise Mistake("no accident yet", "You have a backup. Now run ./accident, then restore the backup.")
     with open(lab.path("backup.db"), "rb") as file:
         if b"/orders/late/1" in file.read():
@@ -125,7 +125,7 @@ def check(lab):
             ["request: delete /orders/(?!late) <- the orders are lost"],
         )
     if (
-        len({one["header"]["cluster_id"] for one in status.values()}) > 1
+        len({member_status["header"]["cluster_id"] for member_status in status.values()}) > 1
         or len(lab.etcdctl("member", "list").splitlines()) != 3
     ):
         raise Mistake(

@@ -99,8 +99,8 @@ def check(lab):
             ["n1 starts", "n1.flags: --client-cert-auth <- but there is no --trusted-ca-file"],
         )
     client = ["etcdctl", f"--endpoints={url}", "--cacert=ca.crt", "--command-timeout=3s"]
-    own = ["--cert=client.crt", "--key=client.key"]
-    status, output = lab.run(*client, *own, "get", "color")
+    certificate_flags = ["--cert=client.crt", "--key=client.key"]
+    status, output = lab.run(*client, *certificate_flags, "get", "color")
     if status != 0:
         raise Mistake("the client is rejected", f"With client.crt, etcdctl printed: {output.strip()[:300]}")
     if lab.run(*client, "get", "color")[0] == 0:

@@ -69,7 +69,7 @@ def check(lab):
 
 
 def check_address(lab, servers, etcd):
-    addresses = [
+    diagram = [
         "etcd.yaml: --listen-client-urls <- etcd is here",
         "kube-apiserver.yaml: --etcd-servers <- the API server looks here",
     ]
@@ -78,30 +78,30 @@ def check_address(lab, servers, etcd):
             "still using the old address",
             f"""The API server is looking for etcd at {servers}, the old machine's address. You can see the connection
             errors in `crictl logs kube-apiserver`.""",
-            addresses,
+            diagram,
         )
     if servers.startswith("http:"):
         raise Mistake(
             "http instead of https",
             f"--etcd-servers is {servers}, but this etcd accepts only encrypted connections.",
-            addresses,
+            diagram,
         )
     if servers.rstrip("/").endswith(":2380"):
         raise Mistake(
             "peer port instead of client port",
             """Port 2380 is for traffic between etcd members (--listen-peer-urls). The API server is a client, so it
             needs one of the URLs in --listen-client-urls.""",
-            ["etcd.yaml: --listen-peer-urls <- for peers", *addresses],
+            ["etcd.yaml: --listen-peer-urls <- for peers", *diagram],
         )
     resolved = re.sub(r"\blocalhost\b", "127.0.0.1", servers).replace("cp1:", "10.0.0.11:")
-    named = re.sub(r"https://|/", "", resolved).split(",")
+    endpoints = re.sub(r"https://|/", "", resolved).split(",")
     urls = etcd.flag("listen-client-urls")
-    if "0.0.0.0" not in urls and not {f"https://{name}" for name in named} & set(urls.split(",")):
+    if "0.0.0.0" not in urls and not {f"https://{name}" for name in endpoints} & set(urls.split(",")):
         raise Mistake(
             "no etcd at this address",
             f"""--etcd-servers is {servers}, but etcd isn't listening there. Compare the host and port with
             --listen-client-urls in etcd.yaml.""",
-            addresses,
+            diagram,
         )
 
 

@@ -45,18 +45,18 @@ def elections(lab):
     endings = {}
     led_terms = {}  # for each run of a member, the last term that it led
     for path in sorted(glob.glob(lab.path("traces/*/*.ndjson"))):
-        leads = False
+        saw_heartbeat = False
         for line in open(path, encoding="utf-8"):
             if not line.endswith("\n"):
                 continue  # The member crashed while writing this line.
-            if '"raft-message-' in line and (leads or '-sent","message":{"type":"heartbeat",' not in line):
+            if '"raft-message-' in line and (saw_heartbeat or '-sent","message":{"type":"heartbeat",' not in line):
                 continue  # Nearly all events are messages, and decoding them is slow.
             event = json.loads(line)
             member = event["member"]
             names[member] = path.split("/")[-2]
             run = (member, event["epoch"])
             if event["event"] == "raft-message-sent":
-                leads = True
+                saw_heartbeat = True
                 leaders[event["message"]["term"]] = member
                 led_terms[run] = event["message"]["term"]
             elif event["event"] == "transfer-changed":
@@ -90,19 +90,19 @@ def election_to_explain(lab, history):
 def check(lab):
     (prediction,) = lab.answers("prediction")
     history = elections(lab)
-    ended = [name for name in MEMBERS if not lab.process(name)]
+    down = [name for name in MEMBERS if not lab.process(name)]
     last_term, last, *_ = history[-1]
-    if len(ended) > 1 and (last in ended or len(history) < 2):
+    if len(down) > 1 and (last in down or len(history) < 2):
         raise Mistake(
             "too few members for an election",
-            f"""{" and ".join(ended)} aren't running. A candidate needs two votes, so no one can be elected. Start them
+            f"""{" and ".join(down)} aren't running. A candidate needs two votes, so no one can be elected. Start them
             again and crash only the leader.""",
             [
                 f"{last} becomes leader in term {last_term}",
                 f".*PreVote t{last_term + 1}\\b.*never received <- 1 of 3 votes is not a majority",
             ],
         )
-    if last in ended:
+    if last in down:
         raise Mistake(
             "no new leader yet",
             f"{last} has crashed, but the others haven't elected a leader yet. Check again in two seconds.",
@@ -114,7 +114,7 @@ def check(lab):
         )
     (old_term, old, _, ending), (term, new, voters, _) = election_to_explain(lab, history)
     elected = f"{new} becomes leader in term {term}"
-    both = [f"{old} becomes leader in term {old_term} <- until the crash", f"{elected} <- the new leader"]
+    leader_steps = [f"{old} becomes leader in term {old_term} <- until the crash", f"{elected} <- the new leader"]
     if ending == "resignation":
         raise Mistake(
             "no crash yet", f"{old} did not crash while it was the leader. Crash {new} with `member kill {new}`."
@@ -138,34 +138,34 @@ def check(lab):
             f"""Members only keep about half a day of traces, and the votes for {new} have already been deleted. Start
             {old} again, crash {new}, and explain that election instead.""",
         )
-    leader, answered, votes = lab.answers("leader", "term", "votes")
+    leader, answered_term, votes = lab.answers("leader", "term", "votes")
     if leader == old:
         raise Mistake(
             "old leader named",
             f"""{old} was the leader in term {old_term}, until you crashed it. `etcdctl endpoint status` shows the
             current leader.""",
-            [*both, "answers.txt: ^leader"],
+            [*leader_steps, "answers.txt: ^leader"],
         )
     if leader != new:
         raise Mistake(
             "wrong leader",
             f"The traces don't show {leader} becoming the leader in term {term}.",
-            [*both, "answers.txt: ^leader"],
+            [*leader_steps, "answers.txt: ^leader"],
         )
-    if answered == str(old_term):
+    if answered_term == str(old_term):
         raise Mistake(
             "old term",
             f"""Term {old_term} was {old}'s term. A candidate increments the term before it asks for votes, so that no
             term can have two leaders.""",
-            [both[0], f"{new} becomes candidate in term {term}", both[1], "answers.txt: ^term"],
+            [leader_steps[0], f"{new} becomes candidate in term {term}", leader_steps[1], "answers.txt: ^term"],
         )
-    if answered != str(term):
+    if answered_term != str(term):
         raise Mistake(
             "wrong term",
-            f"{new} did not become the leader in term {answered}. See `etcdctl endpoint status -w table`.",
-            [*both, "answers.txt: ^term"],
+            f"{new} did not become the leader in term {answered_term}. See `etcdctl endpoint status -w table`.",
+            [*leader_steps, "answers.txt: ^term"],
         )
-    counted = [
+    vote_steps = [
         f"{new} becomes candidate in term {term}",
         *[f"{new} counts (its own vote|the vote from)" for _ in voters],
         elected,
@@ -177,21 +177,21 @@ def check(lab):
             "vote of the crashed member counted",
             f"""{old} couldn't vote because it wasn't running. Its vote wasn't needed, since two out of three is a
             majority.""",
-            counted,
+            vote_steps,
         )
     if given == voters - {new}:
         raise Mistake(
             "own vote forgotten",
             f"""{new} also voted for itself. Without that vote it would have had {len(given)} out of 3, which isn't a
             majority.""",
-            counted,
+            vote_steps,
         )
     if given != voters:
         raise Mistake(
             "wrong votes",
             f"""You answered `{votes}`, but those aren't the votes that {new} counted in term {term}. See the last
             hint.""",
-            counted,
+            vote_steps,
         )
     return f"""{new} was elected in term {term} by {" and ".join(sorted(voters))}. You predicted term {prediction}. The
         term usually goes up by one, but it can jump further if a split vote forces another election."""

@@ -121,8 +121,8 @@ def check_join(other, cp1, diagram):
 
 
 def check_repair(victim, member, broken, diagram):
-    logs = list(victim.path("/var/lib/etcd/member/wal").glob("*.wal"))
-    is_damaged = any(is_overwritten(log) for log in logs)
+    segments = list(victim.path("/var/lib/etcd/member/wal").glob("*.wal"))
+    is_corrupt = any(is_overwritten(segment) for segment in segments)
     if not member:
         raise Mistake(
             "removed but not added again",
@@ -130,7 +130,7 @@ def check_repair(victim, member, broken, diagram):
             empty data directory.""",
             diagram,
         )
-    if member["ID"] == broken and is_damaged:
+    if member["ID"] == broken and is_corrupt:
         raise Mistake(
             "the member is still broken",
             f"""kubectl works because two members still make a quorum, but one more failure would take the cluster down.
@@ -144,7 +144,7 @@ def check_repair(victim, member, broken, diagram):
             with `etcdctl member remove {broken:x}` and add a new member.""",
             diagram,
         )
-    if is_damaged and node.manifest_of(victim, "etcd").host_path("/var/lib/etcd") == "/var/lib/etcd":
+    if is_corrupt and node.manifest_of(victim, "etcd").host_path("/var/lib/etcd") == "/var/lib/etcd":
         raise Mistake(
             "the corrupt data is still there",
             f"The new member needs an empty directory. Delete /var/lib/etcd/member on {victim.name}.",

@@ -27,12 +27,12 @@ def start(lab, choose):
     lab.secrets.update(old=status["member_id"], cluster=status["cluster_id"])
     lab.stop_program(lost, signal.SIGKILL)
     shutil.rmtree(lab.path(f"{lost}.etcd"))
-    left = [name for name in MEMBERS if name != lost]
+    survivors = [name for name in MEMBERS if name != lost]
     lab.values.update(
         lost=lost,
         lost_url=lab.values[lost],
         lost_peer=lab.values[f"{lost}_peer"],
-        etcdctl_endpoints=",".join(lab.values[name] for name in left),
+        etcdctl_endpoints=",".join(lab.values[name] for name in survivors),
     )
     lab.write(
         "answers.txt", "# Does the cluster still accept writes, with two of three members? yes or no\nprediction:\n"
@@ -42,8 +42,8 @@ def start(lab, choose):
 def check(lab):
     lost = lab.values["lost"]
     (prediction,) = lab.yes_or_no("prediction")
-    left = [name for name in MEMBERS if name != lost]
-    for name in left:
+    survivors = [name for name in MEMBERS if name != lost]
+    for name in survivors:
         if (
             lab.status_of(name)["header"]["cluster_id"] != lab.secrets["cluster"]
             or lab.keys("/photos/", name) != lab.secrets["keys"]
@@ -57,9 +57,9 @@ def check(lab):
     listed = lab.etcdctl("member", "list")
     members = [line.split(", ") for line in listed.splitlines()]
     has_learner = any(member[-1] == "true" for member in members)  # `endpoint health` fails on a learner.
-    rejected = [command for status, command in lab.trace() if status != 0 and "member add" in command]
-    known = any(int(member[0], 16) == lab.secrets["old"] for member in members)
-    if len(members) > 3 or (known and rejected):
+    rejected_adds = [command for status, command in lab.trace() if status != 0 and "member add" in command]
+    has_old_member = any(int(member[0], 16) == lab.secrets["old"] for member in members)
+    if len(members) > 3 or (has_old_member and rejected_adds):
         raise Mistake(
             "added before the old one was removed",
             f"""The failed member is still part of the cluster. Adding a fourth would raise the quorum to 3 with only 2
@@ -67,7 +67,7 @@ def check(lab):
             cluster`. Remove the old member, {lab.secrets["old"]:x}, first.""",
             [r"\$ etcdctl .*member add", "rejects request .*cluster <- 2 of 4 would not be a quorum"],
         )
-    if known:
+    if has_old_member:
         raise Mistake(
             "the old member is still in the list",
             f"""The old {lost} is still a member. It acknowledged writes that aren't on the new disk, so it mustn't
@@ -83,7 +83,7 @@ def check(lab):
             "The cluster has only two members, so it will lose quorum if either one fails. Add a third.",
             [f"proposes entry .*: remove {lost}", "configuration: voters <- both are needed for quorum"],
         )
-    added = next(
+    wrong_url_member = next(
         (
             member
             for member in members
@@ -91,12 +91,12 @@ def check(lab):
         ),
         None,
     )
-    if added:
+    if wrong_url_member:
         raise Mistake(
             "added with the wrong URL",
-            f"""You added a member at {added[3]}, but `member add` needs the peer URL from
+            f"""You added a member at {wrong_url_member[3]}, but `member add` needs the peer URL from
             --initial-advertise-peer-urls, {lab.values["lost_peer"]}, not the client endpoint. Fix it with `etcdctl
-            member update {added[0]} --peer-urls={lab.values["lost_peer"]}`.""",
+            member update {wrong_url_member[0]} --peer-urls={lab.values["lost_peer"]}`.""",
             [
                 r"\$ etcdctl .*member add",
                 f"{lost}.flags: --listen-client <- for clients",
@@ -128,7 +128,7 @@ def check(lab):
                 f"Append .*never received <- {lost} is not a member yet",
             ],
         )
-    labs.check_votes(listed)
+    labs.check_no_learners(listed)
     if lab.keys("/photos/", lost) != lab.secrets["keys"]:
         raise Mistake("a member lags behind", f"{lost} doesn't have all the keys yet. Check again in a moment.")
     return f"""{lost} has joined with a new member ID and received all {len(lab.secrets["keys"])} keys from the leader.

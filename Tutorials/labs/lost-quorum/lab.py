@@ -99,23 +99,23 @@ def check(lab):
             was the only copy left. Always back up the surviving data before you repair a cluster.""",
             [f"{survivor} writes /accounts/ <- the last account", f"{survivor} restores term <- an empty disk"],
         )
-    members = len(output.splitlines())
-    if members < 3:
+    count = len(output.splitlines())
+    if count < 3:
         raise Mistake(
             "fewer than three members",
-            f"""The cluster is working again, but it only has {members} of its 3 members, so it can't survive another
+            f"""The cluster is working again, but it only has {count} of its 3 members, so it can't survive another
             failure. Add the rest with `etcdctl member add`, one at a time.""",
             [f"{survivor} counts its own (pre-)?vote: 1 granted", f"{survivor} becomes leader <- alone"]
-            if members == 1
+            if count == 1
             else ["configuration: voters <- if either fails, quorum is lost"],
         )
-    others = [lab.status_of(name) for name in MEMBERS]
-    if len({one["header"]["cluster_id"] for one in others}) > 1:
+    statuses = [lab.status_of(name) for name in MEMBERS]
+    if len({member_status["header"]["cluster_id"] for member_status in statuses}) > 1:
         raise Mistake(
             "two clusters",
             "The members belong to different clusters. Start the added ones with --initial-cluster-state=existing.",
         )
-    labs.check_votes(output)
+    labs.check_no_learners(output)
     for name in MEMBERS:
         if lab.keys("/accounts/", name) != accounts:
             raise Mistake("a member lags behind", f"{name} doesn't have all the accounts yet. Check again in a moment.")

@@ -31,9 +31,9 @@ def start(lab, choose):
     lab.secrets.update(orders=orders, asked=[])
     lab.values["orders"] = len(orders)
     database = lab.path("n1.etcd/member/snap/db")
-    damaged = choose.choice(list(orders.values())[10:18])
-    replace(glob.glob(lab.path("n1.etcd/member/wal/*.wal"))[0], damaged, "?" * len(damaged))
-    replace(database, damaged, f"{amounts.pop()}-teas")
+    corrupt_value = choose.choice(list(orders.values())[10:18])
+    replace(glob.glob(lab.path("n1.etcd/member/wal/*.wal"))[0], corrupt_value, "?" * len(corrupt_value))
+    replace(database, corrupt_value, f"{amounts.pop()}-teas")
     zero(database, list(orders)[2], 4096)
     lab.write(
         "answers.txt", "# Can you recover all the keys even though both files are corrupt? yes or no\nprediction:\n"

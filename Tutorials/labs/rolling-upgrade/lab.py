@@ -31,10 +31,11 @@ def start(lab, choose):
     )
     first, broken, last = choose.sample(MEMBERS, 3)
     lab.values.update(first=first, broken=broken, last=last)
-    for name, more in (first, ""), (broken, "\n--feature-gates=InitialCorruptionCheck=true"):
+    for name, extra_flag in (first, ""), (broken, "\n--feature-gates=InitialCorruptionCheck=true"):
         lab.wait_until_healthy()
         lab.write(
-            f"{name}.flags", lab.read(f"{name}.flags").replace("--cluster-version=3.6", "--cluster-version=3.7" + more)
+            f"{name}.flags",
+            lab.read(f"{name}.flags").replace("--cluster-version=3.6", "--cluster-version=3.7" + extra_flag),
         )
         lab.stop_program(name)
         lab.start_member(name)
@@ -89,15 +90,15 @@ def check(lab):
         lambda: all(lab.status_of(name).get("storageVersion") == "3.7.0" for name in MEMBERS),
         "the cluster has version 3.7",
     )
-    confirmed = re.findall(r"(?m)^/orders/\d+(?=\n)", lab.read("logs/client.log"))
-    if missing := set(confirmed) - set(lab.keys("/orders/")):
+    acked = re.findall(r"(?m)^/orders/\d+(?=\n)", lab.read("logs/client.log"))
+    if missing := set(acked) - set(lab.keys("/orders/")):
         raise Mistake(
             "orders were lost",
             f"""{len(missing)} acknowledged orders are missing. You don't need a restore to roll back, because the
             members keep their data directories. Run `labs reset` to start over.""",
             diagram(lab.directory),
         )
-    return f"""The cluster is on 3.7 and has all {len(confirmed)} orders it acknowledged. You predicted `{prediction}`.
+    return f"""The cluster is on 3.7 and has all {len(acked)} orders it acknowledged. You predicted `{prediction}`.
         The cluster version stayed at 3.6 until the last member was upgraded. Run `versions` to see the timeline."""
 
 
@@ -122,20 +123,20 @@ def check_order(lab):
 
 def changes(directory, name):
     """Yields (time, column, version) whenever this member started or stopped serving, or saw a new cluster version."""
-    wanted = cluster = "3.6"
+    member_version = cluster_version = "3.6"
     with open(f"{directory}/logs/{name}.log", encoding="utf-8", errors="replace") as file:
         entries = [json.loads(line) for line in file if line.startswith("{") and line.endswith("}\n")]
     for entry in entries:
         moment = datetime.datetime.strptime(entry["ts"], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
         if entry["msg"] == "Running: ":
-            wanted = [cluster, *re.findall(r"-cluster-version[= ](3\.\d)", " ".join(entry["args"]))][-1]
+            member_version = [cluster_version, *re.findall(r"-cluster-version[= ](3\.\d)", " ".join(entry["args"]))][-1]
         if entry["msg"] in ("Running: ", "received signal; shutting down"):
             yield moment, name, DOWN
         elif entry["msg"] == "ready to serve client requests":
-            yield moment, name, wanted
+            yield moment, name, member_version
         elif entry["msg"] == "updated cluster version":
-            cluster = entry["to"][:3]
-            yield moment, "cluster", cluster
+            cluster_version = entry["to"][:3]
+            yield moment, "cluster", cluster_version
 
 
 def history(directory):

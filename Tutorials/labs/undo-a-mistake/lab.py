@@ -30,12 +30,12 @@ def start(lab, choose):
         lab.etcdctl("put", key, orders[key])
         return key
 
-    cancelled = order(region)
+    canceled = order(region)
     for place in REGIONS:
         order(place)
     lab.etcdctl("snapshot", "save", "backup.db")
     repeated = order(region)
-    lab.etcdctl("del", cancelled)
+    lab.etcdctl("del", canceled)
     for place in [*choose.choices(REGIONS, k=choose.randint(2, 5)), region]:
         order(place)
     lab.etcdctl("del", "--prefix", f"/orders/{region}/")
@@ -43,7 +43,7 @@ def start(lab, choose):
     orders[repeated] = "1-cake"
     revision = json.loads(lab.etcdctl("put", repeated, orders[repeated], "-w", "json"))["header"]["revision"]
     lab.etcdctl("compact", "--physical", str(revision))
-    del orders[cancelled]
+    del orders[canceled]
     deleted = [key for key in orders if f"/{region}/" in key and key not in [*later, repeated]]
     lab.secrets.update(orders=orders, deleted=deleted, later=later, repeated=repeated)
     lab.write("answers.txt", "# Can you recover today's orders? yes or no\nprediction:\n")

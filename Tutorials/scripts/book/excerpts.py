@@ -45,19 +45,19 @@ def find(lines, label):
     The type in the label is only used to break ties.
     """
     path, _, parameters = label.partition("(")
-    kind, _, name = path.rpartition(".")
+    type_name, _, name = path.rpartition(".")
     # Skip variables indented by more than one level, which we assume are local.
     modifiers = r"(?:[\w()@]+ )*"
     start = re.compile(
         rf"(?: *{modifiers}(?:func|struct|enum|class|protocol)| {{0,4}}{modifiers}(?:var|let)) {re.escape(name)}\b"
     )
-    found = [number for number, line in enumerate(lines) if start.match(line)]
-    found = [
+    candidates = [number for number, line in enumerate(lines) if start.match(line)]
+    candidates = [
         number
-        for number in found
+        for number in candidates
         if " ".join(lines[number : number + 2]).partition("(")[2].lstrip().startswith(parameters.removesuffix(")"))
     ]
-    return [number for number in found if owner(lines, number) == kind] or found
+    return [number for number in candidates if owner(lines, number) == type_name] or candidates
 
 
 def has_open_bracket(code):
@@ -115,20 +115,20 @@ def refreshed(text, folder):
 def main():
     if sys.argv[1:] not in ([], ["--check"]):
         sys.exit(__doc__)
-    mistakes = []
+    errors = []
     for page in sorted([*TUTORIALS.glob("*.md"), *TUTORIALS.glob("*/*.md")]):
         try:
             text = refreshed(page.read_text(), page.parent)
         except NoExcerpt as reason:
-            mistakes.append(f"{page.relative_to(TUTORIALS)}: {reason}")
+            errors.append(f"{page.relative_to(TUTORIALS)}: {reason}")
             continue
         if text == page.read_text():
             continue
         if sys.argv[1:]:
-            mistakes.append(f"{page.relative_to(TUTORIALS)} is stale. Run `bash Tests/run.sh refresh`.")
+            errors.append(f"{page.relative_to(TUTORIALS)} is stale. Run `bash Tests/run.sh refresh`.")
         else:
             page.write_text(text)
-    sys.exit("\n".join(mistakes) or 0)
+    sys.exit("\n".join(errors) or 0)
 
 
 if __name__ == "__main__":

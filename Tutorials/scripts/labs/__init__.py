@@ -23,7 +23,7 @@ READ NEXT  definition.py
 
 from labs.config import CONTENT, COURSE, TIMEOUT, load, program
 from labs.definition import Tool
-from labs.lab import Lab, check_votes
+from labs.lab import Lab, check_no_learners
 from labs.local import LocalLab
 from labs.mistake import Mistake
 from labs.system import free_ports, wait_for
@@ -36,7 +36,7 @@ __all__ = [
     "LocalLab",
     "Mistake",
     "Tool",
-    "check_votes",
+    "check_no_learners",
     "free_ports",
     "load",
     "program",

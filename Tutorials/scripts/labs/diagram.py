@@ -102,20 +102,20 @@ def copy_events(lab: Lab, directory: str) -> dict[str, float]:
         glob.glob(lab.path(".lab/events/*/*.ndjson")) + glob.glob(lab.path("traces/*/*.ndjson")), key=os.path.getmtime
     )
     names = sorted({path.split("/")[-2] for path in paths})
-    members = {name: f"{number:x}" for number, name in enumerate(names, 1)}
-    owners = {os.path.basename(path).split("-")[0]: members[path.split("/")[-2]] for path in paths}
+    id_by_name = {name: f"{run_number:x}" for run_number, name in enumerate(names, 1)}
+    id_by_original = {os.path.basename(path).split("-")[0]: id_by_name[path.split("/")[-2]] for path in paths}
     epochs: dict[str, list[tuple[str, str]]] = {name: [] for name in names}
     for path in paths:
         name = path.split("/")[-2]
-        old, epoch, _ = os.path.basename(path).split("-")
-        if (old, epoch) not in epochs[name]:
-            epochs[name].append((old, epoch))
-        new_ids = {**owners, old: members[name]}
-        number = len(epochs[name])
+        original_id, epoch, _ = os.path.basename(path).split("-")
+        if (original_id, epoch) not in epochs[name]:
+            epochs[name].append((original_id, epoch))
+        new_ids = {**id_by_original, original_id: id_by_name[name]}
+        run_number = len(epochs[name])
         with open(path, encoding="utf-8") as file, open(f"{directory}/{name}", "a", encoding="utf-8") as copy:
             for line in trim_heartbeats(line for line in file if line.endswith("\n")):
                 line = replace_ids(line, new_ids)
-                copy.write(re.sub(r'"epoch":\d+', f'"epoch":{number}', line, count=1))
+                copy.write(re.sub(r'"epoch":\d+', f'"epoch":{run_number}', line, count=1))
     return {name: max(os.path.getmtime(path) for path in paths if path.split("/")[-2] == name) for name in names}
 
 
@@ -136,22 +136,22 @@ def trim_heartbeats(lines: Iterable[str]) -> Iterator[str]:
     Keeping both ends shows that nothing is missing next to the other events.
     """
     heartbeats = set()
-    count = 0
-    last: collections.deque[str] = collections.deque(maxlen=LAST_HEARTBEATS)
+    run_length = 0
+    tail: collections.deque[str] = collections.deque(maxlen=LAST_HEARTBEATS)
     for line in lines:
         if '"heartbeat' in line:
             heartbeats.add(number_field(line, "seq"))
         elif not ("-transmitted" in line and number_field(line, "sent") in heartbeats):
-            yield from (*last, line)
-            count = 0
-            last.clear()
+            yield from (*tail, line)
+            run_length = 0
+            tail.clear()
             continue
-        count += 1
-        if count <= FIRST_HEARTBEATS:
+        run_length += 1
+        if run_length <= FIRST_HEARTBEATS:
             yield line
         else:
-            last.append(line)
-    yield from last
+            tail.append(line)
+    yield from tail
 
 
 def visualizer(diagram: str, members: dict[str, float], directory: str, *options: str) -> list[str]:
@@ -173,8 +173,8 @@ def timeline(lab: Lab, members: dict[str, float], directory: str) -> tuple[str, 
     start = ""
     for name in members:
         with open(f"{directory}/{name}", encoding="utf-8") as file:
-            found = re.search(r'"wall":"([^"]{26})', file.readline())
-            start = min(start or found[1], found[1]) if found else start
+            match = re.search(r'"wall":"([^"]{26})', file.readline())
+            start = min(start or match[1], match[1]) if match else start
     for line in visualizer("timeline", members, directory, "--width", "500", "--all"):
         event = re.match(r" *(\d[\d.]*)  (\W+)(\w.*?)(  \(\+ .*)?$", line)
         if line.startswith("    ms  "):
@@ -183,14 +183,16 @@ def timeline(lab: Lab, members: dict[str, float], directory: str) -> tuple[str, 
             origin = datetime.datetime.strptime(start + "Z", "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
             moment = origin + float(event[1]) / 1000
             columns = list(event[2])
-            for number, (name, end) in enumerate(members.items()):
+            for number, (name, last_event_time) in enumerate(members.items()):
                 offset = number * len(columns) // len(members)
-                if columns[offset] in "█▓░│┊" and moment > end and not lab.process(name):
+                if columns[offset] in "█▓░│┊" and moment > last_event_time and not lab.process(name):
                     columns[offset] = ":"  # It was killed, so it couldn't record its own exit.
-            words = re.sub(r"(revision \d+)\.0\b", r"\1", event[3])  # .0 is the first change of a transaction
+            description = re.sub(r"(revision \d+)\.0\b", r"\1", event[3])  # .0 is the first change of a transaction
             # Every server in a lab records a trace, so a member shown by its ID instead of a name never ran.
-            words = re.sub(r"(-> \S*[0-9a-f]{4} .*)\(receipt not recorded yet\)", r"\1(never received)", words)
-            events.append(Row(moment, "".join(columns) if len(members) > 1 else "", words))
+            description = re.sub(
+                r"(-> \S*[0-9a-f]{4} .*)\(receipt not recorded yet\)", r"\1(never received)", description
+            )
+            events.append(Row(moment, "".join(columns) if len(members) > 1 else "", description))
     return names, events
 
 

@@ -73,9 +73,9 @@ class Lab(Workspace):
         flags = self.flags(name)
         self.write(f".lab/{name}.flags", "\n".join(flags))
         # etcd refuses to start if an option is set by both a flag and an environment variable.
-        is_recorded = any(flag.startswith("--trace-dir") for flag in flags)
+        has_trace_flag = any(flag.startswith("--trace-dir") for flag in flags)
         server = self.path("bin/etcd") if os.path.exists(self.path("bin/etcd")) else program("etcd")
-        self.start_program(name, [server, *flags], **({} if is_recorded else self.recording(name)))
+        self.start_program(name, [server, *flags], **({} if has_trace_flag else self.recording(name)))
 
     def recording(self, name: str) -> dict[str, str]:
         """Returns the variables that make a server record its events for diagrams
@@ -111,18 +111,18 @@ class Lab(Workspace):
 
     def check_restarted(self, *names: str) -> None:
         """Raises a Mistake if a running member's .flags file has a flag that the member wasn't started with."""
-        changed = {
+        first_new_flags = {
             name: flag
             for name in names
             for flag in reversed(self.flags(name))
             if self.process(name) and flag not in self.read(f".lab/{name}.flags").split()
         }
-        if changed:
-            name, flag = next(iter(changed.items()))
+        if first_new_flags:
+            name, flag = next(iter(first_new_flags.items()))
             raise Mistake(
                 "changed but not restarted",
                 f"""A server reads its flags only when it starts, so the new ones have no effect yet. Run
-                `member restart {" ".join(changed)}`.""",
+                `member restart {" ".join(first_new_flags)}`.""",
                 [f"{name} starts", f"{name}.flags: ^[^#]*{re.escape(flag)} <- changed later"],
             )
 
@@ -141,14 +141,14 @@ class Lab(Workspace):
         """Quotes the last error a member logged since it started. Returns an empty string if there was none."""
         error = ""
         previous_line = ""
-        running = self.process(name)
+        pid = self.process(name)
         for line in self.read(f"logs/{name}.log").splitlines():
             entry = json.loads(line) if line.startswith("{") and line.endswith("}") else {}
             if entry.get("msg") == "Running: ":
                 error = ""
             elif line == "Usage:":
                 error = previous_line  # An unknown flag is reported just before the usage text.
-            elif running or entry.get("msg") != "cannot reach a peer":  # An unreachable peer never makes a member exit.
+            elif pid or entry.get("msg") != "cannot reach a peer":  # An unreachable peer never makes a member exit.
                 error = entry.get("error", error)
             previous_line = line
         return f"logs/{name}.log says: {error}" if error else ""
@@ -181,18 +181,18 @@ class Lab(Workspace):
 
     def keys(self, prefix: str, name: str | None = None) -> dict[str, str]:
         """Returns the key-value pairs under a prefix. Given a member's name, reads that member's local copy."""
-        where = ["--endpoints", self.endpoint(name), "--consistency=s"] if name else []
-        lines = self.etcdctl(*where, "get", "--prefix", prefix).splitlines()
+        local_read_flags = ["--endpoints", self.endpoint(name), "--consistency=s"] if name else []
+        lines = self.etcdctl(*local_read_flags, "get", "--prefix", prefix).splitlines()
         return dict(zip(lines[::2], lines[1::2]))
 
 
-def check_votes(member_list: str) -> None:
+def check_no_learners(member_list: str) -> None:
     """Raises a Mistake if the output of `etcdctl member list` contains a learner."""
-    for identity, _, name, *_, is_learner in (line.split(", ") for line in member_list.splitlines()):
+    for member_id, _, name, *_, is_learner in (line.split(", ") for line in member_list.splitlines()):
         if is_learner == "true":
             raise Mistake(
                 "a learner was not promoted",
                 f"""{name} is a learner: it receives all writes, but doesn't vote, so the cluster
-                has only two voters and needs both. Promote it with `etcdctl member promote {identity}`.""",
+                has only two voters and needs both. Promote it with `etcdctl member promote {member_id}`.""",
                 ["configuration: voters .* learners <- a learner has no vote"],
             )

@@ -169,16 +169,16 @@ class Workspace:
     # ---- Processes
 
     def environment(self) -> dict[str, str]:
-        names = {name.upper(): str(value) for name, value in self.values.items()}
+        lab_variables = {name.upper(): str(value) for name, value in self.values.items()}
         # The student's shell may be configured for another cluster, with variables like ETCD_NAME or ETCDCTL_USER.
-        others = {
+        inherited = {
             name: value
             for name, value in os.environ.items()
             if not name.startswith("ETCD") or name == "ETCD_TEST_SLOWER"
         }
         return {
-            **others,
-            **names,
+            **inherited,
+            **lab_variables,
             "ETCDCTL_API": "3",
             "PATH": f"{self.path('bin')}:{binaries_directory()}:{os.environ['PATH']}",
         }

@@ -34,13 +34,13 @@ container with
 def find_kubernetes():
     """Returns the directory with the Kubernetes binaries. kubernetes.sh asks before it downloads anything."""
     # Skip the wrapper scripts that belong to other nodes.
-    path = ":".join(folder for folder in os.environ["PATH"].split(":") if not folder.endswith("/.nodes/bin"))
-    found = subprocess.run(
+    path = ":".join(directory for directory in os.environ["PATH"].split(":") if not directory.endswith("/.nodes/bin"))
+    result = subprocess.run(
         ["bash", HERE.parent / "kubernetes.sh"], stdout=subprocess.PIPE, text=True, env=os.environ | {"PATH": path}
     )
-    if found.returncode != 0:
+    if result.returncode != 0:
         raise Problem("The nodes need the Kubernetes binaries.")
-    return pathlib.Path(found.stdout.strip())
+    return pathlib.Path(result.stdout.strip())
 
 
 def create(directory, etcd, count=1, only_api_server=False):
@@ -94,16 +94,20 @@ def image_directories(programs):
 
     They hold the binaries, their libraries, and a shell for the release archive's wrapper scripts.
     """
-    listed = subprocess.run(["ldd", *programs], capture_output=True, text=True).stdout
-    folders = {os.path.dirname(path) for path in [*programs, *re.findall(r"(/.+) \(0x", listed)]}
-    folders |= {os.path.normpath(f"{folder}/../lib") for folder in folders if os.path.isdir(f"{folder}/../lib/loader")}
-    folders |= {
+    ldd_output = subprocess.run(["ldd", *programs], capture_output=True, text=True).stdout
+    directories = {os.path.dirname(path) for path in [*programs, *re.findall(r"(/.+) \(0x", ldd_output)]}
+    directories |= {
+        os.path.normpath(f"{directory}/../lib")
+        for directory in directories
+        if os.path.isdir(f"{directory}/../lib/loader")
+    }
+    directories |= {
         path for path in ("/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64") if os.path.isdir(path)
     }
     return sorted(
-        folder
-        for folder in folders
-        if not any(other != folder and namespaces.is_below(folder, other) for other in folders)
+        directory
+        for directory in directories
+        if not any(other != directory and namespaces.is_below(directory, other) for other in directories)
     )
 
 
@@ -145,28 +149,28 @@ def differences(cluster):
 def kubeadm_configuration(cluster):
     node = cluster.first
     version = subprocess.check_output([cluster.private / "kubeadm", "version", "-o", "short"], text=True).strip()
-    first = {
+    init_config = {
         "kind": "InitConfiguration",
         "localAPIEndpoint": {"advertiseAddress": node.address},
         "nodeRegistration": {"name": node.name, "criSocket": "unix:///none", "taints": []},
     }
-    common = {
+    cluster_config = {
         "kind": "ClusterConfiguration",
         "kubernetesVersion": re.match(r"v[\d.]+", version)[0],
         "encryptionAlgorithm": "ECDSA-P256",
     }
     if len(cluster.nodes) > 1:
-        common["controlPlaneEndpoint"] = f"{CONTROL_PLANE_HOST}:6443"
+        cluster_config["controlPlaneEndpoint"] = f"{CONTROL_PLANE_HOST}:6443"
     if not cluster.has_namespaces:
         addresses = [cluster.translate(address) for address in ("127.0.0.1", node.address)]
-        common |= {
+        cluster_config |= {
             "certificatesDir": str(node.path("/etc/kubernetes/pki")),
             "controlPlaneEndpoint": f"{addresses[1]}:6443",
             "etcd": {"local": {"dataDir": str(node.path("/var/lib/etcd")), "serverCertSANs": addresses}},
             "apiServer": {"extraArgs": [{"name": "bind-address", "value": addresses[1]}]},
         }
     return "\n---\n".join(
-        json.dumps({"apiVersion": "kubeadm.k8s.io/v1beta4"} | part, indent=2) for part in (first, common)
+        json.dumps({"apiVersion": "kubeadm.k8s.io/v1beta4"} | part, indent=2) for part in (init_config, cluster_config)
     )
 
 

@@ -163,23 +163,23 @@ class Kubelet:
                 pod.stop()
 
     def sync_pods(self, manifests):
-        wanted = {}
+        desired_pods = {}
         for file, text in manifests.items():
             try:
                 manifest = Manifest(text)
-                if manifest.name in wanted:
-                    raise Invalid(f"{wanted[manifest.name].file} describes the pod {manifest.name}, too")
-                wanted[manifest.name] = Pod(self, file, text, manifest)
+                if manifest.name in desired_pods:
+                    raise Invalid(f"{desired_pods[manifest.name].file} describes the pod {manifest.name}, too")
+                desired_pods[manifest.name] = Pod(self, file, text, manifest)
             except Invalid as error:
                 self.write_log(f"{file} is ignored: {error}")
         for name, pod in self.pods.items():
-            if name in wanted and wanted[name].text == pod.text:
-                pod.file = wanted[name].file
-                wanted[name] = pod
+            if name in desired_pods and desired_pods[name].text == pod.text:
+                pod.file = desired_pods[name].file
+                desired_pods[name] = pod
             else:
                 self.write_log(f"{name} stops, because {pod.file} has changed or is gone")
                 pod.stop()
-        self.pods = wanted
+        self.pods = desired_pods
         self.manifests = manifests
 
     def publish(self):

@@ -87,7 +87,7 @@ def boot(node):
     namespaces.end_with_parent()
     if not node.cluster.has_namespaces:
         return
-    switch = os.open("/proc/self/ns/net", os.O_RDONLY)
+    switch_namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
     namespaces.create("net", "uts", "mnt")
     socket.sethostname(node.name)
     ip(
@@ -97,10 +97,10 @@ def boot(node):
         "link set eth0 up",
         "route add default via 10.0.0.1",
     )
-    own = os.open("/proc/self/ns/net", os.O_RDONLY)
-    namespaces.call("setns", switch, 0)
+    node_namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
+    namespaces.call("setns", switch_namespace, 0)
     ip(f"link set {node.name} master switch up")
-    namespaces.call("setns", own, 0)
+    namespaces.call("setns", node_namespace, 0)
     if node.cluster.has_kubernetes:
         mount_disk(node)
 

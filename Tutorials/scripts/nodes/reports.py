@@ -68,16 +68,16 @@ class Reporter(PretendNode):
         response = self.api.call("GET", f"{PODS}?fieldSelector=spec.nodeName%3D{self.name}")
         listed = json.loads(response)["items"] if response else []
         mirrors = {pod["metadata"]["name"]: pod for pod in listed if MIRROR in pod["metadata"].get("annotations", {})}
-        wanted = {f"{name}-{self.name}": pod for name, pod in pods.items()}
+        static_pods = {f"{name}-{self.name}": pod for name, pod in pods.items()}
         for name, mirror in mirrors.items():
             metadata = mirror["metadata"]
             if (
-                name not in wanted
-                or metadata["annotations"][MIRROR] != version(wanted[name])
+                name not in static_pods
+                or metadata["annotations"][MIRROR] != version(static_pods[name])
                 or "deletionTimestamp" in metadata
             ):
                 self.api.call("DELETE", f"{PODS}/{name}", {"gracePeriodSeconds": 0})
-        for name, pod in wanted.items():
+        for name, pod in static_pods.items():
             mirror = mirrors.get(name) or json.loads(self.api.call("POST", PODS, self.mirror_of(name, pod)) or "{}")
             status = status_of(pod)
             if mirror and mirror["status"].get("containerStatuses") != status["containerStatuses"]:

@@ -110,13 +110,13 @@ def matches(value: Value | None, expected: str | None) -> bool:
 def score(goals: list[Goal], found: dict[bytes, Value], unknown: int) -> list[Criterion]:
     """Scales all goals by the first one. Otherwise doing nothing would earn the points for doing no harm."""
     criteria = []
-    recovered = 1.0
+    recovered_share = 1.0
     for goal in goals:
         values = [(found.get(key.encode()), expected) for key, expected in goal.keys.items()]
         wrong = [value for value, expected in values if not matches(value, expected)]
-        extra = unknown if goal is goals[-1] else 0
-        right = len(goal.keys) - len(wrong)
-        share = right / (len(goal.keys) + extra)
+        unknown_count = unknown if goal is goals[-1] else 0
+        correct_count = len(goal.keys) - len(wrong)
+        share = correct_count / (len(goal.keys) + unknown_count)
         notes = [
             f"Some keys are missing, have the wrong value or should be absent. {goal.advice}"
             if wrong
@@ -129,13 +129,13 @@ def score(goals: list[Goal], found: dict[bytes, Value], unknown: int) -> list[Cr
                 "Some values end with a newline, probably from a pipe into `etcdctl put`. "
                 "We ignore it, but an application might not."
             )
-        if extra:
-            notes.append(f"Keys that the application never wrote count against you, and there are {extra}.")
-        if recovered < 1:
+        if unknown_count:
+            notes.append(f"Keys that the application never wrote count against you, and there are {unknown_count}.")
+        if recovered_share < 1:
             notes.append(f'The score is scaled by your result for "{goals[0].name}".')
-        criteria.append(Criterion(goal.name, int(goal.points * share * recovered), goal.points, " ".join(notes)))
+        criteria.append(Criterion(goal.name, int(goal.points * share * recovered_share), goal.points, " ".join(notes)))
         if goal is goals[0]:
-            recovered = share
+            recovered_share = share
     return criteria
 
 

@@ -105,22 +105,22 @@ class Database:
     def entries(self, root: memoryview) -> Iterator[tuple[bytes, memoryview]]:
         """Yields a tree's keys and values from left to right."""
         stack = [root]
-        total = 0
-        size = 0
+        element_count = 0
+        payload_bytes = 0
         while stack:
             page = stack.pop()
             kind, count = struct.unpack_from("<HH", page, 8)
-            total += count
+            element_count += count
             require(kind in (BRANCH, LEAF), "a page is corrupt")
-            require(total <= MAX_ENTRIES, f"it has more than {MAX_ENTRIES:,} entries, so compact first")
+            require(element_count <= MAX_ENTRIES, f"it has more than {MAX_ENTRIES:,} entries, so compact first")
             elements = range(HEADER, HEADER + ELEMENT * count, ELEMENT)
             if kind == BRANCH:
                 stack += [self.page(struct.unpack_from("<Q", page, element + 8)[0]) for element in reversed(elements)]
                 continue
             for element in elements:
                 offset, key_size, value_size = struct.unpack_from("<3I", page, element + 4)
-                size += key_size + value_size
-                require(size <= len(self.data), "it is corrupt: its entries are larger than the file")
+                payload_bytes += key_size + value_size
+                require(payload_bytes <= len(self.data), "it is corrupt: its entries are larger than the file")
                 key, rest = split(page[element + offset :], key_size)
                 yield bytes(key), split(rest, value_size)[0]
 

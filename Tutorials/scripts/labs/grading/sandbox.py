@@ -100,13 +100,13 @@ class Sandbox(abc.ABC):
         """
         path = ":".join([*(f"{directory}/bin" for directory in self.tools), "/usr/local/bin", "/usr/bin", "/bin"])
         # Clear the environment first, because student code can read bubblewrap's.
-        words = ["env", "-i", f"PATH={path}", "LANG=C.UTF-8", "GOMAXPROCS=2", "GOTOOLCHAIN=local"]
+        argv = ["env", "-i", f"PATH={path}", "LANG=C.UTF-8", "GOMAXPROCS=2", "GOTOOLCHAIN=local"]
         unpack = 'export HOME="$PWD" TMPDIR="$PWD"; work=$(mktemp -d) && cd "$work" && tar -xf - <&3 || exit; exec 3<&-'
         with tempfile.TemporaryDirectory(prefix="labs-") as directory, self.isolation() as isolation:
             script, packed = Path(directory, "run-raft"), Path(directory, "work.tar")
             packed.write_bytes(archive)
-            words += [*isolation, "sh", "-c", f"{unpack}; {command}"]
-            script.write_text(f"#!/bin/sh\nexec {shlex.join(words)} 3<{shlex.quote(str(packed))}\n")
+            argv += [*isolation, "sh", "-c", f"{unpack}; {command}"]
+            script.write_text(f"#!/bin/sh\nexec {shlex.join(argv)} 3<{shlex.quote(str(packed))}\n")
             script.chmod(0o700)
             return supervise([*examiner, directory] if examiner else ["/bin/sh", str(script)], seconds)
 

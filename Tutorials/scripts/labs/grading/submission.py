@@ -165,30 +165,30 @@ def templates() -> list[dict[str, bytes]]:
 
 
 def sources(listing: Listing, directory: PurePosixPath) -> tuple[dict[str, bytes], list[str]]:
-    found: dict[str, bytes] = {}
+    text_files: dict[str, bytes] = {}
     skipped = []
     for path in sorted(path for path in listing if path.is_relative_to(directory)):
         if path.name in ("challenges.txt", "submission.json"):
             continue
         name = str(path.relative_to(directory))
         reader = listing[path]
-        if any(str(parent) in found for parent in PurePosixPath(name).parents):
+        if any(str(parent) in text_files for parent in PurePosixPath(name).parents):
             raise Unreadable(f"a directory in the path {name} is also a file")
         if (
             reader
             and len(content := reader(MAX_TEXT_BYTES + 1)) <= MAX_TEXT_BYTES
             and b"\0" not in (text := unix_text(content))
         ):
-            found[name] = text
+            text_files[name] = text
         else:
             skipped.append(name)
-        if len(found) + len(skipped) > MAX_RAFT_FILES or sum(map(len, found.values())) > MAX_RAFT_BYTES:
+        if len(text_files) + len(skipped) > MAX_RAFT_FILES or sum(map(len, text_files.values())) > MAX_RAFT_BYTES:
             raise Unreadable(
                 f"the directory with run-raft has more than {MAX_RAFT_FILES:,} files "
                 f"or {MAX_RAFT_BYTES:,} bytes of text"
             )
     notes = [f"Your Raft: {directory / 'run-raft'}"]
-    return found, notes + ([f"Left out (binary, over 1 MB or a symlink): {', '.join(skipped)}"] if skipped else [])
+    return text_files, notes + ([f"Left out (binary, over 1 MB or a symlink): {', '.join(skipped)}"] if skipped else [])
 
 
 # ---- On the student's machine

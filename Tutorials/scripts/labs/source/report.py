@@ -55,14 +55,14 @@ def whole_run(lab: labs.Lab, trace: str, kind: str) -> str:
 
 def timeline(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:
     """Returns the key events leading up to the wrong one, or nothing if the trace has no such event."""
-    wrong = next(
+    event_pattern = next(
         (found.expand(line) for pattern, line in EVIDENCE.items() if (found := re.search(pattern, run.problem))), None
     )
-    if not wrong:
+    if not event_pattern:
         return ""
     trace = scripts.play(binary, run.steps, with_trace=True).trace
     events = list(filter(KEY_EVENT.search, visualize(lab, trace, "timeline", "--all").splitlines()))
-    while events and not re.search(rf"{wrong}\b", events[-1]):
+    while events and not re.search(rf"{event_pattern}\b", events[-1]):
         events.pop()
     if not events:
         return ""

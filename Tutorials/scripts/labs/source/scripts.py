@@ -38,11 +38,11 @@ class Run:
         return re.split(r"[`:]| \d", self.problem)[0]
 
     def steps_until_failure(self) -> list[str]:
-        lines = len(re.findall(r"(?m)^> ", self.transcript))
+        commands_left = len(re.findall(r"(?m)^> ", self.transcript))
         for count, step in enumerate(self.steps):
-            if lines <= 0:
+            if commands_left <= 0:
                 return self.steps[:count]
-            lines -= len(step.split("\n"))
+            commands_left -= len(step.split("\n"))
         return self.steps
 
 
