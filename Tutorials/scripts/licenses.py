@@ -139,6 +139,7 @@ def section(title, text):
 
 
 def notice(components):
+    """Returns the whole document: the components, their copyright files, and the common licenses those cite."""
     parts = [INTRODUCTION, *(entry(component, components[component]) for component in sorted(components))]
 
     # Packages that were built from the same source share a copyright file, so print it only once.

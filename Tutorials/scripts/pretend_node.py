@@ -102,6 +102,7 @@ class PretendNode:
         return json.loads(self.api.call("GET", f"/api/v1/nodes/{self.name}") or "{}")
 
     def accepts_pods(self):
+        """Whether the Node is free of Kubernetes' own taints, such as node.kubernetes.io/not-ready."""
         taints = self.read().get("spec", {}).get("taints", [])
         return not any(taint["key"].startswith("node.kubernetes.io/") for taint in taints)
 
@@ -142,6 +143,7 @@ class PretendNode:
                 self.handle(event["object"])
 
     def handle(self, pod):
+        """Completes a pod's deletion, or reports it as started if it isn't ready yet."""
         metadata = pod["metadata"]
         status = pod["status"]
         path = f"/api/v1/namespaces/{metadata['namespace']}/pods/{metadata['name']}"

@@ -31,6 +31,8 @@ def start(lab, choose):
     manifest.write_text(
         re.sub("--etcd-servers=.*", f"--etcd-servers=https://{lab.values['old']}:2379", manifest.read_text())
     )
+
+    # Wait for the kubelet to notice the edit.
     node.manifest_of(cp1, "kube-apiserver")
     lab.write("answers.txt", "# Which component is misconfigured? etcd, kube-apiserver or kubelet\ncomponent:\n")
 
@@ -93,6 +95,8 @@ def check_address(lab, servers, etcd):
             needs one of the URLs in --listen-client-urls.""",
             ["etcd.yaml: --listen-peer-urls <- for peers", *diagram],
         )
+
+    # Accept other spellings of the same endpoint: host names and trailing slashes.
     resolved = re.sub(r"\blocalhost\b", "127.0.0.1", servers).replace("cp1:", "10.0.0.11:")
     endpoints = re.sub(r"https://|/", "", resolved).split(",")
     urls = etcd.flag("listen-client-urls")

@@ -35,6 +35,8 @@ SAVED = "/opt/backup/etcd-snapshot.db"
 
 def start(lab, choose):
     cp1 = node.create(lab, only_api_server=True)
+
+    # The first deployment ends up only in the old snapshot, the second in both, and the third only in today's data.
     names = choose.sample(["shop", "payment", "search", "mail", "billing", "reports", "chat", "photos"], 3)
     lab.secrets.update(previous=sorted(names[:2]), today=sorted(names[1:]), new=names[2])
     lab.values.update(lost=names[0])
@@ -134,6 +136,8 @@ def check_snapshot(lab, cp1):
                 so that you don't lose the current data if the restore goes wrong.""",
             )
         return
+
+    # There's no snapshot, so use the student's last attempt to explain why.
     attempts = [(status, command.strip()) for status, command in lab.trace() if "snapshot save" in command]
     status, command = attempts[-1] if attempts else (None, "")
     explanation = f"You ran `{command}`. " if attempts else ""

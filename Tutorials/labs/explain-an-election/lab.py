@@ -80,6 +80,8 @@ def election_to_explain(lab, history):
     Stopping and starting members also causes elections, so we prefer the crash that matches the answer's term, and then
     the latest crash.
     """
+    # Pair each leader with its successor. `old[-1]` is the ending, which is None after a crash, and `new[0]` is the
+    # successor's term.
     after_crashes = [(old, new) for old, new in zip(history, history[1:]) if old[-1] is None]
     named = [
         (old, new) for old, new in after_crashes if re.search(rf"(?m)^term:\W*{new[0]}\b", lab.read("answers.txt"))

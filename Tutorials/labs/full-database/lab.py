@@ -85,6 +85,8 @@ def check_files(lab, done):
     """Raises a Mistake unless the history was compacted, and then each member defragmented, the leader last."""
     last = {name: last_defragmentation(lab, name) for name in MEMBERS}
     missing = [name for name in MEMBERS if not last[name]]
+
+    # Reading a revision from shortly before the database filled up fails once it has been compacted.
     is_compacted = lab.run("etcdctl", "get", "/report", "--keys-only", f"--rev={lab.secrets['revision'] - 2}")[0] != 0
     if done.endswith("disarm") and (missing or not is_compacted):
         raise Mistake(
@@ -107,6 +109,8 @@ def check_files(lab, done):
             endpoint you send it to. You still need to defragment {" and ".join(missing)}.""",
             [r"\$ etcdctl .*compact <- all members", r"\$ etcdctl .*defrag <- only this member"],
         )
+
+    # The order was wrong if a file is still large, or if no defragmentation followed the first compaction.
     large = [name for name in MEMBERS if lab.status_of(name)["dbSize"] > QUOTA / 2]
     if large or "compact" in done and "defrag" not in done.partition("compact")[2]:
         raise Mistake(

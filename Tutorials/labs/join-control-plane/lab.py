@@ -121,6 +121,7 @@ def check_join(other, cp1, diagram):
 
 
 def check_repair(victim, member, broken, diagram):
+    """Raises a Mistake unless the victim node has a new member. `broken` is the corrupt member's ID."""
     segments = list(victim.path("/var/lib/etcd/member/wal").glob("*.wal"))
     is_corrupt = any(is_overwritten(segment) for segment in segments)
     if not member:
@@ -153,6 +154,7 @@ def check_repair(victim, member, broken, diagram):
 
 
 def is_overwritten(log):
+    """Whether a WAL segment starts with the filler bytes that `break_a_node` writes."""
     with open(log, "rb") as file:
         return file.read(8) == b"\x55" * 8
 

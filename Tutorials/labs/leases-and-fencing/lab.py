@@ -68,6 +68,7 @@ def start(lab, choose):
 
 def deposit(lab, *settings, script="observed"):
     """Runs the student's script under the lock. Returns the balance change, whether it exited 0, and its output."""
+    # Start from a known balance of 1000, and put the student's own balance back afterward.
     before = lab.etcdctl("get", "--print-value-only", "/balance").strip()
     lab.etcdctl("put", "/balance", "1000")
     lab.write(".lab/status", "")
@@ -103,6 +104,8 @@ def check(lab):
         "writes /balance <- your script overwrites that",
         "reads /balance <- from `labs check`",
     ]
+
+    # Run 1: the lease never expires, so the deposit must succeed.
     change, success, output = deposit(lab, script="queue")
     if change != amount or not success:
         raise Mistake(
@@ -116,6 +119,8 @@ def check(lab):
                 "deletes account/ <- it releases the lock",
             ],
         )
+
+    # Run 2: the lease expires during the pause, so only the other worker's 100 may arrive.
     change, success, _ = deposit(lab, "EXPIRE=1")
     if change == amount and "slow" not in lab.read("deposit"):
         raise Mistake(
@@ -158,6 +163,8 @@ def check(lab):
             with 0 even when it prints FAILURE. Exit with 1 in that case, so the caller knows to retry.""",
             [*lost, "request: txn <- FAILURE, because the lock does not exist", "reads /balance <- from `labs check`"],
         )
+
+    # Run 3: a last-moment expiry catches a script that checks the lock in a separate request.
     change = deposit_late(lab, "1")
     if change != 100:
         raise Mistake(
@@ -166,6 +173,8 @@ def check(lab):
             {change} instead of 100. The check and the write must be in the same transaction.""",
             [lost[0], "reads account/ <- your script checks the lock", *overwritten[1:]],
         )
+
+    # Run 4: with no other worker, a script that only compares the balance would still write.
     if deposit_late(lab, "alone") != 0:
         raise Mistake(
             "another key compared instead of the lock",

@@ -92,6 +92,7 @@ def draw(operations):
     """One line per client. Time goes from left to right, four characters per unit."""
     lines = {}
     for operation in operations:
+        # Time 0 is at column 14, just after the client's label.
         line = lines.get(operation["client"], f"    client {operation['client']}  ").ljust(14 + 4 * operation["start"])
         text = f" {operation['kind']} {operation['value']} "
         if operation["end"] is None:
@@ -114,6 +115,7 @@ def mark(history, moments):
 
 
 def check(lab):
+    # The secrets map each shuffled history's name to its index in HISTORIES.
     given = dict(zip(lab.secrets, lab.yes_or_no(*lab.secrets)))
     for name, kind in sorted(lab.secrets.items(), key=lambda item: item[1]):
         history = HISTORIES[kind]

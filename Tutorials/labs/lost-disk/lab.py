@@ -55,6 +55,9 @@ def check(lab):
                 [f"{name} starts"],
             )
     listed = lab.etcdctl("member", "list")
+
+    # The columns are ID (in hex), status, name, peer URLs, client URLs and whether the member is a learner. The name is
+    # empty until the member first starts.
     members = [line.split(", ") for line in listed.splitlines()]
     has_learner = any(member[-1] == "true" for member in members)  # `endpoint health` fails on a learner.
     rejected_adds = [command for status, command in lab.trace() if status != 0 and "member add" in command]

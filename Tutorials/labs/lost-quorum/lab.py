@@ -43,6 +43,8 @@ def check(lab):
     survivor = lab.values["survivor"]
     lab.status_of(survivor)
     status, output = lab.run("etcdctl", "--endpoints", lab.values[survivor], "--command-timeout=2s", "member", "list")
+
+    # Listing the members needs a quorum. If there's none, work out how far the student has got.
     if status != 0:
         no_votes = [
             f"{survivor} reaches its election timeout",

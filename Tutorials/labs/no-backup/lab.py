@@ -22,6 +22,8 @@ HINTS = [
 
 def start(lab, choose):
     lab.create_members(["n1"])
+
+    # Distinct amounts for 20 orders, plus one to use as the wrong value.
     amounts = choose.sample(range(10, 99), 21)
     orders = {f"/orders/{number}": f"{amounts.pop()}-teas" for number in sorted(choose.sample(range(1000, 9999), 20))}
     for key, value in orders.items():
@@ -31,9 +33,14 @@ def start(lab, choose):
     lab.secrets.update(orders=orders, asked=[])
     lab.values["orders"] = len(orders)
     database = lab.path("n1.etcd/member/snap/db")
+
+    # Corrupt one of the later orders in both files: its WAL record fails its checksum, and the database gets a
+    # plausible but wrong amount.
     corrupt_value = choose.choice(list(orders.values())[10:18])
     replace(glob.glob(lab.path("n1.etcd/member/wal/*.wal"))[0], corrupt_value, "?" * len(corrupt_value))
     replace(database, corrupt_value, f"{amounts.pop()}-teas")
+
+    # Wipe the database pages that hold an early order, so it can only be recovered from the WAL.
     zero(database, list(orders)[2], 4096)
     lab.write(
         "answers.txt", "# Can you recover all the keys even though both files are corrupt? yes or no\nprediction:\n"
@@ -51,6 +58,7 @@ def ask_customer(lab, key):
 
 
 def replace(path, old, new):
+    """Replaces text in place within a file's first MiB. `old` and `new` must have the same length."""
     with open(path, "r+b") as file:
         data = file.read(1 << 20)
         file.seek(0)
@@ -115,6 +123,7 @@ def check(lab):
 
 
 def salvages(lab):
+    """Returns the student's salvage commands that wrote a directory. Status 6 means the recovery was incomplete."""
     return [
         command
         for status, command in lab.trace()

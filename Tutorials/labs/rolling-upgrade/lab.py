@@ -16,6 +16,7 @@ HINTS = [
     "Take the snapshot from a single member: `etcdctl --endpoints $N1 snapshot save before.db`.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
+#: A client that keeps placing orders, and prints the key of each one that's acknowledged.
 SHOP = (
     "trap exit TERM; while sleep 0.2; do key=/orders/$(date +%s%N); etcdctl put $key paid >/dev/null 2>&1 && echo "
     "$key; done"
@@ -31,6 +32,8 @@ def start(lab, choose):
     )
     first, broken, last = choose.sample(MEMBERS, 3)
     lab.values.update(first=first, broken=broken, last=last)
+
+    # Stage the failed upgrade: one member reaches 3.7, and the next gets a flag that makes it exit.
     for name, extra_flag in (first, ""), (broken, "\n--feature-gates=InitialCorruptionCheck=true"):
         lab.wait_until_healthy()
         lab.write(
@@ -63,6 +66,8 @@ def check(lab):
         lab.status_of(name)  # raises a Mistake if it does not run
     old = [name for name in MEMBERS if not lab.status_of(name)["version"].startswith("3.7")]
     rows = [row for _, row in history(lab.directory)]
+
+    # A rollback shows up as 3.7 followed by 3.6 in the member's history.
     if not re.search(r"3\.7.*3\.6", " ".join(row[first] for row in rows)):
         raise Mistake(
             "not rolled back",
@@ -129,6 +134,7 @@ def changes(directory, name):
     for entry in entries:
         moment = datetime.datetime.strptime(entry["ts"], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
         if entry["msg"] == "Running: ":
+            # The last --cluster-version flag wins. Without one, the member follows the cluster's version.
             member_version = [cluster_version, *re.findall(r"-cluster-version[= ](3\.\d)", " ".join(entry["args"]))][-1]
         if entry["msg"] in ("Running: ", "received signal; shutting down"):
             yield moment, name, DOWN

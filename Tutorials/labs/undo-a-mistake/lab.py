@@ -34,15 +34,21 @@ def start(lab, choose):
     for place in REGIONS:
         order(place)
     lab.etcdctl("snapshot", "save", "backup.db")
+
+    # These changes come after the backup. They include a cancellation, which the student must not undo.
     repeated = order(region)
     lab.etcdctl("del", canceled)
     for place in [*choose.choices(REGIONS, k=choose.randint(2, 5)), region]:
         order(place)
+
+    # The mistake, followed by writes that must survive the repair. One of them reuses a deleted key.
     lab.etcdctl("del", "--prefix", f"/orders/{region}/")
     later = [order(place) for place in choose.sample(REGIONS, 2)]
     orders[repeated] = "1-cake"
     revision = json.loads(lab.etcdctl("put", repeated, orders[repeated], "-w", "json"))["header"]["revision"]
     lab.etcdctl("compact", "--physical", str(revision))
+
+    # `orders` now becomes the state that the check expects.
     del orders[canceled]
     deleted = [key for key in orders if f"/{region}/" in key and key not in [*later, repeated]]
     lab.secrets.update(orders=orders, deleted=deleted, later=later, repeated=repeated)

@@ -34,6 +34,7 @@ class NoExcerpt(Exception):
 
 def owner(lines, number):
     """The name of the type that contains this line."""
+    # The enclosing type is the nearest one above that's indented one level (four spaces) less.
     indentation = re.match(" *", lines[number])[0][4:]
     start = re.compile(rf"{indentation}(?:\w+ )*(?:struct|enum|class|extension) (\w+)")
     return next((found[1] for line in reversed(lines[:number]) if (found := start.match(line))), None)
@@ -83,6 +84,7 @@ def extent(lines, label):
 
 
 def extent_of_quote(lines, code):
+    """Returns the first and last line indexes of pasted code, ignoring indentation."""
     quoted = "\n".join(line.strip() for line in code.splitlines())
     text = "\n".join(line.strip() for line in lines)
     if quoted not in text:

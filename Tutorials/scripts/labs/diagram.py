@@ -101,6 +101,8 @@ def copy_events(lab: Lab, directory: str) -> dict[str, float]:
     paths = sorted(
         glob.glob(lab.path(".lab/events/*/*.ndjson")) + glob.glob(lab.path("traces/*/*.ndjson")), key=os.path.getmtime
     )
+
+    # Each file is in a directory named after its member, and its own name starts with ID-EPOCH-.
     names = sorted({path.split("/")[-2] for path in paths})
     id_by_name = {name: f"{run_number:x}" for run_number, name in enumerate(names, 1)}
     id_by_original = {os.path.basename(path).split("-")[0]: id_by_name[path.split("/")[-2]] for path in paths}
@@ -110,6 +112,8 @@ def copy_events(lab: Lab, directory: str) -> dict[str, float]:
         original_id, epoch, _ = os.path.basename(path).split("-")
         if (original_id, epoch) not in epochs[name]:
             epochs[name].append((original_id, epoch))
+
+        # If several members shared this ID, then in this file it means the one that wrote it.
         new_ids = {**id_by_original, original_id: id_by_name[name]}
         run_number = len(epochs[name])
         with open(path, encoding="utf-8") as file, open(f"{directory}/{name}", "a", encoding="utf-8") as copy:
@@ -139,6 +143,8 @@ def trim_heartbeats(lines: Iterable[str]) -> Iterator[str]:
     run_length = 0
     tail: collections.deque[str] = collections.deque(maxlen=LAST_HEARTBEATS)
     for line in lines:
+        # A heartbeat's transmission is a separate event that refers to it by sequence number. Any other event ends the
+        # run.
         if '"heartbeat' in line:
             heartbeats.add(number_field(line, "seq"))
         elif not ("-transmitted" in line and number_field(line, "sent") in heartbeats):
@@ -170,12 +176,16 @@ def timeline(lab: Lab, members: dict[str, float], directory: str) -> tuple[str, 
     """Returns the header of member names, and a row for every event."""
     names = ""
     events = []
+
+    # The visualizer prints relative times, so find the earliest wall-clock time to add them to. A timestamp's first 26
+    # characters go down to microseconds.
     start = ""
     for name in members:
         with open(f"{directory}/{name}", encoding="utf-8") as file:
             match = re.search(r'"wall":"([^"]{26})', file.readline())
             start = min(start or match[1], match[1]) if match else start
     for line in visualizer("timeline", members, directory, "--width", "500", "--all"):
+        # Capture the milliseconds, the member columns and the description, without any trailing "(+ ...".
         event = re.match(r" *(\d[\d.]*)  (\W+)(\w.*?)(  \(\+ .*)?$", line)
         if line.startswith("    ms  "):
             names = line[8:]
@@ -197,6 +207,7 @@ def timeline(lab: Lab, members: dict[str, float], directory: str) -> tuple[str, 
 
 
 def commands(lab: Lab) -> list[Row]:
+    """Returns a row for each recorded command. A record holds its exit status, command line and start time."""
     lines = [line.split("\t") for line in lab.read(".lab/trace").splitlines()]
     return [Row(float(line[2]), "", "$ " + line[1].strip()) for line in lines if len(line) == 3]
 
@@ -244,6 +255,8 @@ def match_steps(lab: Lab, records: list[Row], steps: Sequence[str]) -> list[Row 
         newest_first = reversed(range(len(records)))
         last = next((index for index in newest_first if re.search(pattern, records[index].description)), None)
         chosen.append(None if last is None else records[last]._replace(remark=remark))
+
+        # Earlier steps must match earlier records. With no match, `last` is None and this keeps them all.
         records = records[:last]
     return chosen[::-1]
 

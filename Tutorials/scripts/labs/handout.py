@@ -45,7 +45,9 @@ ANSWER = re.compile(
 LINK = re.compile(r"\[(?P<text>[^][]*)\]\((?P<file>[\w./+-]+)(#[^)]*)?\)")
 #: cluster.html embeds its JavaScript modules as URLs.
 MODULE = re.compile(r'(?<="data:text/javascript;charset=utf-8,)[^"]*hint\([^"]*')
+#: A challenge's `hints: [...]` property, on one line or several.
 HINT_LIST = re.compile(r"(?m)^( +)hints: \[(.*|\n(\1 .*\n)+\1)\],$")
+#: A function or constant that builds a list of `hint(...)` calls outside that property.
 HINT_HELPER = re.compile(
     r"(?m)^function \w+\(.*\n  return \[\n +hint\(.*\n( .*\n)+\}\n"
     r"|^  const \w+ = \[\n(?=(    .*\n)*    hint\()(    .*\n)+  \];\n"
@@ -113,6 +115,7 @@ def student_files(checkout: Path, *command: str) -> list[str]:
 
 
 def without_answers(page: Path) -> str:
+    """Returns a page with each answer block reduced to its summary, working outward through nested blocks."""
     text = page.read_text(encoding="utf-8")
     while ANSWER.search(text):
         text = ANSWER.sub(lambda block: f"**{block['summary'] or 'Details'}** (see the full book)", text)

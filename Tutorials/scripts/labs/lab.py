@@ -78,10 +78,11 @@ class Lab(Workspace):
         self.start_program(name, [server, *flags], **({} if has_trace_flag else self.recording(name)))
 
     def recording(self, name: str) -> dict[str, str]:
-        """Returns the variables that make a server record its events for diagrams
-        (Tutorials/reference/trace-format.md).
+        """Returns the environment variables that make a server record a trace, which diagram.py draws from.
 
-        Members restored from the same snapshot can share an ID, so each one gets its own directory."""
+        Members restored from the same snapshot can share an ID, so each one gets its own directory. See
+        Tutorials/reference/trace-format.md for the format.
+        """
         return {
             "ETCD_TRACE_DIR": self.path(f".lab/events/{name}"),
             "ETCD_TRACE_FILE_BYTES": "8000000",
@@ -107,10 +108,14 @@ class Lab(Workspace):
 
     def settings(self, name: str) -> dict[str, str]:
         """Parses a member's flags the way etcd does: `--name n1` means `--name=n1`, and the last occurrence wins."""
+        # Match a dash or two, the name, and an optional value. A word that starts with a dash is the next flag.
         return dict(re.findall(r"(?<!\S)--?([\w-]+)(?:[= ](?!-)(\S*))?", " ".join(self.flags(name))))
 
     def check_restarted(self, *names: str) -> None:
         """Raises a Mistake if a running member's .flags file has a flag that the member wasn't started with."""
+        # Map each affected member to the first of its new flags. A later entry overwrites an earlier one with the same
+        # key, so going through the flags in reverse leaves the first. .lab/NAME.flags is the copy that `start_member`
+        # saved.
         first_new_flags = {
             name: flag
             for name in names
@@ -118,6 +123,7 @@ class Lab(Workspace):
             if self.process(name) and flag not in self.read(f".lab/{name}.flags").split()
         }
         if first_new_flags:
+            # The advice names every affected member, but the diagram shows only the first.
             name, flag = next(iter(first_new_flags.items()))
             raise Mistake(
                 "changed but not restarted",
@@ -138,12 +144,17 @@ class Lab(Workspace):
         return output
 
     def problem(self, name: str) -> str:
-        """Quotes the last error a member logged since it started. Returns an empty string if there was none."""
+        """Returns a sentence that quotes a member's last logged error, such as "logs/n1.log says: ...".
+
+        Checks append it to their explanations. It's empty if there has been no error since the member last started.
+        """
         error = ""
         previous_line = ""
         pid = self.process(name)
         for line in self.read(f"logs/{name}.log").splitlines():
+            # The server logs one JSON object per line, but prints usage errors as plain text.
             entry = json.loads(line) if line.startswith("{") and line.endswith("}") else {}
+            # All runs append to the same file. This message marks a new run, so earlier errors no longer apply.
             if entry.get("msg") == "Running: ":
                 error = ""
             elif line == "Usage:":
@@ -177,17 +188,22 @@ class Lab(Workspace):
             raise Mistake(
                 "a member does not respond", f"{name} is running but isn't responding to etcdctl. {self.problem(name)}"
             )
+
+        # The first line is a JSON array with one element per endpoint.
         return json.loads(output.splitlines()[0])[0]["Status"]
 
     def keys(self, prefix: str, name: str | None = None) -> dict[str, str]:
         """Returns the key-value pairs under a prefix. Given a member's name, reads that member's local copy."""
         local_read_flags = ["--endpoints", self.endpoint(name), "--consistency=s"] if name else []
         lines = self.etcdctl(*local_read_flags, "get", "--prefix", prefix).splitlines()
+
+        # etcdctl prints keys and values on alternate lines.
         return dict(zip(lines[::2], lines[1::2]))
 
 
 def check_no_learners(member_list: str) -> None:
     """Raises a Mistake if the output of `etcdctl member list` contains a learner."""
+    # The columns are ID, status, name, peer URLs, client URLs and whether the member is a learner.
     for member_id, _, name, *_, is_learner in (line.split(", ") for line in member_list.splitlines()):
         if is_learner == "true":
             raise Mistake(

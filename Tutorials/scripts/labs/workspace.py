@@ -147,6 +147,7 @@ class Workspace:
 
     def answers(self, *names: str) -> list[str]:
         """Returns the named answers from answers.txt in lowercase. Raises a Mistake if one is missing."""
+        # Parse `name: answer` lines, dropping any quotes around the answer.
         given = dict(re.findall(r"^(\w+):[ \t]*[\"'`]?(.*?)[\"'`]?[ \t]*$", self.read("answers.txt"), re.M))
         for name in names:
             if not given.get(name):

@@ -57,6 +57,7 @@ def write_atomically(path, text):
 def identify(process):
     """Returns a process's PID and start time, or None if it has exited. The start time guards against PID reuse."""
     with contextlib.suppress(OSError):
+        # Skip past the command name, which can contain spaces. See proc(5) for the fields. Z means a zombie.
         fields = pathlib.Path(f"/proc/{process}/stat").read_text(errors="replace").rpartition(")")[2].split()
         state = fields[0]
         start_time = fields[19]
@@ -86,11 +87,17 @@ class Cluster:
         return self.nodes[name]
 
     def translate(self, text):
+        """Rewrites standard paths and addresses for a node that has no namespaces."""
         if self.has_namespaces:
             return text
+
+        # Move absolute paths onto the node's disk, unless they already lead there (through /cp1/).
         text = re.sub(
             r"(?<![\w.-])/(?=(etc/kubernetes|var/lib|var/log|opt)\b(?!\S*/cp1/))", lambda _: f"{self.first.disk}/", text
         )
+
+        # Move 127.0.0.x and 10.0.0.x into this cluster's loopback range. Flags ending in -address keep their values,
+        # except for a loopback bind-address.
         return re.sub(
             r"(?<!-address=)\b(?:127|10)\.0\.0\.(?=\d)|(?<=bind-address=)127\.0\.0\.", self.settings["loopback"], text
         )

@@ -23,6 +23,7 @@ from manifest import Invalid
 
 
 def start(node, manifest, log):
+    """Starts a pod's container with its output going to `log`, and returns the process."""
     cluster = node.cluster
     root = node.cluster.private / "containers" / f"{node.name}-{manifest.name}"
     name, *arguments = manifest.command
@@ -33,6 +34,8 @@ def start(node, manifest, log):
     ]
     shutil.rmtree(root, ignore_errors=True)
     root.mkdir(parents=True)
+
+    # Without namespaces we can't mount anything, so rewrite the path in each --flag=/path instead.
     if not cluster.has_namespaces:
 
         def translate(found):
@@ -40,6 +43,8 @@ def start(node, manifest, log):
 
         arguments = [re.sub(r"(?<==)/.*", translate, argument) for argument in arguments]
     image = [(path, path, True) for path in cluster.settings["image"] + ["/etc/hosts"]]
+
+    # Sorting the volumes by target mounts each parent directory before anything inside it.
     plan = {
         "root": str(root),
         "mounts": image + sorted(volumes, key=lambda volume: volume[1]) if cluster.has_namespaces else None,
@@ -69,7 +74,10 @@ def prepare_volume(node, mount):
 
 
 def enter(root, mounts):
+    """Builds a file system at `root` from (source, target, read-only) mounts, and makes it this process's root."""
     namespaces.create("mnt")
+
+    # A mount hides whatever was at its path, so open all the sources first.
     sources = [f"/proc/self/fd/{os.open(source, os.O_PATH)}" for source, _, _ in mounts]
     namespaces.mount_empty(root)
     for path in ("/proc", "/dev", "/sys"):

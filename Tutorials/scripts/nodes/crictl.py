@@ -53,6 +53,7 @@ def list_containers(node, options):
 
 
 def find(node, word):
+    """Returns the status of the pod with this name or unique container ID prefix."""
     pods = node.pods()
     found = [pods[word]] if word in pods else [pod for pod in pods.values() if word and pod["id"].startswith(word)]
     if len(found) != 1:

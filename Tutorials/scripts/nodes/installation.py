@@ -77,6 +77,7 @@ def create_for_recipes(directory, etcd):
 
 
 def write_settings(directory, programs, tools, **settings):
+    """Writes cluster.json and returns the Cluster. `needed` lists the host paths that nodes must still see."""
     image = image_directories(programs.values())
     settings |= {
         "programs": programs,
@@ -134,6 +135,7 @@ def write_commands(cluster, tools):
 
 
 def differences(cluster):
+    """Returns the shell greeting that lists the substitute paths and addresses on a node without namespaces."""
     if cluster.has_namespaces:
         return []
     names = ["/etc/kubernetes", "/var/lib", "/opt", "127.0.0.1", cluster.first.address]
@@ -175,6 +177,7 @@ def kubeadm_configuration(cluster):
 
 
 def phase(cluster, *words, variables=()):
+    """Runs `kubeadm init phase` on the first node. `variables` are NAME=value environment settings."""
     node = cluster.first
     node.must_run(
         "env", *variables, cluster.private / "kubeadm", "init", "phase", *words, f"--config={node.path(CONFIGURATION)}"
@@ -192,6 +195,8 @@ def install(cluster):
         (phase if cluster.has_namespaces else write_translated_manifest)(cluster, *words)
         if count in (1, 2, len(manifests)):  # etcd, then the API server, then its clients
             wait_until_ready(node, count)
+
+        # The second pod is the API server, which has to be up before kubeadm can grant permissions.
         if count == 2:
             authorize_admin(cluster)
 
@@ -221,6 +226,8 @@ def write_translated_manifest(cluster, *words):
 
 
 def wait_until_ready(node, count):
+    """Waits until `count` pods are ready. Gives up early if a pod keeps crashing or the kubelet exits."""
+
     def are_ready():
         pods = node.pods().values()
         for pod in pods:

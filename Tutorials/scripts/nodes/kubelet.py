@@ -45,8 +45,13 @@ def digest(manifests):
 def exit_reason(log):
     """Returns the log line that's most likely to explain why the process exited."""
     lines = [line for line in log[-100_000:].splitlines() if line.strip()]
+
+    # A bad flag is reported just before the usage text.
     if "Usage:" in lines[1:]:
         return lines[lines.index("Usage:", 1) - 1]
+
+    # Otherwise take the last error, in etcd's JSON format, as plain text, or in Kubernetes' klog format, where a line
+    # starts with F (fatal) or E (error) and the date.
     for line in reversed(lines):
         if re.match(r'\{"level":"(fatal|panic|error)".*\}$', line):
             entry = json.loads(line)
@@ -89,6 +94,7 @@ class Pod:
                 self.note_failure("was stopped", was_stopped=True)
 
     def start(self):
+        # The real crictl shows 13 hex digits of a container's ID.
         self.id = secrets.token_hex(7)[:13]
         self.starts += 1
         self.started = time.time()
@@ -105,6 +111,7 @@ class Pod:
         self.write_log(f"{self.manifest.name} starts, from {self.file}")
 
     def note_failure(self, what, was_stopped=False):
+        """Logs why the process isn't running, and schedules its restart with exponential backoff."""
         self.was_stopped = was_stopped
         self.problem = f"{self.manifest.name} {what}"
         if time.time() - self.started < STABLE_SECONDS:
@@ -163,6 +170,7 @@ class Kubelet:
                 pod.stop()
 
     def sync_pods(self, manifests):
+        """Keeps the pods whose manifests are unchanged and stops the rest. `run` then starts the new ones."""
         desired_pods = {}
         for file, text in manifests.items():
             try:

@@ -76,6 +76,7 @@ def run_switch(cluster):
 
 
 def switch_process(cluster):
+    """Returns the switch's PID, or None if it isn't running."""
     with contextlib.suppress(FileNotFoundError):
         process, start = (cluster.private / "switch").read_text().split()
         return int(process) if identify(int(process)) == [int(process), start] else None
@@ -97,6 +98,8 @@ def boot(node):
         "link set eth0 up",
         "route add default via 10.0.0.1",
     )
+
+    # The veth pair's other end is in the switch's namespace. Go there briefly to attach it to the bridge.
     node_namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
     namespaces.call("setns", switch_namespace, 0)
     ip(f"link set {node.name} master switch up")
@@ -111,6 +114,7 @@ def mount_disk(node):
     def opened(path):
         return f"/proc/self/fd/{os.open(path, os.O_PATH)}"
 
+    # Host paths that we still need, such as the binaries, are mounted again on top of the node's directories.
     hidden = [
         path
         for path in node.cluster.settings["needed"]

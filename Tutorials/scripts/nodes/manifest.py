@@ -57,6 +57,7 @@ class Manifest:
 
     def host_path(self, path):
         """Maps a path in the container to its path on the node, or None if no volume is mounted there."""
+        # Mounts can be nested, so try the longest path first.
         for mount in sorted(self.mounts, key=lambda mount: -len(mount.inside)):
             if is_below(path, mount.inside):
                 return mount.host + path[len(mount.inside) :]
@@ -96,6 +97,7 @@ def read_mount(mount, volumes):
 
 
 def field(mapping, name, kind, default=None):
+    """Returns a mapping's value, which must have the type `kind`. Without a default, the field is required."""
     value = mapping.get(name, default) if isinstance(mapping, dict) else None
     if not isinstance(value, kind):
         what = {str: "a word", list: "a list", dict: "a mapping"}[kind]
@@ -107,10 +109,13 @@ def field(mapping, name, kind, default=None):
 
 
 def parse(text):
+    """Parses YAML by recursive descent, over a queue of lines with the comments and blank lines removed."""
     lines = collections.deque()
     for number, line in enumerate(text.splitlines(), 1):
         if re.match(r" *\t\s*[^#\s]", line):
             raise Invalid(f"line {number} is indented with a tab, and YAML allows only spaces")
+
+        # Strip comments. Matching quoted strings first preserves any # inside them.
         line = re.sub(rf"({QUOTED})|(?:^|\s)#.*", lambda found: found[1] or "", line).rstrip()
         if line and line != "---":
             lines.append(Line(number, len(line) - len(line.lstrip()), line.lstrip()))
@@ -144,6 +149,7 @@ def block(lines):
 
 
 def item(lines):
+    """Consumes one `- ...` list item and returns its value."""
     line = lines.popleft()
     rest = line.text[1:].lstrip()
     if re.match(r"[\w./-]+:( |$)", rest):  # a mapping that begins on the line of its dash
@@ -153,16 +159,22 @@ def item(lines):
 
 
 def pair(lines):
+    """Consumes one `name: ...` entry and returns its name and value."""
     line = lines.popleft()
     if not (found := re.fullmatch(r"(\S+):(?: +(.*))?", line.text)):
         raise Invalid(f"line {line.number}, `{line.text}`, is neither `name: value` nor `- item`")
+
+    # A nested mapping must be indented further than its key, but a list may start in the same column.
     has_block = not found[2] and lines and lines[0].indentation >= line.indentation + (not is_item(lines[0]))
     return found[1], block(lines) if has_block else value(found[2] or "", line)
 
 
 def value(text, line):
+    """Parses a scalar, or a flow-style list or mapping that fits on one line."""
     if not text.startswith(("{", "[")):
         return unquoted(text)
+
+    # A token is a quoted string, a punctuation mark or a bare scalar, which may have inner colons as in a URL.
     tokens = collections.deque(re.findall(rf"{QUOTED}|[][{{}},:]|[^][{{}},:\s](?:[^][{{}},:]|:(?=[^\s{{\[]))*", text))
     try:
         return bracketed(tokens)
@@ -173,6 +185,7 @@ def value(text, line):
 
 
 def bracketed(tokens):
+    """Consumes one flow-style value. Separators are skipped, so a mapping's keys and values simply alternate."""
     first = tokens.popleft()
     if first not in ("{", "["):
         return unquoted(first.strip())

@@ -16,6 +16,7 @@ import signal
 import subprocess
 import sys
 
+#: The CLONE_NEW* flags for unshare(2), by each namespace's name in /proc/PID/ns.
 KINDS = {"user": 0x10000000, "net": 0x40000000, "uts": 0x04000000, "mnt": 0x00020000}
 # Flags for mount(2).
 READ_ONLY = 1
@@ -29,6 +30,7 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def call(name, *arguments, subject=""):
+    """Calls a libc function and raises OSError if it fails, with `subject` as the error's file name."""
     if getattr(LIBC, name)(*arguments) != 0:
         raise OSError(ctypes.get_errno(), f"{name}: {os.strerror(ctypes.get_errno())}", subject)
 
@@ -39,6 +41,7 @@ def create(*kinds):
     group = os.getegid()
     call("unshare", sum(KINDS[kind] for kind in kinds))
     if "user" in kinds:
+        # Map root inside to our IDs outside. An unprivileged process must deny setgroups before writing gid_map.
         for name, text in ("setgroups", "deny"), ("uid_map", f"0 {user} 1"), ("gid_map", f"0 {group} 1"):
             with open(f"/proc/self/{name}", "w", encoding="utf-8") as file:
                 file.write(text)

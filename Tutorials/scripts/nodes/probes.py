@@ -41,6 +41,7 @@ class Prober:
         threading.Thread(target=self.run, daemon=True).start()
 
     def run(self):
+        """Waits for the startup probe, then checks liveness in another thread and readiness in this one."""
         if startup := self.probes.get("startup"):
             deadline = (
                 time.monotonic()
@@ -68,4 +69,5 @@ class Prober:
             time.sleep(max(probe["periodSeconds"], 1))
 
     def is_needed(self):
+        """Whether to keep probing: the process is still running, and we haven't asked for a restart."""
         return self.process.returncode is None and not self.failure

@@ -44,6 +44,7 @@ def report(kubelet):
     configuration, token = (node.path(f"/etc/kubernetes/{name}.conf") for name in ("kubelet", "bootstrap-kubelet"))
     while True:
         try:
+            # `kubeadm join` writes the bootstrap file, and expects the kubelet to create kubelet.conf.
             if token.exists() and not configuration.exists():
                 configuration.write_text(credentials.read_text())
             if configuration.exists() and credentials.exists():
@@ -69,6 +70,8 @@ class Reporter(PretendNode):
         listed = json.loads(response)["items"] if response else []
         mirrors = {pod["metadata"]["name"]: pod for pod in listed if MIRROR in pod["metadata"].get("annotations", {})}
         static_pods = {f"{name}-{self.name}": pod for name, pod in pods.items()}
+
+        # Delete the mirrors that are orphaned, outdated or marked for deletion.
         for name, mirror in mirrors.items():
             metadata = mirror["metadata"]
             if (
@@ -77,6 +80,8 @@ class Reporter(PretendNode):
                 or "deletionTimestamp" in metadata
             ):
                 self.api.call("DELETE", f"{PODS}/{name}", {"gracePeriodSeconds": 0})
+
+        # Create the missing mirrors, and update any status that has changed.
         for name, pod in static_pods.items():
             mirror = mirrors.get(name) or json.loads(self.api.call("POST", PODS, self.mirror_of(name, pod)) or "{}")
             status = status_of(pod)

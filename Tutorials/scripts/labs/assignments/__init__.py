@@ -64,6 +64,7 @@ def identity(student: str) -> str:
 
 
 def plan(name: str, seed: bytes, student: str) -> Scenario:
+    """Returns a student's scenario, which is always the same for the same arguments."""
     if name not in SCENARIOS:
         raise ValueError(f"there is no assignment {name}. Choose from: {', '.join(NAMES)}.")
     return SCENARIOS[name](Choices(seed, name, identity(student)))
@@ -114,6 +115,8 @@ def score(goals: list[Goal], found: dict[bytes, Value], unknown: int) -> list[Cr
     for goal in goals:
         values = [(found.get(key.encode()), expected) for key, expected in goal.keys.items()]
         wrong = [value for value, expected in values if not matches(value, expected)]
+
+        # `unknown` counts the keys that the application never wrote. They only lower the last goal's score.
         unknown_count = unknown if goal is goals[-1] else 0
         correct_count = len(goal.keys) - len(wrong)
         share = correct_count / (len(goal.keys) + unknown_count)

@@ -17,6 +17,7 @@ class DeletedOrders(Scenario):
         def orders(keys: list[str]) -> Writes:
             return {key: f"{choose.number(2, 99)}-teas-{choose.token()}" for key in keys}
 
+        # The cleanup job rightly deletes the closed shops' orders, and wrongly deletes the victim's.
         shops = [choose.token() for _ in range(choose.number(7, 9))]
         self.victim = shops[0]
         closed = shops[1:-3]
@@ -33,9 +34,13 @@ class DeletedOrders(Scenario):
             self.before_backup += [{keys[shop][0]: None}, orders(keys[shop][-4:])]
             if shop not in untouched:
                 self.before_backup.append(dict.fromkeys(keys[shop][1:]))
+
+        # Later, customers of the open shops write orders 1 and 2 again, and one customer cancels an order.
         self.after_backup = orders([key for shop in sorted([self.victim, *untouched]) for key in keys[shop][1:3]])
         self.after_backup[keys[untouched[0]][3]] = None
 
+        # Replay the plan to find the expected results. The victim's order 0 was canceled and orders 1 and 2 were
+        # rewritten, so only those from 3 onward need restoring.
         history = [pair for writes in [*self.before_backup, self.after_backup] for pair in writes.items()]
         present = dict(history)
         last_value = {key: value for key, value in history if value}

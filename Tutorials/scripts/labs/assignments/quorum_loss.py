@@ -28,7 +28,12 @@ class QuorumLoss(Scenario):
 
         self.ticket = choose.token()
         self.members = choose.shuffled(MEMBERS)
+
+        # The surviving disks: an up-to-date member's, a stale member's, and one from an unrelated staging cluster.
         self.disks = [f"disk-{choose.token()}" for _ in range(3)]
+
+        # Plan three batches of writes. The first opens accounts. The other two each update, open and delete a few,
+        # using separate slices so that every key belongs to one goal. Accounts from index 13 onward never change.
         old = accounts(choose.number(24, 32))
         self.first = balances(old)
         self.second = balances(old[:3] + accounts(choose.number(2, 6))) | dict.fromkeys(old[3:6])
@@ -52,11 +57,14 @@ class QuorumLoss(Scenario):
 
     def build(self, lab: labs.Lab) -> list[str]:
         current, stale, other = self.members[:3]
+
+        # First create the decoy: a staging cluster with the original account names but different balances.
         lab.create_members(MEMBERS, token=self.disks[2], flags=FLAGS)
         for writes in self.staging:
             write(lab, other, writes)
         self.keep(lab, {other: self.disks[2]})
 
+        # In the real cluster, the backup gets one batch, the stale member two, and the current member all three.
         lab.create_members(MEMBERS, token=self.disks[0], flags=FLAGS)
         cluster = lab.status_of(current)["header"]["cluster_id"]
         lab.values.update(ticket=self.ticket, cluster_id=cluster, cluster_hex=f"{cluster:x}")

@@ -71,9 +71,13 @@ def current_keys(snapshot: bytes) -> dict[bytes, Value]:
 
 
 class Database:
+    """A read-only view of a bbolt file. Creating one verifies the hash, if there is one, and the meta pages."""
+
     def __init__(self, snapshot: bytes) -> None:
         require(snapshot[HEADER : HEADER + 4] == struct.pack("<I", BBOLT_MAGIC), "it isn't an etcd snapshot")
         self.data = memoryview(snapshot)
+
+        # The database is a whole number of sectors, so the remainder shows whether a hash follows it.
         if len(snapshot) % SECTOR == HASH:
             self.data = self.data[:-HASH]
             require(hashlib.sha256(self.data).digest() == snapshot[-HASH:], "its hash doesn't match its contents")
@@ -82,6 +86,8 @@ class Database:
         (self.page_size,) = struct.unpack_from("<I", self.data, HEADER + 8)
         metas = []
         for start in HEADER, self.page_size + HEADER:
+            # After four 4-byte fields (magic, version, page size, flags) come the root page, its sequence, the freelist
+            # page, the page count, the transaction ID, and a checksum of those 56 bytes.
             root, _, _, pages, transaction, checksum = struct.unpack_from("<6Q", self.data, start + 16)
             if checksum == fnv1a(self.data[start : start + 56]):
                 metas.append((transaction, root, pages))
@@ -91,14 +97,18 @@ class Database:
         self.visited: set[int] = set()
 
     def page(self, number: int) -> memoryview:
+        """Returns the file from this page onward, since a page's contents can overflow into the following ones."""
         require(number not in self.visited, "it is corrupt: a page is referenced twice")
         self.visited.add(number)
         return self.data[number * self.page_size :]
 
     def bucket(self, name: bytes) -> Iterator[tuple[bytes, memoryview]]:
+        """Returns the keys and values in a top-level bucket."""
         value = dict(self.entries(self.page(self.root))).get(name)
         if not value:
             raise Unreadable("it isn't an etcd snapshot")
+
+        # The value starts with a 16-byte header: the bucket's root page and its sequence number.
         (root,) = struct.unpack_from("<Q", value)
         return self.entries(self.page(root) if root else value[16:])  # a small bucket is stored inline
 
@@ -109,15 +119,18 @@ class Database:
         payload_bytes = 0
         while stack:
             page = stack.pop()
+            # In the page header, the type and element count follow the 8-byte page ID.
             kind, count = struct.unpack_from("<HH", page, 8)
             element_count += count
             require(kind in (BRANCH, LEAF), "a page is corrupt")
             require(element_count <= MAX_ENTRIES, f"it has more than {MAX_ENTRIES:,} entries, so compact first")
             elements = range(HEADER, HEADER + ELEMENT * count, ELEMENT)
             if kind == BRANCH:
+                # An element's last 8 bytes are its child's page ID. Push in reverse to pop the leftmost first.
                 stack += [self.page(struct.unpack_from("<Q", page, element + 8)[0]) for element in reversed(elements)]
                 continue
             for element in elements:
+                # Skip 4 bytes of flags. The key's offset is relative to the element, and the value follows the key.
                 offset, key_size, value_size = struct.unpack_from("<3I", page, element + 4)
                 payload_bytes += key_size + value_size
                 require(payload_bytes <= len(self.data), "it is corrupt: its entries are larger than the file")
@@ -130,6 +143,7 @@ def key_value(message: memoryview) -> tuple[bytes, Value]:
     strings: dict[int, memoryview] = {}
     numbers: dict[int, int] = {}
     while message:
+        # A tag has the wire type in its low 3 bits, and the field number above them.
         field, wire_type = divmod(message[0], 8)
         expected_type = LENGTH_DELIMITED if field in (KEY_FIELD, VALUE_FIELD) else VARINT
         is_known = KEY_FIELD <= field <= LEASE_FIELD
@@ -145,6 +159,10 @@ def key_value(message: memoryview) -> tuple[bytes, Value]:
 
 
 def varint(data: memoryview) -> tuple[int, memoryview]:
+    """Returns a protobuf varint and the bytes after it.
+
+    Each byte holds 7 bits, lowest first, and its high bit says whether more follow. 64 bits take up to 10 bytes.
+    """
     number = 0
     for index in range(10):
         number |= (data[index] & 0x7F) << 7 * index
@@ -159,6 +177,7 @@ def split(data: memoryview, size: int) -> tuple[memoryview, memoryview]:
 
 
 def fnv1a(data: memoryview) -> int:
+    """The 64-bit FNV-1a hash, which bbolt uses as its meta page checksum."""
     result = 0xCBF29CE484222325
     for byte in data:
         result = (result ^ byte) * 0x100000001B3 % 2**64

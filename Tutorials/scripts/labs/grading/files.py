@@ -53,6 +53,7 @@ def listing(path: Path) -> Iterator[Listing]:
         with BoundedFile(path) as file:
             with zip_errors():
                 archive = zipfile.ZipFile(file)
+            # The index is loaded. From here on, each reader's byte count bounds what we read.
             file.limit = None
             yield list_zip(archive)
 
@@ -60,6 +61,8 @@ def listing(path: Path) -> Iterator[Listing]:
 def list_directory(top: Path) -> Listing:
     found: Listing = {}
     pending = [top]
+
+    # A breadth-first walk: the loop also visits the directories that it appends.
     for directory in pending:
         for path in directory.iterdir():
             if is_ignored(path.name):

@@ -111,6 +111,7 @@ def save_sources(sources: dict[str, bytes], directory: Path) -> None:
 
 
 def is_single(options: argparse.Namespace) -> bool:
+    """Whether the path to grade is one student's submission, rather than a directory of submissions."""
     path = options.submissions
     has_work = any(
         (path / name).is_file()
@@ -124,6 +125,7 @@ def student_name(path: Path) -> str:
 
 
 def find_students(options: argparse.Namespace) -> dict[str, list[Path]]:
+    """Maps each student to their submissions. Names that differ only in case count as the same student."""
     top = options.submissions.resolve(strict=True)
     if is_single(options):
         student = gradescope_student(options) if options.gradescope else options.student or student_name(top)
@@ -156,6 +158,7 @@ def gradescope_student(options: argparse.Namespace) -> str:
 
 
 def working_sandbox(options: argparse.Namespace) -> sandbox.Sandbox:
+    """Returns a sandbox after checking that it runs and protects the teacher's files. Raises ValueError if not."""
     if options.no_bubblewrap and os.geteuid() != 0:
         raise ValueError("--no-bubblewrap needs root, so that it can run student code as another user")
     box = (sandbox.OtherUser if options.no_bubblewrap else sandbox.Bubblewrap)(options.tools)
@@ -176,6 +179,7 @@ def working_sandbox(options: argparse.Namespace) -> sandbox.Sandbox:
 
 
 def sandbox_problem(box: sandbox.Sandbox) -> str:
+    """Tries to run Python in the sandbox. Returns why that failed, or an empty string."""
     if isinstance(box, sandbox.Bubblewrap) and not shutil.which("bwrap"):
         return "bwrap was not found"
     try:
@@ -186,7 +190,7 @@ def sandbox_problem(box: sandbox.Sandbox) -> str:
 
 
 def challenge_names(box: sandbox.Sandbox, page: Path) -> list[str]:
-    """This also shows that the browser works, so its failure won't be blamed on the students."""
+    """Asks the page for its challenges. This also tests the browser, so students aren't blamed if it's broken."""
     names, _, reason = scoring.replay([], box, page, 10 * labs.TIMEOUT)
     if not names:
         raise ValueError(f"{page} doesn't open in the sandbox ({reason}). Try `sudo apt-get install chromium`")

@@ -19,6 +19,7 @@ RUN_RAFT = ["sh", "-c", "exec ./run-raft"]
 
 
 def answers_start() -> bool:
+    """Sends run-raft a start message, and returns whether it prints a line that looks like JSON."""
     process = Popen(RUN_RAFT, stdin=PIPE, stdout=PIPE, stderr=DEVNULL)
     assert process.stdin and process.stdout
     output = process.stdout
@@ -57,6 +58,7 @@ def with_correct_timer(message_json: str, answer_json: str) -> str:
 
 
 def timers() -> None:
+    """Relays messages between the examiner and run-raft, correcting the timer resets in each answer."""
     process = Popen(RUN_RAFT, stdin=PIPE, stdout=PIPE, text=True, errors="replace")
     assert process.stdout
     for line in sys.stdin:

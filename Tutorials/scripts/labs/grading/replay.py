@@ -17,9 +17,12 @@ AFTERWARDS = 15_000
 
 
 def verdict(browser: Browser, url: str) -> dict[str, object]:
+    """Replays the actions in a URL fragment, and returns whether they solve its challenge."""
     fields = [
         (name, value) for name, value in urllib.parse.parse_qsl(url) if name in ("challenge", "seed", "rule", "do")
     ]
+
+    # Each `do` field is an action that starts with its time. `at` tells the page how far to run.
     times = [int(found[1]) for name, value in fields if name == "do" and (found := re.match(r"(\d{1,9}):", value))]
     fields.append(("at", str(max(times, default=0) + AFTERWARDS)))
     browser.load(f"{PAGE}#{urllib.parse.urlencode(fields)}", IS_READY)

@@ -30,6 +30,7 @@ class Row:
         return [criterion for result in self.results for criterion in result.criteria]
 
     def cells(self) -> dict[str, object]:
+        """Returns this student's row in results.csv, by column name."""
         return {
             "student": printable(self.student, 255),
             "score": sum(criterion.score for criterion in self.criteria) if self.results else "",
@@ -81,6 +82,7 @@ def write_table(rows: list[Row], versions: str, out: Path) -> None:
 
     # Excel needs the byte order mark to recognize UTF-8.
     with open(out / "results.csv", "w", encoding="utf-8-sig", newline="") as file:
+        # Rows can lack columns, so let the most complete row determine their order.
         fullest_first = sorted(table, key=len, reverse=True)
         columns = list(dict.fromkeys(column for cells in fullest_first for column in cells))
         writer = csv.DictWriter(file, columns)

@@ -54,6 +54,7 @@ SYSTEM = [
     "/etc/chromium*",
 ]
 LIMITS = ["prlimit", f"--fsize={MAX_FILE_BYTES}", "--nofile=1024", "--core=0"]
+#: Every second ID, because each run also reserves the next one for KILL_ALL.
 STUDENT_USERS = range(40_000, 60_000, 2)
 SHARED_DIRECTORIES = ["/tmp", "/var/tmp", "/dev/shm", "/run/lock"]
 
@@ -101,6 +102,8 @@ class Sandbox(abc.ABC):
         path = ":".join([*(f"{directory}/bin" for directory in self.tools), "/usr/local/bin", "/usr/bin", "/bin"])
         # Clear the environment first, because student code can read bubblewrap's.
         argv = ["env", "-i", f"PATH={path}", "LANG=C.UTF-8", "GOMAXPROCS=2", "GOTOOLCHAIN=local"]
+
+        # The archive arrives on file descriptor 3, which leaves stdin free for the examiner's messages.
         unpack = 'export HOME="$PWD" TMPDIR="$PWD"; work=$(mktemp -d) && cd "$work" && tar -xf - <&3 || exit; exec 3<&-'
         with tempfile.TemporaryDirectory(prefix="labs-") as directory, self.isolation() as isolation:
             script, packed = Path(directory, "run-raft"), Path(directory, "work.tar")
@@ -213,6 +216,7 @@ def unused_user() -> Iterator[int]:
         for user in random.sample(STUDENT_USERS, 100):
             if taken.isdisjoint((user, user + 1)):
                 with contextlib.suppress(OSError):  # Another run holds this lock.
+                    # An abstract socket name works as a lock that the kernel releases when the socket closes.
                     lock.bind(f"\0labs-user-{user}")
                     break
         else:
@@ -291,6 +295,8 @@ def process_tree_memory(root: int) -> int:
     children = collections.defaultdict(list)
     for process, status in statuses.items():
         children[status.get("PPid")].append(process)
+
+    # Collect the descendants breadth-first: the loop also visits the processes that it appends.
     family = [root]
     for process in family:
         family += children.pop(process, [])

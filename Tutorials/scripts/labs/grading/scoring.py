@@ -94,7 +94,7 @@ class StageRun:
 
 
 def compiler_versions(box: Sandbox) -> str:
-    """Asks inside the sandbox, where the PATH differs from the teacher's."""
+    """Lists the compiler versions inside the sandbox, where the PATH differs from the teacher's."""
     script = "".join(
         f"printf '{name}: '; if command -v {name} >/dev/null; "
         f"then {name} {flag} 2>&1 | head -n 1; else echo not installed; fi\n"
@@ -152,11 +152,14 @@ class Exam:
             (f"crashed in stage {number}" for number, run in enumerate(runs, 1) if run.rule.startswith(CRASH_RULE)), ""
         )
         cells = {BROKEN_RULE_COLUMN: next((run.rule for run in runs if run.rule), "")}
+
+        # Only measure the cost per write if the Raft passes stage 2.
         if len(runs) >= 2 and runs[1].points == STAGE_POINTS:
             cells |= self.cost()
         return Result(stage_criteria(runs, stages), problem or crash, cells=cells, hit_limit=bool(problem))
 
     def score_stage(self, stage: int) -> StageRun:
+        """Runs a stage. If it breaks the timer rule, retries with corrected resets and keeps the better score."""
         own = self.run_stage(stage, "exec ./run-raft")
         if not own.rule.startswith(TIMER_RULE):
             return own

@@ -101,6 +101,7 @@ def find_work(listing: Listing, wanted: Sequence[str]) -> Submission:
 
 
 def only(paths: list[PurePosixPath], what: str) -> PurePosixPath:
+    """Returns the single path in a nonempty list. Raises Unreadable if there are several."""
     if len(paths) > 1:
         raise Unreadable(
             f"there is more than one {what} ({', '.join(map(str, sorted(paths)[:3]))}). Keep only the one to be graded"
@@ -134,7 +135,7 @@ def find_urls(listing: Listing) -> list[str]:
 
 
 def claimed_labs(listing: Listing) -> list[str]:
-    """These earn no points, so a missing or malformed report doesn't count against the submission."""
+    """Returns the labs reported as solved. They earn no points, so a missing or malformed report is ignored."""
     try:
         reports = json.loads(find_file(listing, "submission.json", MAX_TEXT_BYTES))["labs"]
         return sorted({printable(report["lab"], 40) for report in reports[:100] if report["result"] == "solved"})
@@ -151,6 +152,8 @@ def find_raft(listing: Listing) -> tuple[dict[str, bytes], list[str]]:
     # A clone of this repository also has our templates. The student may have copied one, or edited it in place.
     copies = [path for path in directories if not path.match("build-your-own/templates/*")]
     edited = [path for path in directories if sources(listing, path)[0] not in templates()]
+
+    # Prefer an edited copy, then a template edited in place, and finally an unedited copy.
     candidates = [path for path in copies if path in edited] or edited or copies
     return sources(listing, only(candidates, "directory with a run-raft")) if candidates else ({}, [])
 
@@ -165,6 +168,7 @@ def templates() -> list[dict[str, bytes]]:
 
 
 def sources(listing: Listing, directory: PurePosixPath) -> tuple[dict[str, bytes], list[str]]:
+    """Returns a directory's text files by relative path, and notes that tell the student what was left out."""
     text_files: dict[str, bytes] = {}
     skipped = []
     for path in sorted(path for path in listing if path.is_relative_to(directory)):

@@ -86,6 +86,7 @@ A method can use its type's properties without `self.`, and can leave out `retur
 
 
 def with_body(text: str, name: str, body: str) -> str:
+    """Returns Swift source with the named function's body replaced."""
     lines = text.split("\n")
     first, last = excerpts.extent(lines, name)
     opening = next(number for number in range(first, last) if lines[number].endswith("{"))
@@ -135,6 +136,7 @@ class Exercise(Definition):
         return files
 
     def untouched(self) -> package.Files:
+        """Returns the source that a student starts from, with either stubbed functions or the planted bug."""
         if not self.functions:
             return self.with_bug(*self.definition.BUG)
         return self.with_bodies(
@@ -147,6 +149,7 @@ class Exercise(Definition):
         if self.functions:
             bodies = self.definition.OTHER_STYLE
             for words, (correct, wrong) in self.definition.MISTAKES.items():
+                # Called only to check that the text to replace occurs exactly once.
                 package.replace("".join(bodies.values()), correct, wrong)
                 broken = {name: body.replace(correct, wrong) for name, body in bodies.items()}
                 yield f"mistake `{words}`", self.with_bodies(broken), words
@@ -157,6 +160,7 @@ class Exercise(Definition):
         yield "the project's code", self.without_spoilers(), "solved"
 
     def built(self, lab: labs.Lab, product: str) -> AbstractContextManager[pathlib.Path]:
+        """Builds a product from the student's source. The context manager yields the binary's path."""
         # The simulator does the checking, so we always use our own copy of it.
         theirs = {
             path: content

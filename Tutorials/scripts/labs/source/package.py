@@ -91,6 +91,7 @@ def without_spoiler(path: str, text: str, words: str) -> str:
 
 
 def without_flaws(path: str, text: str) -> str:
+    """Strips the deliberate bugs from a Swift file. Raises SourceMismatch if a use of one remains."""
     if path.endswith("Flaws.swift"):
         return NO_FLAWS % path.split("/")[2]
     if "flaw" not in text and " has(" not in text:
@@ -109,6 +110,8 @@ def directories_of(modules: Iterable[str]) -> dict[str, str]:
     targets = re.findall(r'name: "(\w+)",\s*(?:dependencies: \[([^]]*)\],\s*)?path: "([^"]+)"', manifest)
     needed = set(modules)
     directories = {}
+
+    # A single backward pass relies on the manifest listing each target after its dependencies.
     for name, dependencies, directory in reversed(targets):
         if name in needed:
             needed.update(re.findall(r"\w+", dependencies))
@@ -117,6 +120,8 @@ def directories_of(modules: Iterable[str]) -> dict[str, str]:
 
 
 def manifest(modules: Iterable[str], imports: Iterable[str]) -> str:
+    """Returns Package.swift restricted to `modules`, plus a `checks` target that depends on `imports`."""
+
     def strings(names: Iterable[str]) -> str:
         return ", ".join(f'"{name}"' for name in sorted(names))
 

@@ -62,6 +62,8 @@ def timeline(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:
         return ""
     trace = scripts.play(binary, run.steps, with_trace=True).trace
     events = list(filter(KEY_EVENT.search, visualize(lab, trace, "timeline", "--all").splitlines()))
+
+    # End the timeline at the last occurrence of the offending event.
     while events and not re.search(rf"{event_pattern}\b", events[-1]):
         events.pop()
     if not events:
@@ -74,6 +76,7 @@ def timeline(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:
 
 
 def failure(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:
+    """Saves the failing script as failure.txt, and returns the report to show the student."""
     lab.write("failure.txt", "\n".join(run.steps) + "\n")
     lines = run.transcript.splitlines(True)
     transcript = "...\n" * (len(lines) > TRANSCRIPT_LINES) + "".join(lines[-TRANSCRIPT_LINES:])

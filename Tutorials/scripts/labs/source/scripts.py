@@ -38,6 +38,7 @@ class Run:
         return re.split(r"[`:]| \d", self.problem)[0]
 
     def steps_until_failure(self) -> list[str]:
+        """Drops the steps that never started. The transcript echoes each command after "> ", so we count those."""
         commands_left = len(re.findall(r"(?m)^> ", self.transcript))
         for count, step in enumerate(self.steps):
             if commands_left <= 0:
@@ -55,6 +56,7 @@ class Failure:
 
 
 def play(binary: Path, steps: list[str], with_trace: bool = False) -> Run:
+    """Runs a script in a new process, which prints the transcript, then any problem, then any trace."""
     done = subprocess.run(
         [binary, *["--trace"] * with_trace],
         input="\n".join(steps),
@@ -92,6 +94,7 @@ def first_failure(binary: Path, promises: str, workloads: dict[Workload, int]) -
 
 
 def shrink(binary: Path, run: Run) -> Run:
+    """Returns the shortest run with the same kind of failure that we can find in about SHRINK_SECONDS."""
     deadline = time.monotonic() + SHRINK_SECONDS
     steps = run.steps_until_failure()
 

@@ -73,6 +73,8 @@ def cluster_faults(random: Random) -> list[str]:
             [f"disk {name} normal"],
             [f"campaign {name}"],
         ]
+
+        # Sometimes try to change the leader instead, with or without a partition. `leader` is only our guess.
         if others and random.random() < 0.25:
             leader = random.choice(others)
             faults = [
@@ -106,6 +108,9 @@ def key_history(random: Random) -> tuple[dict[tuple[int, int], str], tuple[int, 
 def key_compaction(random: Random) -> Iterable[str]:
     """After a compaction, the index only has the changes that a read or a watcher can still ask for."""
     changes, (target, _) = key_history(random)
+
+    # Everything after the target survives. So does the newest change up to it, unless that's a deletion from before the
+    # target.
     newest = max((revision for revision in changes if revision[0] <= target), default=None)
     kept = [
         change
@@ -126,6 +131,7 @@ def branch(random: Random, value: int, revision: int) -> str:
     """One branch of a transaction. It writes each key at most once, as etcd requires."""
     operations = []
     for key in random.sample("abcde", random.randint(1, 5)):
+        # `store_requests` grants lease 7 but not lease 8. Repeating a choice makes it more likely.
         lease = random.choice(["", "", "", " 7", " 7", " 8"])
         read = f"get {random.choice('abc')}{random.choice(['', '', f' {max(1, revision + random.randint(-3, 2))}'])}"
         operation = random.choice(
@@ -194,6 +200,8 @@ def progress_requests(random: Random) -> list[str]:
     """A progress request is answered if the stream has watchers, and all of them have started and caught up."""
     revision = random.randint(3, 4)
     starts = random.choices([0, 2, revision, revision + 1, revision + 2], k=random.randint(1, 3))
+
+    # Watchers are numbered from 1. A number past the last one means that none is canceled.
     canceled = random.randint(1, len(starts) + 2)
     left = [start for watcher, start in enumerate(starts, 1) if watcher != canceled]
     lines = [
