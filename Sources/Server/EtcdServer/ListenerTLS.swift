@@ -17,6 +17,7 @@ extension Settings {
         let urls = listenClients + listenHTTP + listenMetrics
         guard urls.contains(where: \.isTLS) else { return nil }
         var policy = sharedTLSPolicy
+        policy.allowedCommonNames = allowedCommonNames
         policy.allowedHostNames = allowedHostNames
 
         // As in etcd, setting a trusted certificate authority (CA) is enough to require client certificates.

@@ -27,6 +27,11 @@ internal import YAML
 struct ConfigFile {
     private static let maxFileBytes = 1 << 20
 
+    /// Settings that etcd accepts in a file, but not on the command line.
+    private static var fileOnlyFlags: [Flag] {
+        [Flag("client-cert-allowed-cn", .list(\.allowedCommonNames), "", "The common names that clients may have.")]
+    }
+
     private let path: String
 
     init(_ path: String) { self.path = path }
@@ -104,7 +109,8 @@ struct ConfigFile {
             return
         }
 
-        guard let flag = FlagTable.all[Self.flagName(for: key, in: section)],
+        let flagName = Self.flagName(for: key, in: section)
+        guard let flag = FlagTable.all[flagName] ?? Self.fileOnlyFlags.first(where: { $0.name == flagName }),
             !["config-file", "version"].contains(flag.name)
         else {
             return warnings.append("\(path), line \(entry.value.line): unknown key \(entry.key); it is ignored")

@@ -162,6 +162,8 @@ package struct Settings: Sendable {
     package var autoTLS = false
     /// How many years a self-signed certificate is valid for.
     package var selfSignedYears: UInt64 = 1
+    /// If not empty, a client certificate's common name must be one of these. Only a configuration file can set it.
+    package var allowedCommonNames: [String] = []
     /// If not empty, a client certificate must contain one of these names.
     package var allowedHostNames: [String] = []
     /// Allowed cipher suites for TLS 1.2; if empty, OpenSSL's defaults.

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from harness.clients.flags import metric, put, request
+from harness.clients.flags import is_accepted, metric, put, request
 from harness.members import wait_for
-from harness.servers import Server, free_ports, work_directory
+from harness.servers import Server, certificates, free_ports, work_directory
 
 
 def start(*flags):
@@ -31,6 +31,27 @@ def test_settings_are_read_from_a_file(run):
     """--config-file"""
     Path(work_directory(), "etcd.conf").write_text("election-timeout: 1\n")
     assert "--election-timeout[1ms]" in run("etcd", "--config-file", "etcd.conf").stdout
+
+
+def test_a_file_can_restrict_the_common_names_of_clients():
+    """--config-file"""
+    folder = certificates()
+    client_port, peer_port = free_ports(2)
+    path = Path(work_directory(), "etcd.conf")
+    path.write_text(f"""
+data-dir: {work_directory()}/restricted.etcd
+listen-peer-urls: http://127.0.0.1:{peer_port}
+listen-client-urls: https://127.0.0.1:{client_port}
+advertise-client-urls: https://127.0.0.1:{client_port}
+client-transport-security:
+  cert-file: {folder}/server.pem
+  key-file: {folder}/server.key
+  trusted-ca-file: {folder}/ca.pem
+  allowed-cn: [bob, alice]
+""")
+    Server("ours", flags=[f"--config-file={path}"]).spawn()
+    wait_for(lambda: is_accepted(client_port, f"{folder}/alice.pem", f"{folder}/alice.key"), "a response to alice")
+    assert not is_accepted(client_port, f"{folder}/elsewhere.pem", f"{folder}/elsewhere.key")
 
 
 def test_the_token_changes_the_id_of_the_cluster(server):
