@@ -125,9 +125,8 @@ extension ClientSettings {
 
         // Print the configuration as environment variables, omitting the login credentials and numbers that are 0.
         if invocation.isOn("debug") {
-            let hidden =
-                ["API_VERSION", "AUTH_JWT_TOKEN", "HELP", "VERSION"]
-                + (invocation["user"].isEmpty ? [] : ["PASSWORD", "USER"])
+            let hasLogin = !invocation["user"].isEmpty || !invocation["password"].isEmpty
+            let hidden = ["API_VERSION", "AUTH_JWT_TOKEN", "HELP", "VERSION"] + (hasLogin ? ["PASSWORD", "USER"] : [])
             for (name, value) in invocation.variables where !hidden.contains(name) && value != "0" {
                 StandardStream.error.write("ETCDCTL_\(name)=\(value)\n")
             }

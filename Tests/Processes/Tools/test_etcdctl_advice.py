@@ -403,6 +403,13 @@ def test_users_log_in_with_passwords_from_flags_and_pipes(shell):
     )
 
 
+def test_debug_hides_a_password_without_a_user(shell):
+    shell.prints(
+        "ETCDCTL_PASSWORD=hunter2 etcdctl --debug get h 2>&1 | grep -e ETCDCTL_DEBUG -e hunter2",
+        r"\AETCDCTL_DEBUG=true\n\Z",
+    )
+
+
 def test_a_member_is_added_as_in_old_guides(shell):
     shell.prints(
         "etcdctl member add l1 http://127.0.0.1:1 --learner", 'using http://127.0.0.1:1 as --peer-urls.*ETCD_NAME="l1"'
