@@ -104,7 +104,11 @@ extension Entry {
             return command.summary
         }
         guard let request = try? V2Request(decoding: data) else { return "unknown, \(data.count) bytes" }
-        return "\(request.method) \(request.path) \(request.val)".exact.printable
+
+        // Paths under /0 hold the members' attributes and the cluster version. Any other value may be secret.
+        let showsValue = request.path.hasPrefix("/0/") || request.val.isEmpty
+        let value = showsValue ? " \(request.val)" : ", \(GoText.size(Int64(request.val.utf8.count)))"
+        return "\(request.method) \(request.path)\(value)".exact.printable
     }
 }
 

@@ -180,6 +180,17 @@ def test_wal_dump_shows_every_request(kind):
     assert text.count('put "key') == 60 and "compact up to revision 40" in text
 
 
+@pytest.mark.etcd
+def test_wal_dump_hides_v2_values():
+    server = Server("real", flags=["--enable-v2=true"]).start()
+    request = urllib.request.Request(f"http://{server.address}/v2/keys/password", b"value=hunter2", method="PUT")
+    urllib.request.urlopen(request, timeout=PATIENCE).close()
+    server.stop()
+    text = must("ours", "wal", "dump", server.directory)
+    assert '/attributes {"name":' in text
+    assert "hunter2" not in text and "PUT /1/password, 7 B" in text
+
+
 def set_version(directory, before, after):
     """Changes the cluster version in the database and the snapshot files, and updates the snapshots' checksums."""
     for path in Path(directory).glob("member/snap/*"):
