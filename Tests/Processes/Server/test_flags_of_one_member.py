@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -14,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from harness.clients.flags import is_accepted, metric, put, request
-from harness.members import wait_for
+from harness.members import PATIENCE, wait_for
 from harness.servers import Server, certificates, free_ports, work_directory
 
 
@@ -61,6 +62,20 @@ def test_the_token_changes_the_id_of_the_cluster(server):
         for member in (server, start("--initial-cluster-token=other"))
     )
     assert default["header"]["cluster_id"] != other["header"]["cluster_id"]
+
+
+def test_an_empty_discovery_login_does_not_crash_the_member():
+    """--discovery-user"""
+    with socket.create_server(("127.0.0.1", 0)) as service:
+        service.settimeout(PATIENCE)
+        endpoint = f"http://127.0.0.1:{service.getsockname()[1]}"
+        flags = ["--initial-cluster=", "--discovery-token=t", f"--discovery-endpoints={endpoint}", "--discovery-user=:"]
+        server = Server("ours", flags=flags).spawn()
+
+        # The member only connects once it has parsed the login.
+        connection, _ = service.accept()
+        server.kill()
+        connection.close()
 
 
 def forgets_token(server):

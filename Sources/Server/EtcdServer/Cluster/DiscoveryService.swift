@@ -180,8 +180,8 @@ extension Discovery {
 
         // The user is either "name:password", or just a name with the password in its own flag.
         if !user.isEmpty {
-            let parts = user.split(separator: ":", maxSplits: 1).map(String.init)
-            let userPassword = parts.count == 2 ? parts[1] : password
+            let parts = user.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+            let userPassword = parts.count == 2 && !parts[1].isEmpty ? parts[1] : password
             settings.user = (parts[0], userPassword)
         }
         return settings
