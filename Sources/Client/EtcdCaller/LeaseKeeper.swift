@@ -75,6 +75,12 @@ package final class LeaseKeeper: ResumableStream {
         expiry.action = { [unowned self] in end(.leaseNotRenewed) }
     }
 
+    /// Converts a TTL in seconds, capped at etcd's maximum so that a faulty server can't make a deadline overflow.
+    package static func nanoseconds(ofTTL seconds: Int64) -> UInt64 {
+        let maxTTL: Int64 = 9_000_000_000
+        return UInt64(clamping: min(seconds, maxTTL)) * nanosecondsPerSecond
+    }
+
     /// Stops renewing. `received` is not called again.
     package override func cancel() {
         client.loop.deadlines.cancel(renewalTimer)
@@ -115,7 +121,7 @@ package final class LeaseKeeper: ResumableStream {
         succeeded()
 
         // Extend our deadline, counting from when we sent the renewal, and schedule the next one.
-        let lifetime = UInt64(reply.ttl) * nanosecondsPerSecond
+        let lifetime = Self.nanoseconds(ofTTL: reply.ttl)
         interval = lifetime / 3
         setExpiry(lastSendTime + lifetime)
         schedule(after: interval) { [unowned self] in renew() }

@@ -39,8 +39,7 @@ extension EtcdClient {
 
         /// Renews the lease until it is lost. Until a member has replied, its TTL counts from `start`.
         fileprivate func renewals(since start: UInt64) -> ClientThread.Start<Void> {
-            let nanosecondsPerSecond: UInt64 = 1_000_000_000
-            let expiry = ttl.map { start + UInt64(clamping: $0) * nanosecondsPerSecond }
+            let expiry = ttl.map { start + LeaseKeeper.nanoseconds(ofTTL: $0) }
             return { caller, done in
                 caller.keepAlive(leaseID, until: expiry) { result in
                     guard case .failure(let status) = result else { return }

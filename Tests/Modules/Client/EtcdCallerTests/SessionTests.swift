@@ -190,6 +190,16 @@ private final class SessionServer: GRPCCallHandler {
         #expect(results == [.success(LeaseKeepAliveResponse(id: 7, ttl: 60))])
     }
 
+    @Test("a huge TTL from a faulty server doesn't crash the client")
+    func hugeTTL() throws {
+        let server = try SessionServer()
+        server.ttl = .max
+        var results: [Result<LeaseKeepAliveResponse, GRPCStatus>] = []
+        server.client.keepAlive(7) { results.append($0) }
+        #expect(server.loop.run { !results.isEmpty })
+        #expect(results == [.success(LeaseKeepAliveResponse(id: 7, ttl: .max))])
+    }
+
     @Test("a lease that no member renews ends at its time, although its keeper has just begun")
     func unansweredLease() throws {
         let server = try SessionServer()
