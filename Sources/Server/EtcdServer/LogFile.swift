@@ -73,12 +73,18 @@ final class LogFile: Sendable {
         return newFile
     }
 
-    /// The name for a backup made at `time`, in nanoseconds since 1970.
-    private func backupName(_ rotation: LogRotation, at time: Int64) -> String {
+    /// What goes before and after the timestamp in a backup's name, such as "etcd-" and ".log".
+    private var backupNameParts: (prefix: String, suffix: String) {
         let name = path.split(separator: "/").last ?? ""
         let dot = name.lastIndex(of: ".") ?? name.endIndex
+        return ("\(name[..<dot])-", String(name[dot...]))
+    }
+
+    /// The name for a backup made at `time`, in nanoseconds since 1970.
+    private func backupName(_ rotation: LogRotation, at time: Int64) -> String {
+        let (prefix, suffix) = backupNameParts
         let offset = rotation.usesLocalTime ? SystemClock.localOffset(at: time) : 0
-        return name[..<dot] + "-" + Self.timestamp(time + offset) + name[dot...]
+        return prefix + Self.timestamp(time + offset) + suffix
     }
 
     /// Deletes the backups that exceed the count or age limit, and compresses the rest if that's enabled.
@@ -107,17 +113,18 @@ final class LogFile: Sendable {
 
     /// Picks this file's backups out of a directory listing. Returns their names without ".gz", oldest first.
     private func backupNames(among fileNames: Set<String>, _ rotation: LogRotation, at now: Int64) -> [String] {
-        // Other servers' logs can have similar names, such as etcd-1.log. A name only counts if it starts like our
-        // newest backup's and differs from it in nothing but digits.
+        // Other servers' logs can have similar names, such as etcd-1.log. A name only counts if it differs from our
+        // newest backup's in nothing but the timestamp's digits.
         func maskingDigits(_ name: String) -> String { String(name.map { $0.isNumber ? "0" : $0 }) }
         let newest = backupName(rotation, at: now)
-        let prefix = newest.prefix(newest.utf8.count - Self.timestamp(now).utf8.count)
+        let (prefix, suffix) = backupNameParts
 
         // If the server stopped while compressing a backup, both forms exist. The set counts them once.
         var backups: Set<String> = []
         for var name in fileNames {
             if name.hasSuffix(Self.gzipSuffix) { name.removeLast(Self.gzipSuffix.count) }
-            if name.hasPrefix(prefix), maskingDigits(name) == maskingDigits(newest) { backups.insert(name) }
+            guard name.hasPrefix(prefix), name.hasSuffix(suffix) else { continue }
+            if maskingDigits(name) == maskingDigits(newest) { backups.insert(name) }
         }
         return backups.sorted()
     }

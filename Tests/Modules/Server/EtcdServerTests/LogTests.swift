@@ -26,6 +26,8 @@ struct LogTests {
         settings.logRotation = #"{"maxsize": 1, "maxbackups": 2}"#
         // The log of another member, which must not be deleted.
         try Data().write(to: URL(fileURLWithPath: directory["etcd-1.log"]))
+        // A backup from an earlier year, which must be deleted.
+        try Data().write(to: URL(fileURLWithPath: directory["etcd-1999-12-31T23-59-59.000.log"]))
         let log = try ServerLog(level: .info, settings)
 
         // Logging 4.5 MB rotates the 1 MiB file four times, but only two backups may remain.
