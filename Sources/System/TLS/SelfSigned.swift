@@ -105,7 +105,8 @@ package enum SelfSigned {
     private static func write(to path: String, _ body: (OpaquePointer) -> Int32) throws(TLSError) {
         // SAFETY: the file is opened, written and closed here.
         guard let bio = unsafe BIO_new_file(path, "w") else { throw cannotWrite(path) }
-        let didWrite = unsafe body(bio) == 1
+        // The stream is buffered and closing it hides write errors, so only a flush reveals a full disk.
+        let didWrite = unsafe body(bio) == 1 && BIO_ctrl(bio, BIO_CTRL_FLUSH, 0, nil) == 1
         let didClose = unsafe BIO_free(bio) == 1
         guard didWrite, didClose else { throw cannotWrite(path) }
     }

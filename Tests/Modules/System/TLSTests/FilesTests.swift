@@ -106,6 +106,13 @@ struct TLSFilesTests {
         try FileManager.default.moveItem(atPath: authority.path(name), toPath: path)
     }
 
+    @Test("writing a self-signed certificate to a full disk fails")
+    func selfSignedOnFullDisk() {
+        #expect(throws: TLSError.self) {
+            try SelfSigned.write(certificate: "/dev/full", key: authority.path("unused.key"), hosts: [], now: 0)
+        }
+    }
+
     @Test("a self-signed certificate has the same properties as etcd's, and can be used as its own CA")
     func selfSigned() throws {
         let cert = authority.path("cert.pem")
