@@ -44,8 +44,10 @@ package protocol TransportHandler: AnyObject {
     func transportClosed(_ transport: Transport, error: String?)
 }
 
-/// Why a client could not establish its connection. In either case, it has not sent a request yet.
+/// Why a client could not establish its connection. In every case, it has not sent a request yet.
 package enum ConnectFailure: Sendable {
+    /// The DNS lookup failed or timed out, or no TLS session could be created.
+    case notStarted
     case system(SystemError)
     /// Connecting and the TLS handshake took too long.
     case timedOut

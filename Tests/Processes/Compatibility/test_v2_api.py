@@ -19,7 +19,7 @@ import pytest
 
 from harness.clients.v2 import OLD_ETCDCTL, ask, compare, ours, pair, random_request, send, v3
 from harness.members import PATIENCE, STEADY, wait_for
-from harness.servers import Server, wanted_seeds
+from harness.servers import Server, program, wanted_seeds
 
 #: v2 error codes, which are distinct from HTTP statuses.
 KEY_NOT_FOUND = 100
@@ -452,6 +452,19 @@ def test_without_enable_v2_the_response_names_the_flag():
         text=True,
     )
     assert "--enable-v2" in result.stderr, result.stderr
+
+
+def test_etcdctl_sends_a_write_to_the_next_endpoint_after_a_dns_error():
+    server = ours()
+    # A name with an empty label fails without a query to a name server.
+    endpoints = f"--endpoints=http://no..invalid:2379,http://{server.address}"
+    result = subprocess.run(
+        [program("etcdctl"), "--no-sync", endpoints, "--timeout=60s", "--total-timeout=60s", "mk", "a", "1"],
+        env={"ETCDCTL_API": "2"},
+        capture_output=True,
+        text=True,
+    )
+    assert result.stdout == "1\n", result.stderr
 
 
 def test_v2_deprecation_refuses_a_directory_with_keys_of_the_v2_api():

@@ -169,7 +169,8 @@ package final class HTTPClient {
             timeoutTimer.action = { [self] in
                 // If a pooled connection has gone dead, the other idle ones probably have too.
                 if connection?.hasServed == true { client.closeIdleConnections() }
-                finish(.failed("no response to \(method) \(target) within \(timeout / 1_000_000) ms"))
+                let reason = "no response to \(method) \(target) within \(timeout / 1_000_000) ms"
+                finish(.failed(reason, whileConnecting: connection == nil ? .notStarted : nil))
                 connection?.close()
             }
             loop.deadlines.arm(timeoutTimer, after: timeout)
@@ -185,7 +186,7 @@ package final class HTTPClient {
                     return
                 }
                 switch result {
-                case .failure(let error): finish(.failed("\(error)"))
+                case .failure(let error): finish(.failed("\(error)", whileConnecting: .notStarted))
                 case .success(let connection):
                     self.connection = connection
                     connection.request(
