@@ -29,6 +29,7 @@ package enum GoValues {
         for (prefix, base) in [("0x", 16), ("0b", 2), ("0o", 8)] where digits.hasPrefix(prefix) {
             digits = digits.dropFirst(2)
             radix = base
+            break
         }
 
         // As in C, a leading zero also means octal.

@@ -48,6 +48,13 @@ import Testing
         ] as [(Int64, String)])
     func size(bytes: Int64, text: String) { #expect(GoText.size(bytes) == text) }
 
+    @Test("a number has at most one radix prefix")
+    func radixPrefix() {
+        #expect(GoValues.unsigned("0x0b") == 11)
+        #expect(GoValues.unsigned("0x0b11") == 0xB11)
+        #expect(GoValues.unsigned("0x0o7") == nil)
+    }
+
     @Test("errors about numbers")
     func numbers() throws {
         #expect(try GoValues.number("-7f", radix: 16) == -0x7F)
