@@ -413,9 +413,11 @@ extension WriteAheadLog {
     private static func reserve(_ path: String, bytes: Int, on disk: Store) throws(DiskError) -> Spare {
         precondition(bytes.isMultiple(of: pageBytes), "a log file must consist of whole pages")
 
-        // `.replacing` empties the file, in case an earlier run left one behind with records in it.
-        let file = try disk.open(path, .replacing)
+        // Empty the file, in case an earlier run left one behind with records in it. Lock it first, or we could erase
+        // the records of another process that was given the same WAL directory.
+        let file = try disk.open(path, .creatingIfMissing)
         guard try file.tryLock(.openFileDescription) else { throw DiskError(.lock, path, .other) }
+        if try file.size() > 0 { try file.truncate(to: 0) }
 
         // Give the file its full size up front. If every append grew the file, every fsync would have to save the new
         // size as well as the data, which is about twice the work for the disk. The zeros also mark the end of the WAL,

@@ -44,7 +44,9 @@ struct WriteAheadLogTests {
         try disk.createDirectory("/member/wal.tmp", permissions: .privateDirectory)
         let rival = try disk.open("/member/wal.tmp/0000000000000000-0000000000000000.wal", .creatingNew)
         _ = try rival.tryLock(.openFileDescription)
+        try rival.preallocate(4096)
         #expect(throws: LogError.self) { _ = try LogFixture.create(on: disk) }
+        #expect(try rival.size() == 4096)
         try rival.unlock(.openFileDescription)
     }
 
