@@ -28,7 +28,8 @@ refuse() {
 if [ "${1:-}" = --optimized ]; then
     folder=${ETCD_PROGRAMS:-$top/.build/release}
     [ -x "$folder/etcd" ] || refuse "There is no etcd binary in $folder."
-    case $("$folder/etcd" --version) in *'without the optimizer'*) refuse "The server in $folder was built without the optimizer." ;; esac
+    # Only a debug build suggests this command.
+    case $("$folder/etcd" --version) in *'swift build -c release'*) refuse "The server in $folder was built without the optimizer." ;; esac
 else
     folder=${ETCD_PROGRAMS:-$(first_with_a_server)}
 fi
