@@ -176,10 +176,11 @@ def free_ports(count):
         if port in TUTORIAL_PORTS:
             continue
         holder = socket.socket()
-        reservation = socket.socket(socket.AF_UNIX)
+        reservation = socket.socket(type=socket.SOCK_DGRAM)
         try:
-            # This abstract socket tells other tests that the port is taken, even while its server is stopped.
-            reservation.bind(f"\0etcd-test-port-{port}")
+            # This UDP socket tells other tests that the port is taken, even while its server is stopped. The offset
+            # leaves the port itself free for tests that use UDP.
+            reservation.bind(("127.0.0.1", port + 32_768))
             holder.bind(("127.0.0.1", port))
             holders.append(holder)
             at_end(reservation.close)
@@ -204,8 +205,8 @@ def certificates():
 
 
 #: A prefix for commands that kills the server when this script ends for any reason. (Python's own way to do that needs
-#: a fork, which does not work with gRPC's threads.)
-KILLED_WITH_SCRIPT = ["setpriv", "--pdeathsig=KILL"]
+#: a fork, which does not work with gRPC's threads.) macOS has no equivalent.
+KILLED_WITH_SCRIPT = ["setpriv", "--pdeathsig=KILL"] if sys.platform == "linux" else []
 
 
 class Server:

@@ -1,11 +1,13 @@
 """swift_tests.py: runs selected Swift tests.
 
-We start the test binary directly, because only one `swift test` can run at a time.
+We start the test binary directly, because only one `swift test` can run at a time. On macOS we can't, since the tests
+are a bundle that SwiftPM has to load.
 """
 
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 
 from harness.servers import BUILT, CHECKOUT, program
@@ -26,8 +28,12 @@ def files_that_mention(pattern, module):
 
 def run_swift_tests(pattern, *options, **variables):
     """Runs the tests whose IDs match, and returns their output."""
+    if sys.platform == "darwin":
+        runner = ["swift", "test", "--skip-build", "--disable-xctest"]
+    else:
+        runner = [program("etcdPackageTests.xctest"), "--testing-library", "swift-testing"]
     done = subprocess.run(
-        [program("etcdPackageTests.xctest"), "--testing-library", "swift-testing", "--filter", pattern, *options],
+        [*runner, "--filter", pattern, *options],
         cwd=CHECKOUT,
         env=os.environ | variables | {"NO_COLOR": "1"},
         stdin=subprocess.DEVNULL,

@@ -306,7 +306,7 @@ class Network:
             self.loop.close()
 
 
-class PreciseSelector(selectors.EpollSelector):
+class PreciseSelector(selectors.DefaultSelector):
     """epoll rounds timeouts up to a millisecond, which would double a 2 ms round trip.
 
     select doesn't, but only takes low descriptors.
