@@ -9,6 +9,8 @@
 # Python and its packages, protoc and two fonts. The last form requires Debian.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source Tutorials/scripts/macos.sh
+leave_old_bash Tests/install.sh "$@"
 export DEBIAN_FRONTEND=noninteractive
 debian=${ETCD_DEBIAN:-$PWD/.debian} log=.build/tests/install.log
 
@@ -37,6 +39,7 @@ others=(
     qemu-user libc6-dev-arm64-cross   # the C files on arm64
     git                               # the Swift examples depend on a Git tag
     strace valgrind                   # kill a process at a chosen system call, and count instructions
+    lsof                              # the scripts' macOS branches
     rustc default-jdk-headless        # the course's Rust and Java templates
 )
 
@@ -105,7 +108,9 @@ mkdir -p .build/tests
 bash Tutorials/scripts/install.sh
 if command -v apt-get >/dev/null; then optional packages "${essential[@]}"; fi
 # The harness generates its gRPC client with protoc, and the checked-in diagrams were laid out with these fonts.
-if ! hash protoc 2>/dev/null || ! has_font LiberationSans-Regular || ! has_font DejaVuSans; then
+if is_macos; then
+    hash protoc 2>/dev/null || quietly protobuf brew install protobuf # The essential tests don't compare those diagrams.
+elif ! hash protoc 2>/dev/null || ! has_font LiberationSans-Regular || ! has_font DejaVuSans; then
     echo 'The tests need protoc and the Liberation and DejaVu fonts. Install them, then run this command again:
 
     sudo apt-get install protobuf-compiler fonts-liberation fonts-dejavu-core                     # Debian, Ubuntu

@@ -16,6 +16,8 @@
 # READ NEXT    README.md
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source Tutorials/scripts/macos.sh
+leave_old_bash Tests/run.sh "$@"
 export LC_ALL=C.UTF-8 PATH=$PWD/.toolchain/usr/bin:$PATH ETCD_TEST_PROGRAMS=1
 
 # The parts of the pre-release check, and what each one runs in Tests/Processes.
@@ -78,6 +80,11 @@ case ${1:-} in
     *) tier=$1; shift ;;
 esac
 
+if is_macos && [[ $tier != essential ]]; then
+    echo 'On macOS, only the essential tests run: `bash Tests/run.sh`. The others need Linux, so use the dev container.' >&2
+    exit 2
+fi
+
 case $tier in
     essential)
         # Don't build helper binaries or import other test files, unless the arguments might select tests that need them.
@@ -88,6 +95,10 @@ case $tier in
         install
         build debug --build-tests
         POISON_STALE_VIEWS=${POISON_STALE_VIEWS:-1} run_tests essential "$@"
+        if is_macos; then
+            echo 'Skipped on macOS: the check for leaked processes, and the Swift tests that need Linux (`swift test` names them).'
+            echo 'The other process tests, the recipes, the Kubernetes labs and the grading sandbox also need Linux.'
+        fi
         ;;
     debug)
         install debug

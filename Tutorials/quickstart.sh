@@ -6,7 +6,7 @@
 #
 # Each command is printed after a `$` before it runs, so you can also type them yourself. These are the steps:
 #
-#     install  install any missing build dependencies (scripts/install.sh): Debian packages and a Swift toolchain
+#     install  install any missing build dependencies (scripts/install.sh): system packages and a Swift toolchain
 #     build    build the server, its tools and `playground`, which starts clusters and injects faults
 #     start    start three members, each in its own process
 #     use      write and read keys
@@ -28,6 +28,8 @@ case $#${1:-} in
     *) sed -n 4,5p "${BASH_SOURCE[0]}" >&2; exit 2 ;;
 esac
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source Tutorials/scripts/macos.sh
+leave_old_bash Tutorials/quickstart.sh ${archive:+--archive "$archive"}
 
 chapter() { printf '\n== %s (%d:%02d)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
 # Prints a command and runs it.
@@ -76,7 +78,9 @@ elif [[ -e Package.swift && -z ${ETCD_PROGRAMS:-} ]]; then
     chapter 'build: about three minutes the first time'
     echo "Meanwhile, open $PWD/Visualizer/Pictures/cluster.html in a browser. It runs the same code, and needs no build."
     # The compiler repeats this harmless remark for each module (project/building.md).
-    show swift build 2>&1 | grep --line-buffered -v '^remark: Incremental compilation has been disabled'
+    show swift build 2>&1 | grep --line-buffered -v '^remark: Incremental compilation has been disabled' \
+        || fail 'the build failed. To use a container instead, open this directory in VS Code and choose "Reopen in Container".
+Tutorials/tutorials/01-install.md has the steps.'
 fi
 programs=$(Tutorials/scripts/programs.sh)
 unset ETCD_PROGRAMS # The server warns about any ETCD_* variable it doesn't recognize.
@@ -96,7 +100,7 @@ expect 'leader' playground start --tag quickstart
 chapter 'use: write and read keys'
 expect 'OK' playground put /demo/1 a key and its value
 # Extract the members' client endpoints from the output of `status`.
-endpoints=$(playground status | grep -o '127.0.0.1:[0-9]*' | paste -sd,)
+endpoints=$(playground status | grep -o '127.0.0.1:[0-9]*' | paste -sd, -)
 expect 'a key and its value' etcdctl --endpoints="$endpoints" get /demo/1
 expect 'OK' etcdctl --endpoints="$endpoints" put /demo/2 'written by another client'
 

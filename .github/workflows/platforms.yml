@@ -7,14 +7,18 @@ on:
 permissions:
   contents: read
 jobs:
-  # On macOS, Package.swift has only the pure layers and their tests. The runner's Xcode must have Swift 6.3.
+  # The runner's Xcode must have Swift 6.3.
   macos:
     runs-on: macos-26
     continue-on-error: true
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
-      - run: swift test
+      - run: bash Tutorials/quickstart.sh
+      - run: bash Tests/run.sh
+      # The pure layers don't need Homebrew, so they should work even if the steps above don't.
+      - if: failure()
+        run: ETCD_PURE_LAYERS=1 swift test
 
   arm64:
     runs-on: ubuntu-24.04-arm

@@ -21,6 +21,13 @@ elif [ "${BASH_SOURCE[0]}" = "$0" ]; then
     exit 1
 fi
 
+TUTORIALS=$(realpath "${BASH_SOURCE[0]}") && TUTORIALS=${TUTORIALS%/scripts/begin.sh}
+source "$TUTORIALS/scripts/macos.sh"
+if ((${BASH_VERSION%%.*} < 4)); then
+    echo "The tutorials need a newer bash than $BASH_VERSION. On a Mac, install.sh provides one: run \`bash\`, then repeat this command." >&2
+    return 1
+fi
+
 # ---- Helpers that the pages use -----------------------------------------------------------------
 
 unalias pid ready stop finished repeat_until 2>/dev/null || true
@@ -127,6 +134,37 @@ _page_processes() {
     done 2>/dev/null
 }
 
+# macOS has no /proc, so these versions ask lsof and ps instead. We can't use them everywhere, because a minimal Linux has neither.
+if is_macos; then
+    pid() {
+        local process parent status=1 writers=$(lsof -t -a -d 1 -- "$1" 2>/dev/null)
+        for process in $writers; do
+            parent=$(ps -o ppid= -p "$process") || continue
+            if ! grep -qx "${parent// /}" <<<"$writers"; then echo "$process"; status=0; fi
+        done
+        return $status
+    }
+
+    _page_wait() {
+        local process
+        for process; do while [[ $(ps -o stat= -p "$process") == [^Z]* ]]; do sleep 0.01; done; done
+    }
+
+    _page_processes() {
+        local line process name words
+        # lsof prints one field per line, after a letter: p for the process ID, c for its command and n for its directory.
+        lsof -a -u $UID -d cwd -F pcn 2>/dev/null | while read -r line; do
+            case $line in p*) process=${line#p} ;; c*) name=${line#c} ;; esac
+            [[ $line == n"${_page_directory%/*}"/tmp.*.page ]] || continue
+            read -ra words <<<"$(ps -ww -o args= -p "$process")"
+            case $name in
+                etcd | etcdctl) echo "$process" ;;
+                bash | [Pp]ython*) [[ ! -f ${line#n}/${words[1]-} ]] || echo "$process" ;;
+            esac
+        done
+    }
+fi
+
 # Prints a record for each variable and function, except the shell's own: its name, \037, its declaration and \036.
 _page_state() {
     local _name _own='_.*|BASH.*|COMP.*|EPOCH.*|HIST.*|PS[0-4]|S?RANDOM|(OLD)?PWD|SECONDS|LINE(NO|S)|COLUMNS|DIRSTACK|FUNCNAME|GROUPS|PIPESTATUS|SHELLOPTS'
@@ -183,9 +221,9 @@ _page_start() {
         echo "Stopping what an earlier page left running. To get back to the last page's files: source Tutorials/scripts/begin.sh --same-page ${previous@Q}"
     stop --all
     jobs >/dev/null # Keeps bash from reporting the killed jobs in the middle of the new page.
-    if [[ $- == *i* ]] && grep -qsE ':094B [0-9A-F:]+ 0A ' /proc/net/tcp{,6}; then # 094B is 2379, and 0A means "listening".
+    if [[ $- == *i* ]] && timeout 2 bash -c ': </dev/tcp/127.0.0.1/2379' 2>/dev/null; then
         echo "Don't continue yet: port 2379 belongs to a server that no page started, and this page's commands would change ITS data."
-        echo "Find it with \`sudo ss -ltnp sport = 2379\`. Stop it, or use another machine."
+        echo "Find it with \`sudo ss -ltnp sport = 2379\` or \`sudo lsof -i :2379\`. Stop it, or use another machine."
     fi
 }
 
@@ -197,7 +235,6 @@ _page_resume() {
     echo "Resuming the page in $PWD. Its servers and clients still running: $(_page_processes | wc -l)."
 }
 
-TUTORIALS=$(realpath "${BASH_SOURCE[0]}") && TUTORIALS=${TUTORIALS%/scripts/begin.sh}
 case ${1-} in
     --same-page) _page_resume "${@:2}" ;;
     '') _page_start ;;

@@ -11,9 +11,11 @@
 #     www.swift.org        release-key-swift-6.x.asc            ---- this fingerprint? ----'
 #
 # Installing packages requires apt and either root or sudo. Without those, the script lists what's missing before anything is compiled.
+# On macOS, the packages come from Homebrew and Swift comes with Xcode. That path has to work in bash 3.2.
 set -euo pipefail
 export DEBIAN_FRONTEND=noninteractive
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+source Tutorials/scripts/macos.sh
 version=6.3.1 # The tests run with this version.
 # Set these environment variables to download from a mirror or a test server.
 downloads=${SWIFT_DOWNLOADS:-https://download.swift.org}
@@ -34,6 +36,8 @@ curl        curl             curl
 jq          jq               jq
 openssl     openssl          openssl
 python3     python3          python3'
+# The same for macOS, which already has zlib and curl, plus the tools that macos.sh puts on PATH.
+homebrew_packages=(pkgconf libuv libnghttp2 openssl@3 libxcrypt libyaml graphviz jq python3 bash coreutils gnu-sed grep)
 fonts=(fonts-liberation fonts-dejavu-core)
 # Packages needed to download and verify a toolchain, plus the toolchain's own dependencies.
 toolchain_packages=(ca-certificates gpg git g++ binutils-gold libcurl4-openssl-dev libncurses-dev libsqlite3-dev libxml2-dev)
@@ -150,13 +154,34 @@ install_toolchain() {
     rm -r "$work"
 }
 
-PATH=$PWD/.toolchain/usr/bin:$PATH
-[[ $(uname -s) == Linux ]] || fail "this is $(uname -s), but this server only runs on Linux."
+install_on_macos() {
+    local package release wanted=()
+    echo "This project has never been run on macOS. If it fails, use the container (Tutorials/tutorials/01-install.md)."
+    release=$(sw_vers -productVersion)
+    ((${release%%.*} >= 26)) || fail "a native build needs macOS 26 or later, but this is $release."
+    [[ -n ${homebrew-} ]] || fail "a native build needs Homebrew (https://brew.sh) for these packages: ${homebrew_packages[*]}"
+
+    for package in "${homebrew_packages[@]}"; do [[ -d $homebrew/$package ]] || wanted+=("$package"); done
+    if ((${#wanted[@]} > 0)); then
+        echo "Installing packages: ${wanted[*]}"
+        brew install "${wanted[@]}" || fail "Homebrew couldn't install the packages, for the reason above."
+    fi
+    [[ -z $(missing 1) ]] || fail "these dependencies are still missing: $(missing 1). \`brew doctor\` may explain why."
+    has_swift || fail "Swift ${version%.*} or later wasn't found. Install or update Xcode, then run this command again."
+}
 
 # Some tools drop the executable bit when they unpack a source ZIP, and our scripts run each other.
 if [[ -e Tutorials/scripts/programs.sh && ! -x Tutorials/scripts/programs.sh ]]; then
-    grep -rlIZ '^#!/' Tests Tutorials Visualizer --exclude='*.md' | xargs -0 chmod +x
+    grep -rlI --null --exclude='*.md' '^#!/' Tests Tutorials Visualizer | xargs -0 chmod +x
 fi
+
+if is_macos; then
+    install_on_macos
+    echo 'Everything is installed.'
+    exit
+fi
+[[ $(uname -s) == Linux ]] || fail "this is $(uname -s), but the build needs Linux or macOS."
+PATH=$PWD/.toolchain/usr/bin:$PATH
 
 try_to_install $(missing 2) "${fonts[@]}"
 [[ -z $(missing 1) ]] || fail "these dependencies are missing: $(missing 1). Install them, then run this command again:

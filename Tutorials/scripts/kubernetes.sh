@@ -69,6 +69,7 @@ from_conda() {
     micromamba create --yes --quiet -p "$folder" -c conda-forge "kubernetes-server=$version" "kubernetes-client=$version" >&2
 }
 
+[[ $(uname -s) == Linux ]] || { echo 'Error: the Kubernetes control plane needs a Linux machine or container.' >&2; exit 1; }
 from_path && exit
 if ! is_complete "$folder/bin"; then
     case ${1:-} in

@@ -207,8 +207,8 @@ def test_a_correct_signature_with_a_revoked_key_is_refused(site):
     Machine().expect("scripts/install.sh", 1, "revoked", "the toolchain failed signature verification")
 
 
-def test_without_linux_the_first_command_explains_other_ways():
-    Machine(uname="echo Darwin").expect("quickstart.sh", 1, "this is Darwin", *OTHER_WAYS)
+def test_on_an_unsupported_system_the_first_command_explains_other_ways():
+    Machine(uname="echo FreeBSD").expect("quickstart.sh", 1, "this is FreeBSD", *OTHER_WAYS)
 
 
 def test_on_an_unknown_distribution_the_first_command_explains_other_ways():

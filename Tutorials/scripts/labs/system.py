@@ -3,6 +3,8 @@
 import os
 import random
 import socket
+import subprocess
+import sys
 import time
 from collections.abc import Callable
 from typing import TypeVar
@@ -26,13 +28,15 @@ def wait_for(condition: Callable[[], T], what: str, seconds: float = TIMEOUT) ->
     return result
 
 
-def has_exited(process: int) -> bool:
-    """Also true for a zombie, which still has a process ID but no working directory."""
+def runs_in(directory: str, process: int) -> bool:
+    """Whether this is the process's working directory. False for a zombie, which still has an ID but no directory."""
+    if sys.platform == "darwin":
+        command = ["lsof", "-t", "-a", "-p", str(process), "-d", "cwd", "--", directory]
+        return bool(subprocess.run(command, capture_output=True, check=False).stdout)
     try:
-        os.readlink(f"/proc/{process}/cwd")
-        return False
+        return os.readlink(f"/proc/{process}/cwd") == directory
     except OSError:
-        return True
+        return False
 
 
 def free_ports(count: int) -> list[int]:

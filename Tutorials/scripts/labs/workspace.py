@@ -32,7 +32,7 @@ from shlex import quote
 
 from labs.config import CONTENT, TIMEOUT, binaries_directory, program
 from labs.mistake import Mistake
-from labs.system import has_exited, wait_for
+from labs.system import runs_in, wait_for
 
 STATE = ".lab/state.json"
 
@@ -221,11 +221,8 @@ class Workspace:
     def process(self, name: str) -> int | None:
         """Returns the ID of a background process, or None if it isn't running."""
         process = self.read(f".lab/{name}.pid")
-        try:
-            # After a reboot, the ID may have been reused by an unrelated process.
-            return int(process) if process and os.readlink(f"/proc/{process}/cwd") == self.directory else None
-        except OSError:
-            return None
+        # After a reboot, the ID may have been reused by an unrelated process.
+        return int(process) if process and runs_in(self.directory, int(process)) else None
 
     def stop_program(self, name: str, how: signal.Signals = signal.SIGTERM) -> None:
         """Signals a background process, and kills its process group if it hasn't exited after ten seconds."""
@@ -233,7 +230,7 @@ class Workspace:
         if process:
             os.kill(process, how)
             try:
-                wait_for(lambda: has_exited(process), "", 10)
+                wait_for(lambda: not runs_in(self.directory, process), "", 10)
             except Mistake:
                 os.killpg(process, signal.SIGKILL)
 

@@ -159,6 +159,8 @@ def gradescope_student(options: argparse.Namespace) -> str:
 
 def working_sandbox(options: argparse.Namespace) -> sandbox.Sandbox:
     """Returns a sandbox after checking that it runs and protects the teacher's files. Raises ValueError if not."""
+    if sys.platform != "linux":
+        raise ValueError("the grading sandbox needs Linux. Use a Linux machine or Gradescope")
     if options.no_bubblewrap and os.geteuid() != 0:
         raise ValueError("--no-bubblewrap needs root, so that it can run student code as another user")
     box = (sandbox.OtherUser if options.no_bubblewrap else sandbox.Bubblewrap)(options.tools)

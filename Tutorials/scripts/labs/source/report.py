@@ -40,7 +40,7 @@ TIMELINE_LINES = 16
 
 
 def visualize(lab: labs.Lab, trace: str, *arguments: str) -> str:
-    """Returns nothing if there's nothing to draw, or no visualizer (as on a Mac)."""
+    """Returns nothing if there's nothing to draw, or no visualizer."""
     if not trace.strip() or not shutil.which("visualizer", path=binaries_directory()):
         return ""
     lab.write("run.ndjson", trace.strip() + "\n")
