@@ -153,44 +153,46 @@ let recovery: [Target] = [
 // MARK: The shell: the layers that connect the pure ones to the operating system
 
 let system: [Target] = [
+    .target(name: "Libc", path: "Sources/System/Libc"),
     .target(name: "CFiles", path: "Sources/System/CFiles"),
     .systemLibrary(
         name: "COpenSSL", path: "Sources/System/COpenSSL", pkgConfig: "openssl",
-        providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"])]),
+        providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"]), .brew(["openssl@3"])]),
     .systemLibrary(
         name: "CZlib", path: "Sources/System/CZlib", pkgConfig: "zlib",
         providers: [.apt(["zlib1g-dev"]), .yum(["zlib-devel"])]),
     .systemLibrary(
         name: "CYAML", path: "Sources/System/CYAML", pkgConfig: "yaml-0.1",
-        providers: [.apt(["libyaml-dev"]), .yum(["libyaml-devel"])]),
+        providers: [.apt(["libyaml-dev"]), .yum(["libyaml-devel"]), .brew(["libyaml"])]),
     .systemLibrary(
         name: "CCrypt", path: "Sources/System/CCrypt", pkgConfig: "libxcrypt",
-        providers: [.apt(["libcrypt-dev"]), .yum(["libxcrypt-devel"])]),
+        providers: [.apt(["libcrypt-dev"]), .yum(["libxcrypt-devel"]), .brew(["libxcrypt"])]),
     .systemLibrary(
         name: "CUV", path: "Sources/System/CUV", pkgConfig: "libuv",
-        providers: [.apt(["libuv1-dev"]), .yum(["libuv-devel"])]),
+        providers: [.apt(["libuv1-dev"]), .yum(["libuv-devel"]), .brew(["libuv"])]),
     .systemLibrary(name: "CResolver", path: "Sources/System/CResolver"),
     .systemLibrary(
         name: "CNGHTTP2", path: "Sources/System/CNGHTTP2", pkgConfig: "libnghttp2",
-        providers: [.apt(["libnghttp2-dev"]), .yum(["libnghttp2-devel"])]),
+        providers: [.apt(["libnghttp2-dev"]), .yum(["libnghttp2-devel"]), .brew(["libnghttp2"])]),
     .systemLibrary(
         name: "CCiphers", path: "Sources/System/CCiphers", pkgConfig: "libcrypto",
-        providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"])]),
+        providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"]), .brew(["openssl@3"])]),
     .target(
-        name: "Files", dependencies: ["Bytes", "CFiles", "Disk"], path: "Sources/System/Files"),
+        name: "Files", dependencies: ["Bytes", "CFiles", "Disk", "Libc"], path: "Sources/System/Files"),
     .target(name: "Faults", dependencies: ["Files", "Identifiers"], path: "Sources/System/Faults"),
-    .target(name: "TLS", dependencies: ["Bytes", "COpenSSL"], path: "Sources/System/TLS"),
+    .target(name: "TLS", dependencies: ["Bytes", "COpenSSL", "Libc"], path: "Sources/System/TLS"),
     .target(name: "Zlib", dependencies: ["Bytes", "CZlib"], path: "Sources/System/Zlib"),
     .target(name: "YAML", dependencies: ["Bytes", "CYAML"], path: "Sources/System/YAML"),
     .target(name: "Crypt", dependencies: ["Bytes", "CCrypt"], path: "Sources/System/Crypt"),
     .target(name: "Ciphers", dependencies: ["Bytes", "CCiphers"], path: "Sources/System/Ciphers"),
     .target(
-        name: "EventLoop", dependencies: ["Bytes", "CResolver", "CUV", "Containers", "Files", "Work"],
+        name: "EventLoop",
+        dependencies: ["Bytes", "CResolver", "CUV", "Containers", "Files", "Libc", "Work"],
         path: "Sources/System/EventLoop"),
     .target(
         name: "HTTP2Session", dependencies: ["Bytes", "CNGHTTP2"], path: "Sources/System/HTTP2Session"),
     .target(
-        name: "TraceFiles", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "Trace"],
+        name: "TraceFiles", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "Libc", "Trace"],
         path: "Sources/System/TraceFiles"),
 ]
 
@@ -305,7 +307,7 @@ let visualizer: [Target] = [
         path: "Visualizer/History/TLAExport", swiftSettings: unoptimized),
     .systemLibrary(
         name: "CGraphviz", path: "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc",
-        providers: [.apt(["libgraphviz-dev"]), .yum(["graphviz-devel"])]),
+        providers: [.apt(["libgraphviz-dev"]), .yum(["graphviz-devel"]), .brew(["graphviz"])]),
     .target(
         name: "Graphviz", dependencies: ["Bytes", "CGraphviz"], path: "Visualizer/Drawing/Graphviz",
         swiftSettings: unoptimized),
@@ -411,7 +413,7 @@ let simulatedFunctions = [
     "swift_allocObject", "swift_stdlib_random", "RAND_bytes", "uv_queue_work", "uv_signal_start", "etcd_threshold",
 ]
 
-/// Binaries that the tests in Tests/Processes run. Only Tests/run.sh builds them.
+/// Binaries that the tests in Tests/Processes run. Only Tests/run.sh builds them, and only on Linux.
 let testPrograms: [Target] = [
     .target(name: "AllocationCounter", path: "Tests/Processes/Benchmarks/AllocationCounter"),
     .target(
@@ -482,7 +484,7 @@ let tests: [Target] = [
         dependencies: ["Bytes", "Identifiers", "JSON", "RandomGenerator", "TestSupport", "Trace"],
         path: "Tests/Modules/Base/TraceTests"),
     .testTarget(
-        name: "ProtobufTests", dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages"],
+        name: "ProtobufTests", dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "TestSupport"],
         path: "Tests/Modules/Wire/ProtobufTests"),
     .testTarget(
         name: "RaftMessagesTests",
@@ -577,7 +579,7 @@ let tests: [Target] = [
         name: "YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"], path: "Tests/Modules/System/YAMLTests"),
     .testTarget(name: "CryptTests", dependencies: ["Bytes", "Crypt"], path: "Tests/Modules/System/CryptTests"),
     .testTarget(
-        name: "EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files"],
+        name: "EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files", "Libc"],
         path: "Tests/Modules/System/EventLoopTests"),
     .testTarget(
         name: "HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"],
@@ -685,20 +687,16 @@ if !hasTestPrograms { package.targets.removeAll { $0.name == "ArchitectureTests"
 // A sanitizer and the simulated kernel both replace `malloc`, so they can't share a binary.
 if isSanitized { package.targets.removeAll { $0.name == "whole-server" } }
 
-// MARK: Other platforms and library products
+// MARK: The reduced package and library products
 
 extension Target {
     /// The dependencies declared above, without the transitive ones that are added below.
     var imports: [String] { dependencies.compactMap { if case .byNameItem(let name, _) = $0 { name } else { nil } } }
 }
 
-#if os(Linux)
-    let hasShell = Context.environment["ETCD_PURE_LAYERS"] == nil
-#else
-    let hasShell = false
-#endif
+let hasShell = Context.environment["ETCD_PURE_LAYERS"] == nil
 
-// The shell needs Linux. Without it, we keep the pure layers and those of their tests that don't depend on it.
+// The shell needs C libraries. Without it, we keep the pure layers and those of their tests that don't depend on it.
 if !hasShell {
     let pureModules = [base, wire, consensus, storage, stateMachine, member, simulation, recovery].joined().map(\.name)
     // The simulator's tests draw diagrams, so they need two of the visualizer's modules.
@@ -769,13 +767,13 @@ let withoutExclusivityChecks = [
 /// The modules that have line numbers and variables in the debug build.
 let debuggable = (consensus + storage + stateMachine + member).map(\.name) + ["Simulation"]
 
-/// A newer compiler may add warnings. They should fail our CI, but not a user's build.
+/// A newer compiler may add warnings. They should fail our CI on Linux, but not a user's build.
 let isCI = !Context.environment["CI", default: ""].isEmpty
 
 let cTargets = ["CChecksum", "CFiles", "CEmbeddedFiles", "AllocationCounter", "SystemCalls"]
 for target in package.targets where target.type != .system && !cTargets.contains(target.name) {
     var settings = commonSettings + (target.swiftSettings ?? [])
-    if isCI { settings.append(.treatAllWarnings(as: .error)) }
+    if isCI { settings.append(.treatAllWarnings(as: .error, .when(platforms: [.linux]))) }
     let debugFlags = alwaysOptimized.contains(target.name) ? wholeModuleFlags + ["-O"] : wholeModuleFlags
     settings.append(.unsafeFlags(debugFlags, .when(platforms: [.linux], configuration: .debug)))
     if target.type == .test, !computeHeavyTests.contains(target.name) { settings += unoptimized }

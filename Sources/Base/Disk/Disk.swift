@@ -213,8 +213,9 @@ package struct FileStatus: Hashable, Sendable {
     }
 }
 
-/// The kinds of file locks that etcd uses. A lock of the kind `openFileDescription` does not conflict with locks of the
-/// other two kinds. To exclude etcd and its tools, lock each file with the kind that they use for it.
+/// The kinds of file locks that etcd uses. On Linux, an `openFileDescription` lock doesn't conflict with the other two
+/// kinds, while on macOS it's the same as `exclusive`. To exclude etcd and its tools, lock each file with the kind that
+/// they use for it.
 @frozen
 package enum LockKind: Hashable, Sendable {
     /// An exclusive `fcntl(F_OFD_SETLK)` lock on the whole file, used for WAL segments. It belongs to one `open` rather

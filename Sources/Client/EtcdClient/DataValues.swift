@@ -4,7 +4,12 @@
 //
 // READ NEXT  Conditions.swift
 
-public import FoundationEssentials
+// Where it exists, the smaller module saves linking all of Foundation.
+#if canImport(FoundationEssentials)
+    public import FoundationEssentials
+#else
+    public import Foundation
+#endif
 
 extension Data: EtcdBytes {
     /// The same bytes.

@@ -11,7 +11,6 @@
 // READ NEXT  ProxyPages.swift
 
 internal import Bytes
-internal import Disk
 internal import EtcdAPI
 internal import EtcdCaller
 internal import EtcdServer
@@ -40,10 +39,7 @@ final class ProxyDiscovery {
         self.address = address
         self.prefix = prefix
         self.log = log
-        let maxHostNameBytes = 256
-        var name = ByteBuffer()
-        _ = try? FileSystem().open("/proc/sys/kernel/hostname", .reading).read(maxHostNameBytes, at: 0, into: &name)
-        hostName = name.view.lossyText.filter { !$0.isNewline }
+        hostName = ThisProcess.hostName
     }
 
     // MARK: The proxies

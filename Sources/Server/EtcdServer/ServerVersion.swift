@@ -7,6 +7,7 @@
 // READ NEXT  Listeners.swift
 
 internal import EtcdAPI
+internal import Files
 internal import Member
 internal import Membership
 internal import ProjectVersion
@@ -30,7 +31,7 @@ package enum ServerVersion {
         etcd Version: \(text)
         Git SHA: \(ProjectVersion.commit ?? "none")
         Go Version: none, this is Swift
-        Go OS/Arch: \(platform)
+        Go OS/Arch: \(ThisProcess.platform)
         \(ProjectVersion.line)
         """
 
@@ -40,25 +41,6 @@ package enum ServerVersion {
             "swift6.4 or later"
         #else
             "swift6.3"
-        #endif
-    }
-
-    /// The operating system and CPU architecture as Go names them, such as "linux/amd64".
-    package static let platform = "\(operatingSystem)/\(architecture)"
-
-    private static var operatingSystem: String {
-        #if os(macOS)
-            "darwin"
-        #else
-            "linux"
-        #endif
-    }
-
-    private static var architecture: String {
-        #if arch(arm64)
-            "arm64"
-        #else
-            "amd64"
         #endif
     }
 

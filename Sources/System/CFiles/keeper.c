@@ -4,6 +4,9 @@
 //
 // The keeper is a subreaper, so it adopts orphaned descendants. It blocks on a pipe, the lifeline, until the caller
 // closes it or dies. Then it kills its children until none are left. The caller must be single-threaded.
+//
+// Only Linux has subreapers. Elsewhere, the keeper kills the program's process group, and misses descendants that have
+// left it.
 
 #define _GNU_SOURCE
 #include "CFiles.h"
@@ -14,9 +17,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#ifdef __linux__
+#include <sys/prctl.h>
+#endif
 
 // Calls `visit` for each entry of a directory whose name is a number.
 static void each_number(const char *path, void (*visit)(int number, int directory)) {
@@ -45,7 +51,9 @@ pid_t files_start_kept_program(const char *path, const int streams[3], int lifel
     if (keeper != 0) return keeper;
     // A signal for the caller's process group, such as Ctrl-C, must not end the keeper before its work.
     setsid();
-    prctl(PR_SET_CHILD_SUBREAPER, 1);
+#ifdef __linux__
+    if (files_uses_linux_extensions()) prctl(PR_SET_CHILD_SUBREAPER, 1);
+#endif
     pid_t program = fork();
     if (program == 0) {
         setpgid(0, 0);
@@ -60,14 +68,19 @@ pid_t files_start_kept_program(const char *path, const int streams[3], int lifel
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
     dup2(lifeline, STDIN_FILENO);
-    each_number("/proc/self/fd", close_inherited);
+    each_number(files_uses_linux_extensions() ? "/proc/self/fd" : "/dev/fd", close_inherited);
     char byte;
     while (read(STDIN_FILENO, &byte, 1) > 0) {}
 
-    // Killing a process makes its children ours, so repeat until there's nobody left to wait for.
-    if (program > 0) kill(-program, SIGKILL);
+    // The program may not have created its process group yet, so kill it separately.
+    if (program > 0) {
+        kill(program, SIGKILL);
+        kill(-program, SIGKILL);
+    }
+
+    // For a subreaper, killing a process makes its children ours, so repeat until there's nobody left to wait for.
     do {
-        each_number("/proc", kill_if_child);
+        if (files_uses_linux_extensions()) each_number("/proc", kill_if_child);
     } while (wait(NULL) > 0);
     _exit(0);
 }

@@ -9,7 +9,7 @@
 
 internal import Bytes
 internal import CUV
-internal import Glibc
+internal import Libc
 
 /// An address as text, before the host name is looked up.
 package enum Endpoint: Hashable, Sendable, CustomStringConvertible {
@@ -19,7 +19,7 @@ package enum Endpoint: Hashable, Sendable, CustomStringConvertible {
     case unix(path: String)
 
     /// The size of the path field in the kernel's Unix socket address, including the terminating zero.
-    private static let unixPathCapacity = 108
+    private static let unixPathCapacity = MemoryLayout.size(ofValue: sockaddr_un().sun_path)
 
     /// Accepts `host:port`, `[v6]:port`, `:port` (all interfaces) and `unix:path`. Nil for anything else.
     package init?(_ text: String) {
@@ -139,7 +139,7 @@ package struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
         // SAFETY: the list is valid until freeaddrinfo, which `defer` calls at the end. The addresses are copied
         // before.
         var hints = unsafe addrinfo()
-        unsafe hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
+        unsafe hints.ai_socktype = streamSocketType
         var list: UnsafeMutablePointer<addrinfo>?
         let status = unsafe getaddrinfo(host, String(port), &hints, &list)
         guard status == 0 else {

@@ -31,13 +31,8 @@
 
 internal import Bytes
 internal import CUV
+internal import Libc
 internal import Work
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// An object that collects work during a turn and processes it all at the end.
 package protocol TurnParticipant: AnyObject {

@@ -13,7 +13,8 @@
 // READ NEXT  Address.swift
 
 internal import CUV
-internal import Glibc
+internal import Files
+internal import Libc
 internal import Work
 
 /// A socket that listens for connections.
@@ -40,7 +41,7 @@ package final class Listener: HandleOwner {
     package private(set) var address: SocketAddress
 
     /// Listens on `address` and calls `accepted` for each connection. The new socket has no handler and does not read
-    /// yet. With `sharesPort`, other processes that set this option can listen on the same port, and the kernel
+    /// yet. With `sharesPort`, other processes that set this option can listen on the same port, and Linux
     /// distributes the connections.
     package init(
         at address: SocketAddress, sharesPort: Bool = false, on loop: EventLoop, accepted: @escaping (Socket) -> Void
@@ -108,9 +109,9 @@ package final class Listener: HandleOwner {
 
     /// False if the kernel was built or booted without IPv6, or a sandbox forbids it.
     private static var hasIPv6: Bool {
-        let probe = socket(AF_INET6, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        let probe = openStreamSocket(family: AF_INET6)
         guard probe >= 0 else { return false }
-        Glibc.close(probe)
+        Libc.close(probe)
         return true
     }
 
@@ -120,7 +121,7 @@ package final class Listener: HandleOwner {
     @unsafe
     private static func enablePortSharing(_ handle: UnsafeMutablePointer<uv_tcp_t>, _ address: SocketAddress) -> Int32 {
         let family = unsafe address.withSockaddr { unsafe Int32($0.pointee.sa_family) }
-        let descriptor = socket(family, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        let descriptor = openStreamSocket(family: family)
         var isOn: Int32 = 1
         let optionSize = socklen_t(MemoryLayout<Int32>.size)
         guard descriptor >= 0, unsafe setsockopt(descriptor, SOL_SOCKET, SO_REUSEPORT, &isOn, optionSize) == 0 else {

@@ -24,13 +24,8 @@
 // READ NEXT  Offload.swift
 
 internal import CUV
+internal import Files
 internal import Synchronization
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// A queue of messages from any thread to one loop.
 ///
@@ -65,11 +60,11 @@ private class WakeupReceiver: HandleOwner {
 
 /// The state of a mailbox. The handle retains it until it is closed.
 ///
-/// A sender wakes the loop by writing to an eventfd after releasing the lock. The loop often starts running
-/// immediately, and would otherwise go back to sleep until the lock is free. libuv's own wakeup has that problem: up to
-/// version 1.44, the woken loop spins until the sender returns from its system call.
+/// A sender wakes the loop by writing to an eventfd (on macOS, a pipe) after releasing the lock. The loop often starts
+/// running immediately, and would otherwise go back to sleep until the lock is free. libuv's own wakeup has that
+/// problem: up to version 1.44, the woken loop spins until the sender returns from its system call.
 ///
-/// SAFETY (`@safe`, `@unchecked Sendable`): the Mutex protects everything that threads share. `descriptor` stays open
+/// SAFETY (`@safe`, `@unchecked Sendable`): the Mutex protects everything that threads share. `wakeup` stays open
 /// as long as this object exists, so a late sender never writes to another file (EventLoop-M3). `handle` and `receive`
 /// are used only on the loop's thread.
 @safe
@@ -82,7 +77,7 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
     }
 
     private let shared = Mutex(Shared())
-    private let descriptor = eventfd(0, Int32(EFD_CLOEXEC | EFD_NONBLOCK))
+    private let wakeup = WakeupDescriptor()
     private let handle: UnsafeMutableRawPointer
     private var receive: (([Message]) -> Void)?
     /// The list that the loop processes, kept between deliveries to reuse its storage.
@@ -94,7 +89,7 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
         self.receive = receive
         super.init()
         let poll = unsafe handle.assumingMemoryBound(to: uv_poll_t.self)
-        let status = descriptor < 0 ? UV_EMFILE.rawValue : unsafe uv_poll_init(loop.uv, poll, descriptor)
+        let status = wakeup.reader < 0 ? UV_EMFILE.rawValue : unsafe uv_poll_init(loop.uv, poll, wakeup.reader)
         precondition(status == 0, "could not create a descriptor for wakeups: \(SystemError.text(status))")
         // SAFETY: the callback finds this object through the handle, which retains it until the handle is closed
         // (EventLoop-L4).
@@ -103,8 +98,6 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
             unsafe Unmanaged<WakeupReceiver>.fromOpaque(handle!.pointee.data).takeUnretainedValue().deliver()
         }
     }
-
-    deinit { close(descriptor) }
 
     func post(_ message: Message) { post { $0.append(message) } }
 
@@ -119,15 +112,12 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
             add(&shared.messages)
             return wasEmpty && !shared.messages.isEmpty
         }
-        if isFirst { eventfd_write(descriptor, 1) }
+        if isFirst { wakeup.signal() }
     }
 
     override func deliver() {
-        // Reset the descriptor before taking the list. In the other order, the wakeup for a newer message could be
-        // lost.
-        var wakeups: eventfd_t = 0
-        // SAFETY: the call fills the variable and keeps no pointer.
-        unsafe eventfd_read(descriptor, &wakeups)
+        // Consume the wakeup before taking the list. In the other order, the one for a newer message could be lost.
+        wakeup.acknowledge()
         var batch: [Message] = []
         swap(&batch, &self.batch)
 
@@ -146,7 +136,7 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
     /// loop's thread may close the handle, so wake the loop.
     func abandon() {
         shared.withLock { $0.isAbandoned = true }
-        eventfd_write(descriptor, 1)
+        wakeup.signal()
     }
 
     override func closeHandle() {

@@ -26,13 +26,8 @@
 package import Bytes
 internal import CUV
 import Containers
+internal import Libc
 internal import Work
-
-#if canImport(Glibc)
-    internal import Glibc
-#else
-    internal import Musl
-#endif
 
 /// Receives the events and the bytes of a connection.
 package protocol SocketHandler: AnyObject {

@@ -1,17 +1,16 @@
 // ChildProcess.swift: starting, finding and stopping other processes.
 //
 // A tool that starts servers for an experiment mustn't leave them running, even if it's killed and can't clean up. With
-// `endsWithCaller`, the kernel kills a child when the thread that started it exits.
+// `endsWithCaller`, a child is killed when its parent exits (process.c).
 //
 // The kernel reuses process IDs, so a stored ID may refer to an unrelated process later. We find processes by their
 // command lines instead, which also works for those started in another terminal.
 //
-// READ NEXT  SystemClock.swift
+// READ NEXT  ProcessTable.swift
 
-internal import Bytes
 internal import CFiles
 package import Disk
-import Glibc
+import Libc
 
 package enum ChildProcess {
     package enum Signal: Sendable {
@@ -22,7 +21,7 @@ package enum ChildProcess {
     }
 
     /// Starts a program, whose path is the first argument. Its output is appended to the file `log`. With
-    /// `endsWithCaller`, it is killed when the calling thread ends. Returns its process ID.
+    /// `endsWithCaller`, it's killed when this process (on Linux, the calling thread) ends. Returns its process ID.
     @discardableResult
     package static func start(_ arguments: [String], log: String, endsWithCaller: Bool) throws(DiskError) -> Int32 {
         // SAFETY: the path is passed as a C string that is valid until the call returns.
@@ -44,30 +43,7 @@ package enum ChildProcess {
         let environment = unsafe (inherited + added).map { unsafe strdup($0) } + [nil]
         let cArguments = unsafe arguments.map { unsafe strdup($0) } + [nil]
         defer { unsafe (cArguments + environment).forEach { unsafe free($0) } }
-
-        // Restore the default for SIGPIPE. We may be ignoring it, but programs expect a closed pipe to kill them.
-        var attributes = posix_spawnattr_t()
-        var signals = sigset_t()
-        var id = pid_t()
-        // SAFETY: these calls use the local structures only until they return.
-        unsafe posix_spawnattr_init(&attributes)
-        defer { unsafe _ = posix_spawnattr_destroy(&attributes) }
-        unsafe sigemptyset(&signals)
-        unsafe sigaddset(&signals, SIGPIPE)
-        unsafe posix_spawnattr_setsigdefault(&attributes, &signals)
-        unsafe posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGDEF))
-
-        var actions = unsafe posix_spawn_file_actions_t()
-        // SAFETY: the structure is local, and the path is copied.
-        unsafe posix_spawn_file_actions_init(&actions)
-        defer { unsafe _ = posix_spawn_file_actions_destroy(&actions) }
-        unsafe posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
-
-        // The other `start` lets the system discard exit codes, but the caller will wait for this one.
-        signal(SIGCHLD, SIG_DFL)
-        let errorNumber = unsafe posix_spawnp(&id, arguments[0], &actions, &attributes, cArguments, environment)
-        guard errorNumber == 0 else { throw DiskError(.open, arguments[0], errno: errorNumber) }
-        return id
+        return try retrying(.open, arguments[0]) { unsafe files_spawn_program(cArguments, environment) }
     }
 
     /// Waits for a child to exit and returns its exit code. If a signal killed it, returns 128 plus the signal number,
@@ -86,41 +62,14 @@ package enum ChildProcess {
     /// Finds a process whose command line contains these consecutive arguments.
     package static func find(_ arguments: [String]) -> Int32? {
         let pattern = arguments.map { $0 + "\0" }.joined()
-        let processes = ((try? FileSystem().list("/proc")) ?? []).compactMap { Int32($0) }
-        return processes.first { commandLine(of: $0)?.contains(pattern) == true }
-    }
-
-    /// A process's arguments, each followed by a zero byte. Nil if it has exited or is a kernel thread.
-    private static func commandLine(of process: Int32) -> String? {
-        guard let file = try? FileSystem().open("/proc/\(process)/cmdline", .reading) else { return nil }
-        // The command line is also briefly empty during `exec`. We can tell because the process has an executable, and
-        // in that case we retry every millisecond for about five seconds.
-        let maxAttempts = 5000
-        for _ in 0..<maxAttempts {
-            var line = ByteBuffer()
-            guard (try? file.read(64 * 1024, at: 0, into: &line)) != nil else { return nil }
-            if line.count > 0 { return line.view.lossyText }
-            // SAFETY: the path is passed as a C string that is valid until the call returns.
-            guard unsafe access("/proc/\(process)/exe", F_OK) == 0 else { return nil }
-            usleep(1000)
-        }
-        return nil
+        return ProcessTable.processes.first { ProcessTable.commandLine(of: $0)?.contains(pattern) == true }
     }
 
     /// Whether a process has fully exited and released its files and ports. `find` can't tell: the command line
     /// disappears with the main thread, but the files stay open until the last thread exits.
-    package static func hasEnded(_ process: Int32) -> Bool {
-        let disk = FileSystem()
-        guard let threads = try? disk.list("/proc/\(process)/task"),
-            let file = try? disk.open("/proc/\(process)/status", .reading)
-        else { return true }
-        var status = ByteBuffer()
-        guard (try? file.read(4096, at: 0, into: &status)) != nil else { return true }
-        // The first thread remains as a zombie until the parent has received the exit code.
-        return threads.count <= 1 && status.view.lossyText.contains("State:\tZ")
-    }
+    package static func hasEnded(_ process: Int32) -> Bool { ProcessTable.hasEnded(process) }
 
     package static func send(_ signal: Signal, to process: Int32) {
-        _ = Glibc.kill(process, signal == .kill ? SIGKILL : SIGTERM)
+        _ = Libc.kill(process, signal == .kill ? SIGKILL : SIGTERM)
     }
 }

@@ -13,14 +13,13 @@
 // The calls are plain pwrite and fdatasync. On a preallocated file we measured a better median and better tail latency
 // for them than for io_uring, and the code is easier to read.
 //
-// This module only builds on Linux. A macOS port would need three changes: fcntl with F_FULLFSYNC instead of
-// `fdatasync`, which doesn't reach the disk there; fcntl with F_PREALLOCATE and `ftruncate` instead of `fallocate`; and
-// `flock` instead of open file description locks, as in etcd.
+// On macOS, neither fsync nor fdatasync reaches stable storage, so all of our syncs use F_FULLFSYNC there (platform.c).
 //
 // READ NEXT  OpenFile.swift
 
+import CFiles
 package import Disk
-import Glibc
+import Libc
 
 /// The file system of this machine. Any thread may use it.
 package struct FileSystem: Disk, Sendable {
@@ -39,7 +38,7 @@ package struct FileSystem: Disk, Sendable {
         }
         if mode.truncating { flags |= O_TRUNC }
         // SAFETY: the path is passed as a C string that is valid until the call returns.
-        let descriptor = try retrying(.open, path) { unsafe Glibc.open(path, flags, mode.permissions.rawValue) }
+        let descriptor = try retrying(.open, path) { unsafe Libc.open(path, flags, mode_t(mode.permissions.rawValue)) }
         let file = OpenFile(descriptor: descriptor, path: path, syncs: syncs)
         // The system allows opening a directory for reading, but every read then fails. Fail here instead.
         if try file.isDirectory() { throw DiskError(.open, path, .isADirectory, code: EISDIR) }
@@ -52,14 +51,14 @@ package struct FileSystem: Disk, Sendable {
         let flags = O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC
         // SAFETY: the path is passed as a C string that is valid until the call returns.
         let descriptor = try retrying(.open, path) {
-            unsafe Glibc.open(path, flags, FilePermissions.shared.rawValue)
+            unsafe Libc.open(path, flags, mode_t(FilePermissions.shared.rawValue))
         }
         return OpenFile(descriptor: descriptor, path: path, syncs: syncs)
     }
 
     package func createDirectory(_ path: String, permissions: FilePermissions) throws(DiskError) {
         // SAFETY: the path is passed as a C string that is valid until the call returns.
-        _ = try retrying(.mkdir, path) { unsafe mkdir(path, permissions.rawValue) }
+        _ = try retrying(.mkdir, path) { unsafe mkdir(path, mode_t(permissions.rawValue)) }
     }
 
     package func list(_ path: String) throws(DiskError) -> [String] {
@@ -98,12 +97,12 @@ package struct FileSystem: Disk, Sendable {
 
     package func rename(_ old: String, to new: String) throws(DiskError) {
         // SAFETY: the paths are passed as C strings that are valid until the call returns.
-        _ = try retrying(.rename, old) { unsafe Glibc.rename(old, new) }
+        _ = try retrying(.rename, old) { unsafe Libc.rename(old, new) }
     }
 
     package func remove(_ path: String) throws(DiskError) {
         // SAFETY: the path is passed as a C string that is valid until the call returns.
-        _ = try retrying(.unlink, path) { unsafe unlink(path) }
+        _ = try retrying(.unlink, path) { unsafe files_unlink(path) }
     }
 
     package func removeDirectory(_ path: String) throws(DiskError) {
@@ -116,10 +115,10 @@ package struct FileSystem: Disk, Sendable {
         guard syncs else { return }
         let descriptor = try retrying(.syncDirectory, path) {
             // SAFETY: the path is passed as a C string that is valid until the call returns.
-            unsafe Glibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+            unsafe Libc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         }
         defer { close(descriptor) }
-        _ = try retrying(.syncDirectory, path) { fsync(descriptor) }
+        _ = try retrying(.syncDirectory, path) { files_sync(descriptor) }
     }
 }
 
@@ -127,7 +126,7 @@ extension FileStatus {
     init(_ metadata: stat) {
         self.init(
             size: Int(metadata.st_size), isDirectory: metadata.st_mode & S_IFMT == S_IFDIR,
-            permissions: FilePermissions(rawValue: metadata.st_mode & 0o777))
+            permissions: FilePermissions(rawValue: UInt32(metadata.st_mode & 0o777)))
     }
 }
 

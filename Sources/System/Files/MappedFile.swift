@@ -23,7 +23,7 @@
 package import Bytes
 import CFiles
 package import Disk
-import Glibc
+import Libc
 import Synchronization
 
 /// The bytes of an open file as read-only memory.
@@ -42,8 +42,8 @@ package final class MappedFile: FileMapping, @unchecked Sendable {
     /// protected.
     private let guardNumber: CInt
 
-    /// On Linux, a shared mapping may extend past the end of the file. Its pages become readable when the file grows.
-    /// (On macOS, the range would have to be reserved with PROT_NONE, and the new part mapped over it.)
+    /// A shared mapping may extend past the end of the file, and its pages become readable when the file grows. bbolt
+    /// relies on that too, on both Linux and macOS.
     init(_ file: OpenFile, reserving reservation: Int) throws(DiskError) {
         let size = try file.size()
         guard size <= reservation else { throw DiskError(.mmap, file.path, .tooLarge) }

@@ -14,7 +14,7 @@
 package import Bytes
 import CFiles
 package import Disk
-import Glibc
+import Libc
 import Synchronization
 
 package final class OpenFile: DiskFile, Sendable {
@@ -23,6 +23,8 @@ package final class OpenFile: DiskFile, Sendable {
     /// A vectored write ends with the piece that reaches this size. Linux caches larger writes in units (folios) of up
     /// to 2 MiB. If we later overwrite one page, the kernel examines the whole folio and counts it as written.
     private static let targetBytesPerWrite = 32 << 10
+    /// Linux shortens a larger read or write, but macOS rejects it.
+    private static let maxBytesPerCall = Int(Int32.max)
 
     package let path: String
     let descriptor: CInt
@@ -61,7 +63,8 @@ package final class OpenFile: DiskFile, Sendable {
             // SAFETY: pread writes at most `space.count` bytes into `space` and keeps no pointer.
             try unsafe buffer.appendUnsafely(upTo: count - done) { (space) throws(DiskError) in
                 try retrying(.read, path) {
-                    unsafe pread(descriptor, space.baseAddress, space.count, off_t(offset + done))
+                    unsafe pread(
+                        descriptor, space.baseAddress, min(space.count, Self.maxBytesPerCall), off_t(offset + done))
                 }
             }
             let transferred = buffer.count - before
@@ -78,7 +81,8 @@ package final class OpenFile: DiskFile, Sendable {
             // SAFETY: pwrite reads only the rest of the view, which is valid during this call.
             let transferred = try retrying(.write, path) {
                 unsafe bytes.dropFirst(done).withUnsafeBytes { rest in
-                    unsafe pwrite(descriptor, rest.baseAddress, rest.count, off_t(offset + done))
+                    unsafe pwrite(
+                        descriptor, rest.baseAddress, min(rest.count, Self.maxBytesPerCall), off_t(offset + done))
                 }
             }
             precondition(transferred > 0, "Files-S2: the system wrote 0 bytes without an error")
@@ -101,7 +105,7 @@ package final class OpenFile: DiskFile, Sendable {
             // SAFETY: write reads only the rest of the view, which is valid during this call.
             let transferred = try retrying(.write, path) {
                 unsafe bytes.dropFirst(done).withUnsafeBytes { rest in
-                    unsafe Glibc.write(descriptor, rest.baseAddress, rest.count)
+                    unsafe Libc.write(descriptor, rest.baseAddress, min(rest.count, Self.maxBytesPerCall))
                 }
             }
             precondition(transferred > 0, "Files-S2: the system wrote 0 bytes without an error")
@@ -156,20 +160,20 @@ package final class OpenFile: DiskFile, Sendable {
     /// After an error, everything written since the last successful sync may be lost, even if it can still be read.
     package func syncData() throws(DiskError) {
         guard syncs else { return }
-        _ = try retrying(.fdatasync, path) { fdatasync(descriptor) }
+        _ = try retrying(.fdatasync, path) { files_sync_data(descriptor) }
     }
 
     package func sync() throws(DiskError) {
         guard syncs else { return }
-        _ = try retrying(.fsync, path) { fsync(descriptor) }
+        _ = try retrying(.fsync, path) { files_sync(descriptor) }
     }
 
     package func truncate(to size: Int) throws(DiskError) {
         _ = try retrying(.truncate, path) { ftruncate(descriptor, off_t(size)) }
     }
 
-    /// `fallocate(2)`. If the file system does not support it, the file is only extended, and a later write may fail
-    /// for lack of space. etcd does the same.
+    /// `fallocate(2)`. On macOS, or if the file system doesn't support it, the file is only extended, and a later write
+    /// may fail for lack of space. etcd has the same fallback.
     package func preallocate(_ size: Int) throws(DiskError) {
         guard size > 0 else { return }
         do {

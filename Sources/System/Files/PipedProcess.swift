@@ -9,7 +9,7 @@
 import Bytes
 internal import CFiles
 package import Disk
-import Glibc
+import Libc
 
 /// A running child process and the pipes to it.
 package final class PipedProcess {
@@ -52,9 +52,8 @@ package final class PipedProcess {
         defer { for end in childEnds { close(end) } }
         for index in Pipe.input...Pipe.lifeline {
             var ends: [Int32] = [0, 0]
-            // SAFETY: pipe writes two descriptors: the read end, then the write end.
-            _ = try retrying(.open, path) { unsafe pipe(&ends) }
-            for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
+            // SAFETY: the call writes two descriptors: the read end, then the write end.
+            _ = try retrying(.open, path) { unsafe files_open_pipe(&ends) }
 
             let childReads = index == Pipe.input || index == Pipe.lifeline
             let parentEnd = childReads ? ends[1] : ends[0]

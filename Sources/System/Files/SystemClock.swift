@@ -7,12 +7,13 @@
 //          is needed.
 // READ NEXT  StandardStreams.swift
 
-import Glibc
+import CFiles
+import Libc
 
 package enum SystemClock {
     /// Nanoseconds since an arbitrary moment. Never decreases.
     package static var monotonicNanoseconds: UInt64 {
-        let time = read(CLOCK_MONOTONIC)
+        let time = read(files_monotonic_clock)
         // Neither value is negative, and the sum overflows after 584 years. Overflow checks would add measurably to the
         // cost.
         return UInt64(truncatingIfNeeded: time.tv_sec) &* 1_000_000_000 &+ UInt64(truncatingIfNeeded: time.tv_nsec)
@@ -20,9 +21,9 @@ package enum SystemClock {
 
     package static var millisecondsSinceBoot: Int64 { Int64(nanosecondsSinceBoot / 1_000_000) }
 
-    /// The time since the machine booted. Unlike the monotonic clock, this keeps counting while it's suspended.
+    /// The time since the machine booted. Unlike Linux's monotonic clock, this keeps counting while it's suspended.
     package static var nanosecondsSinceBoot: UInt64 {
-        let time = read(CLOCK_BOOTTIME)
+        let time = read(files_boot_clock)
         return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
     }
 

@@ -6,7 +6,7 @@
 // READ NEXT  FreeMemory.swift
 
 import Disk
-import Glibc
+import Libc
 
 extension DiskError {
     /// `number` is the value of `errno` after the call.
@@ -31,7 +31,8 @@ extension DiskError {
             case ENOMEM where call == .mmap: .tooLarge
             case EBUSY: .inUse
             case EXDEV: .otherDevice
-            case EOPNOTSUPP, ENOSYS, EINVAL: .notSupported
+            // The first two are the same number on Linux, but not on macOS.
+            case ENOTSUP, EOPNOTSUPP, ENOSYS, EINVAL: .notSupported
             default: .other
             }
         self.init(call, path, kind, code: number)

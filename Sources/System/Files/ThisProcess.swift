@@ -12,8 +12,7 @@
 
 package import Bytes
 import CFiles
-import Disk
-import Glibc
+import Libc
 
 package enum ThisProcess {
     package static var id: Int32 { getpid() }
@@ -22,13 +21,34 @@ package enum ThisProcess {
     package static var processors: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }
 
     /// The path of the running program.
-    package static var executable: String {
-        var path = [UInt8](repeating: 0, count: Int(PATH_MAX))
-        // SAFETY: readlink writes at most `count` bytes into the array and keeps no pointer.
-        let length = unsafe path.withUnsafeMutableBytes { bytes in
-            unsafe readlink("/proc/self/exe", bytes.bindMemory(to: CChar.self).baseAddress!, bytes.count)
-        }
-        return String(decoding: path.prefix(max(0, length)), as: UTF8.self)
+    package static var executable: String { ProcessTable.executable }
+
+    /// The name of this machine.
+    package static var hostName: String {
+        let maxHostNameBytes = 256
+        var name = [CChar](repeating: 0, count: maxHostNameBytes)
+        // SAFETY: gethostname writes at most that many bytes and keeps no pointer.
+        unsafe gethostname(&name, maxHostNameBytes)
+        return String(decoding: name.prefix { $0 != 0 }.map(UInt8.init(truncatingIfNeeded:)), as: UTF8.self)
+    }
+
+    /// The operating system and CPU architecture as Go names them, such as "linux/amd64".
+    package static let platform = "\(operatingSystem)/\(architecture)"
+
+    private static var operatingSystem: String {
+        #if os(macOS)
+            "darwin"
+        #else
+            "linux"
+        #endif
+    }
+
+    private static var architecture: String {
+        #if arch(arm64)
+            "arm64"
+        #else
+            "amd64"
+        #endif
     }
 
     /// The name of the program and its arguments, as text.
@@ -104,18 +124,17 @@ package enum ThisProcess {
 
     /// Keeps all memory of the process in RAM, including the parts of mapped files that were read once. Returns false
     /// if the system does not allow it.
-    package static func lockMemory() -> Bool { mlockall(MCL_CURRENT | MCL_FUTURE | Int32(MCL_ONFAULT)) == 0 }
+    package static func lockMemory() -> Bool { files_lock_memory() == 0 }
 
-    /// Raises the open file limit as far as the system allows, and returns it. Many systems default to 1024, because
-    /// some old programs can't handle more.
+    /// Raises the open file limit as far as the system allows, and returns it. The default is often 1024 on Linux, and
+    /// 256 on macOS.
     package static func raiseFileLimit() -> Int {
-        let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
         var limit = rlimit()
         // SAFETY: both calls use the structures only until they return.
-        guard unsafe getrlimit(resource, &limit) == 0 else { return 1024 }
+        guard unsafe getrlimit(openFilesResource, &limit) == 0 else { return 1024 }
         var raised = limit
-        raised.rlim_cur = limit.rlim_max
-        if unsafe setrlimit(resource, &raised) == 0 { limit = raised }
+        raised.rlim_cur = files_highest_file_limit(limit.rlim_max)
+        if unsafe setrlimit(openFilesResource, &raised) == 0 { limit = raised }
         return Int(clamping: limit.rlim_cur)
     }
 
@@ -139,26 +158,11 @@ package enum ThisProcess {
         if unsafe clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time) == 0 {
             usage.processorSeconds = Double(time.tv_sec) + Double(time.tv_nsec) / 1e9
         }
-        if unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 {
+        if unsafe getrlimit(openFilesResource, &limit) == 0 {
             usage.fileLimit = Int(clamping: limit.rlim_cur)
         }
 
-        let disk = FileSystem()
-        // Since Linux 6.2, the size of this directory is the number of open files. Listing it takes a microsecond for
-        // each of them, and the list contains the descriptor with which it is read.
-        usage.openFiles = (try? disk.status(of: "/proc/self/fd"))?.size ?? 0
-        if usage.openFiles == 0, let descriptors = try? disk.list("/proc/self/fd") {
-            usage.openFiles = descriptors.count - 1
-        }
-
-        // The first two numbers in statm are the virtual and resident sizes, in pages.
-        var text = ByteBuffer()
-        if let file = try? disk.open("/proc/self/statm", .reading) { _ = try? file.read(200, at: 0, into: &text) }
-        let pages = text.view.lossyText.split(separator: " ").prefix(2).compactMap { Int($0) }
-        if pages.count == 2 {
-            usage.virtualBytes = pages[0] * Int(getpagesize())
-            usage.residentBytes = pages[1] * Int(getpagesize())
-        }
+        ProcessTable.readMemoryAndFiles(into: &usage)
         return usage
     }
 
@@ -181,7 +185,7 @@ package enum ThisProcess {
     /// Exits immediately. Buffered output is not written. `exit` of the C library would first clean up OpenSSL, and
     /// crash if another thread is still using it.
     package static func exit(_ code: Int32) -> Never {
-        Glibc._exit(code)
+        Libc._exit(code)
     }
 
     /// Ends the process with the signal that it has received. Call this after cleaning up.

@@ -25,7 +25,7 @@
 
 import Bytes
 internal import COpenSSL
-internal import Glibc
+internal import Libc
 internal import Synchronization
 
 /// Paths of PEM files. An empty path means that there is no such file, as with etcd's flags.
@@ -168,8 +168,8 @@ private struct FileStamp: Hashable {
         var status = stat()
         // SAFETY: stat fills the structure or fails. For a missing file, all values are zero.
         guard unsafe stat(path, &status) == 0 else { return }
-        seconds = status.st_mtim.tv_sec
-        nanoseconds = status.st_mtim.tv_nsec
+        seconds = status.modificationTime.tv_sec
+        nanoseconds = status.modificationTime.tv_nsec
         inode = UInt64(status.st_ino)
         size = Int(status.st_size)
     }

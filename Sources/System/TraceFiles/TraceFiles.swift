@@ -26,8 +26,8 @@
 package import Bytes
 package import Disk
 import Files
-import Glibc
 package import Identifiers
+import Libc
 import Synchronization
 package import Trace
 

@@ -57,6 +57,9 @@ public struct WireField: Sendable {
 @frozen
 public struct WireReader: Sendable {
     /// The maximum nesting of messages in requests from clients.
+    ///
+    /// Decoding is recursive, and in a debug build this many levels can take over 1 MB of stack. Our own threads have
+    /// 8 MB. If you decode untrusted messages on a smaller stack, such as a task's on macOS, pass fewer `levels`.
     @inlinable public static var depthLimit: Int { 300 }
     /// The maximum nesting in our log and in messages from other members, which contain accepted requests.
     @inlinable public static var storedDepthLimit: Int { 310 }

@@ -3,8 +3,8 @@
 #ifndef CGRAPHVIZ_SHIM_H
 #define CGRAPHVIZ_SHIM_H
 
-#include <graphviz/cgraph.h>
-#include <graphviz/gvc.h>
+#include <cgraph.h>
+#include <gvc.h>
 #include <stdlib.h>
 
 static inline int graphviz_layout(GVC_t *context, Agraph_t *graph, const char *engine) {

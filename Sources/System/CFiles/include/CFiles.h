@@ -1,16 +1,34 @@
-// CFiles.h: wrappers for Linux functions that Swift can't call directly.
+// CFiles.h: wrappers for system calls that Swift can't make directly, or that differ between Linux and macOS.
 //
-// Swift imports the POSIX parts of the C library, but the Files module also needs some Linux extensions. Unless noted
-// otherwise, these functions return 0 on success, or -1 with errno set.
+// Unless noted otherwise, these functions return 0 on success, or -1 with errno set.
 
 #ifndef CFILES_H
 #define CFILES_H
 
-#include <pthread.h>
-#include <semaphore.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
+#include <sys/resource.h>
 #include <sys/types.h>
+#include <time.h>
+
+#ifdef __APPLE__
+// What macOS has instead of /proc (ProcessTable.swift).
+#include <libproc.h>
+#include <sys/sysctl.h>
+#endif
+
+/// False on macOS, and if a test has selected the replacements for Linux's extensions (portable.c).
+bool files_uses_linux_extensions(void);
+
+/// Makes a file or directory survive a power failure, including all of its metadata.
+int files_sync(int descriptor);
+
+/// Like `files_sync`, but may skip metadata that isn't needed to read the data, such as timestamps.
+int files_sync_data(int descriptor);
+
+/// Removes a file or a symbolic link. Fails with EISDIR for a directory.
+int files_unlink(const char *path);
 
 /// Reserves disk space for the first `size` bytes, and extends the file to that length if it is shorter.
 int files_preallocate(int descriptor, off_t size);
@@ -20,6 +38,32 @@ int files_lock_description(int descriptor, bool take);
 
 /// Lets this descriptor bypass the page cache (O_DIRECT), or use it again. Clears its other flags.
 int files_set_direct(int descriptor, bool is_direct);
+
+/// Opens a close-on-exec pipe, and stores its read end and then its write end.
+int files_open_pipe(int ends[2]);
+
+/// Returns a new close-on-exec socket, or -1.
+int files_open_socket(int family, int type);
+
+/// Non-blocking descriptors for waking an event loop, which may be one and the same. Writing a positive 64-bit number
+/// to `writer` makes `reader` readable.
+struct files_wakeup {
+    int reader;
+    int writer;
+};
+
+/// Both descriptors are -1 on failure.
+struct files_wakeup files_open_wakeup(void);
+
+/// The highest open file limit that a process with this hard limit can really use.
+rlim_t files_highest_file_limit(rlim_t hard_limit);
+
+/// Clocks that never go back. The second one is sure to keep counting while the machine is suspended.
+extern const clockid_t files_monotonic_clock;
+extern const clockid_t files_boot_clock;
+
+/// Keeps every page of the process in RAM once it has been used. Always fails on macOS.
+int files_lock_memory(void);
 
 /// The size of the main thread's heap in bytes, free parts included. 0 if the allocator is not glibc's.
 size_t files_heap_bytes(void);
@@ -51,12 +95,15 @@ int files_terminal_columns(int descriptor);
 int files_terminal_rows(int descriptor);
 
 /// Starts a program in its own process group, so Ctrl-C in the terminal doesn't reach it. `arguments` starts with its
-/// path and ends with NULL. Its stdout and stderr go to the descriptor `output`. With `ends_with_caller`, the kernel
-/// kills it when the calling thread exits, for whatever reason. Returns its process ID, or -1.
+/// path and ends with NULL. Its stdout and stderr go to the descriptor `output`. With `ends_with_caller`, it's killed
+/// when the calling process (on Linux, the calling thread) exits, for whatever reason. Returns its process ID, or -1.
 pid_t files_start_program(char *const arguments[], int output, bool ends_with_caller);
 
+/// Starts a program from PATH with an empty stdin. Both lists end with NULL. Returns its process ID, or -1.
+pid_t files_spawn_program(char *const arguments[], char *const environment[]);
+
 /// Starts a program under a supervisor (keeper.c), with `streams` as its stdin, stdout and stderr. When the other end
-/// of the pipe `lifeline` is closed, the supervisor kills the program and all its descendants. Returns the supervisor's
+/// of the pipe `lifeline` is closed, the supervisor kills the program and its descendants. Returns the supervisor's
 /// process ID, or -1.
 pid_t files_start_kept_program(const char *path, const int streams[3], int lifeline);
 
@@ -78,10 +125,24 @@ char *const *files_command_line(void);
 /// Sends a datagram to a Unix socket. If `path` begins with `@`, the address begins with a zero byte instead.
 int files_send_datagram(const char *path, const void *bytes, size_t length);
 
-/// Takes a semaphore, or fails when the monotonic clock has reached `end`.
-int files_wait_until(sem_t *semaphore, struct timespec end);
+/// A pthread_t, which is a number on Linux and a pointer on macOS.
+typedef uintptr_t files_thread;
 
-/// Sets the name that debuggers show for a thread. At most 15 bytes.
-void files_name_thread(pthread_t thread, const char *name);
+/// Calls `run(context)` on a new thread, or returns false. Only Linux uses the name, which has at most 15 bytes.
+bool files_start_thread(files_thread *thread, const char *name, size_t stack_bytes, void *(*run)(void *), void *context);
+
+void files_join_thread(files_thread thread);
+
+void files_detach_thread(files_thread thread);
+
+struct files_semaphore *files_create_semaphore(void);
+
+void files_destroy_semaphore(struct files_semaphore *semaphore);
+
+/// Lets one wait succeed. Don't post again until it has.
+void files_post_semaphore(struct files_semaphore *semaphore);
+
+/// Waits for a post, for at most `*timeout` nanoseconds unless that's NULL. Returns whether there was one.
+bool files_wait_for_semaphore(struct files_semaphore *semaphore, const uint64_t *timeout);
 
 #endif

@@ -177,14 +177,14 @@ extension Kernel {
         case (_, let epoll as Epoll):
             return unsafe epoll.wait(
                 into: arguments.pointer(1), limit: Int(arguments.int(2)), milliseconds: Int(arguments.int(3)))
-        // For an eventfd, plain reads and writes return the counter's size (8 bytes), while glibc's wrappers return 0.
-        case (.write, let wakeup as Wakeup), (.eventfd_write, let wakeup as Wakeup):
+        // For an eventfd, reads and writes return the counter's size (8 bytes).
+        case (.write, let wakeup as Wakeup):
             wakeup.count += 1
-            return call == .write ? 8 : 0
+            return 8
         case (_, let wakeup as Wakeup):
             guard wakeup.count > 0 else { throw SystemFailure(EAGAIN) }
             arguments.store(exchange(&wakeup.count, with: 0), 1)
-            return call == .read ? 8 : 0
+            return 8
         default: throw SystemFailure(EINVAL)
         }
         return 0

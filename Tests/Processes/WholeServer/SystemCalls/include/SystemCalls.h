@@ -13,8 +13,8 @@
 #include <stddef.h>
 
 #define SYSTEM_CALLS(X)                                                                                                \
-    X(read) X(write) X(recv) X(close) X(ioctl) X(fcntl) X(fcntl64) X(pipe2) X(eventfd) X(eventfd_read)                 \
-    X(eventfd_write) X(epoll_create1) X(epoll_ctl) X(epoll_wait) X(epoll_pwait) X(poll)                                \
+    X(read) X(write) X(recv) X(close) X(ioctl) X(fcntl) X(fcntl64) X(pipe2) X(eventfd)                                 \
+    X(epoll_create1) X(epoll_ctl) X(epoll_wait) X(epoll_pwait) X(poll)                                                 \
     X(socket) X(bind) X(listen) X(accept4) X(connect) X(shutdown) X(getsockname) X(getpeername) X(getsockopt)          \
     X(setsockopt) X(getaddrinfo)                                                                                       \
     X(open) X(open64) X(__open64_2) X(pread) X(pwrite) X(pwritev) X(fstat) X(stat) X(fsync) X(fdatasync) X(ftruncate)  \

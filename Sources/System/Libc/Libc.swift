@@ -1,0 +1,25 @@
+// Libc.swift: the C library, under the same name on Linux and macOS.
+//
+// Swift calls it Glibc on one and Darwin on the other. The System layer imports this module instead, which re-exports
+// the right one and evens out the declarations that differ. Differences in behavior are handled in portable.c,
+// platform.c and ProcessTable.swift.
+
+#if os(macOS)
+    @_exported public import Darwin
+
+    package let streamSocketType = SOCK_STREAM
+    package let openFilesResource = RLIMIT_NOFILE
+
+    extension stat {
+        package var modificationTime: timespec { st_mtimespec }
+    }
+#else
+    @_exported public import Glibc
+
+    package let streamSocketType = Int32(SOCK_STREAM.rawValue)
+    package let openFilesResource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+
+    extension stat {
+        package var modificationTime: timespec { st_mtim }
+    }
+#endif
