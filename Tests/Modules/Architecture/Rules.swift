@@ -16,6 +16,7 @@
 //     A11 identities   names and URLs are compared as bytes, in the modules that decide who is who (ExactText.swift)
 //     A12 processes    module tests start processes through Subprocess.swift, which handles timeouts and cleanup
 //     A13 assignments  one assignment per statement, instead of `(a, b) = (x, y)`
+//     A14 platforms    only the System layer tests for an operating system or reads /proc
 //
 // These rules do not detect loops over dictionaries, although the order of the elements differs from run to run. The
 // simulator detects them, because two runs with the same seed must have the same result.
@@ -35,7 +36,7 @@ enum Rules {
     /// Checks all rules that concern a single file.
     static func check(_ file: SourceText, in table: ModuleTable) -> [Violation] {
         imports(file, in: table) + purity(file, in: table) + memory(file) + header(file) + length(file) + words(file)
-            + names(file) + owners(file) + identities(file) + processes(file) + assignments(file)
+            + names(file) + owners(file) + identities(file) + processes(file) + assignments(file) + platforms(file)
     }
 
     /// Builds a violation for the line at the zero-based `index`.
@@ -47,7 +48,7 @@ enum Rules {
 
     /// Modules of the toolchain that all modules may import.
     private static let standard: Set<String> = ["Swift", "_Concurrency", "Synchronization", "Testing"]
-    /// The C library, whose name depends on the platform. Only wrappers outside the pure layers can import it.
+    /// The C library, whose name depends on the platform. Only the Libc module imports it.
     private static let system: Set<String> = ["Glibc", "Musl", "Darwin"]
     /// The one file that may import Foundation, so that other packages can pass `Data` to the client. None of our
     /// binaries include it.
@@ -90,15 +91,8 @@ enum Rules {
                 return violation("A1", file, index, "a test reaches \(module) only through its wrapper")
             }
             if importer.imports.contains(module) || standard.contains(module) { return nil }
-            if module == "FoundationEssentials", file.path == dataBridgeFile { return nil }
-            if system.contains(module) {
-                if table.isPure(file.path) {
-                    return violation("A1", file, index, "a pure module must build on any system")
-                }
-                if ModuleTable.unsafePaths.contains(where: file.path.hasPrefix) { return nil }
-                return violation(
-                    "A1", file, index, "only wrappers import the C library, and \(importer.name) is not one")
-            }
+            if module.hasPrefix("Foundation"), file.path == dataBridgeFile { return nil }
+            if system.contains(module), importer.name == "Libc" { return nil }
             return violation("A1", file, index, "Package.swift does not let \(importer.name) import \(module)")
         }
     }
@@ -402,6 +396,19 @@ enum Rules {
             let statement = line.hasSuffix("=") ? file.code[index...].prefix(2).joined(separator: " ") : line
             guard statement.contains(packed) else { return nil }
             return violation("A13", file, index, "give each assignment its own line, or use `swap`")
+        }
+    }
+
+    // MARK: A14
+
+    static func platforms(_ file: SourceText) -> [Violation] {
+        guard file.path.hasPrefix("Sources/") || file.path.hasPrefix("Visualizer/") else { return [] }
+        guard !file.path.hasPrefix("Sources/System/"), file.path != dataBridgeFile else { return [] }
+        return file.lines.enumerated().compactMap { index, line in
+            let isCondition = line.has("#if ") || line.has("#elseif ")
+            let testsPlatform = isCondition && (line.has("os(") || line.has("canImport("))
+            guard testsPlatform || line.has(#""/proc"#) else { return nil }
+            return violation("A14", file, index, "differences between Linux and macOS belong in Sources/System")
         }
     }
 }

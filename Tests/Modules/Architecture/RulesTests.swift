@@ -18,7 +18,8 @@ struct RulesTests {
         target("Base/CChecksum"), target("Base/Bytes", "CChecksum"), target("Base/Trace"), target("Wire/Protobuf"),
         target("Wire/EtcdAPI", "Protobuf"), target("Storage/Backend"),
         target("Storage/MVCC", "EtcdAPI", "Protobuf", "Trace"),
-        target("System/COpenSSL"), target("System/Files"), target("System/TLS", "COpenSSL"), target("Net/HTTP", "TLS"),
+        target("System/COpenSSL"), target("System/Libc"), target("System/Files"), target("System/TLS", "COpenSSL"),
+        target("Net/HTTP", "TLS"),
     ]
     static let table = ModuleTable(targets)
 
@@ -61,7 +62,7 @@ struct RulesTests {
             ("Sources/Storage/MVCC/A.swift", "import struct Files.File"),
             ("Sources/Storage/MVCC/A.swift", "import COpenSSL"),
             ("Sources/Storage/MVCC/A.swift", "import Glibc"),
-            ("Sources/Base/Bytes/A.swift", "import Glibc"),
+            ("Sources/System/TLS/A.swift", "import Glibc"),
             ("Sources/Wire/Protobuf/A.swift", "internal import EtcdAPI"),
             ("Sources/Net/HTTP/A.swift", "import COpenSSL"),
             ("Sources/Net/HTTP/A.swift", "import SomethingFetched"),
@@ -79,7 +80,7 @@ struct RulesTests {
             ("Sources/Storage/MVCC/A.swift", "package import Protobuf"),
             ("Sources/Storage/MVCC/A.swift", "// import Backend"),
             ("Sources/Storage/MVCC/A.swift", "import struct Trace.Event"),
-            ("Sources/System/TLS/A.swift", "import Glibc"),
+            ("Sources/System/Libc/A.swift", "import Glibc"),
             ("Sources/System/TLS/A.swift", "import COpenSSL"),
             ("Sources/Net/HTTP/A.swift", "import TLS"),
             ("Tests/Modules/Net/HTTPTests/A.swift", "import Foundation"),
@@ -306,6 +307,14 @@ struct RulesTests {
         arguments: ["let (a, b) = f(x, y)", "var a: (b: Int, c: Int) = (0, 0)", "(a, b) == (x, y)"])
     func tuples(line: String) {
         #expect(Self.check("Sources/Net/HTTP/A.swift", line).isEmpty)
+    }
+
+    @Test(
+        "A14: platform differences outside the System layer",
+        arguments: ["#if os(macOS)", "#elseif canImport(Darwin)", #"try disk.list("/proc")"#])
+    func platformDifferences(line: String) {
+        #expect(Self.check("Sources/Net/HTTP/A.swift", line).map(\.rule) == ["A14"])
+        #expect(Self.check("Sources/System/Files/A.swift", line).isEmpty)
     }
 
     @Test("the package: order, settings, wrappers, and the page")

@@ -1,7 +1,7 @@
 // TestSupport.swift: the conditions and paths that all Swift tests share.
 //
 // A plain `swift test` skips tests that need third-party tools or a release build, so it passes in a fresh clone and
-// finishes in minutes. The pure layers' tests use this module on macOS too, so it can't depend on the System layer.
+// finishes in minutes. The pure layers' tests use this module too, so it can't depend on the System layer.
 //
 // READ NEXT  test_modules.py and test_modules_in_depth.py, which run them.
 
@@ -18,7 +18,20 @@ extension Trait where Self == ConditionTrait {
     /// The test is too slow for the debug build, so CI skips it and `Tests/run.sh all modules` runs it. For a test that
     /// guards against data loss, use `isOptimized` to pick fewer seeds instead.
     package static var needsOptimizer: Self { .enabled(if: isOptimized, "runs in the optimized build") }
+
+    /// The test needs something that macOS lacks, such as /proc or one of the extensions in portable.c.
+    package static var needsLinux: Self { .enabled(if: usesLinuxExtensions, "needs Linux") }
 }
+
+#if os(Linux)
+    /// False on macOS, and when a test run imitates it.
+    package let usesLinuxExtensions = ProcessInfo.processInfo.environment["PORTABLE_SYSTEM_CALLS"] != "1"
+    private let testBinary = URL(filePath: CommandLine.arguments[0])
+#else
+    package let usesLinuxExtensions = false
+    /// On macOS, the tests are a bundle that another executable loads.
+    private let testBinary = Bundle(for: TemporaryDirectory.self).bundleURL
+#endif
 
 /// The repository's root directory.
 package let checkout = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../..").standardized
@@ -35,7 +48,17 @@ package var benchmarksAreFull: Bool {
 
 /// The path of one of our programs, from the same build as the running tests.
 package func builtProgram(_ name: String) -> String {
-    URL(fileURLWithPath: CommandLine.arguments[0]).deletingLastPathComponent().appendingPathComponent(name).path
+    testBinary.deletingLastPathComponent().appendingPathComponent(name).path
+}
+
+/// Runs `body` on a thread with a quarter of the stack that the server's threads have. That leaves a safe margin, but
+/// it's more than the 512 KiB that a test gets on macOS.
+package func withLargeStack<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value {
+    try await withCheckedThrowingContinuation { continuation in
+        let thread = Thread { continuation.resume(with: Result(catching: body)) }
+        thread.stackSize = 2 << 20
+        thread.start()
+    }
 }
 
 /// Strips `//` comments, so a test that searches source code doesn't depend on how they're worded.

@@ -49,7 +49,7 @@ struct LogTests {
     func pipe() throws {
         let pipe = Pipe()
         var settings = Settings()
-        settings.logOutputs = ["/proc/self/fd/\(pipe.fileHandleForWriting.fileDescriptor)"]
+        settings.logOutputs = ["/dev/fd/\(pipe.fileHandleForWriting.fileDescriptor)"]
         try ServerLog(level: .info, settings).info("hello")
         // Without this, a missing line would block the test.
         try pipe.fileHandleForWriting.write(contentsOf: Data("end\n".utf8))

@@ -5,12 +5,9 @@
 internal import Bytes
 internal import EventLoop
 internal import Files
+internal import Libc
 internal import Synchronization
 internal import Testing
-
-#if canImport(Glibc)
-    internal import Glibc
-#endif
 
 @Suite struct TimerTests {
     @Test("timers fire in the order of their times and can repeat")
@@ -267,11 +264,11 @@ internal import Testing
 
     @Test("a mailbox released on another thread is closed on the loop's thread, which also releases its receiver")
     func forgottenElsewhere() {
-        /// Records which thread deallocates it.
+        /// Records which thread deallocates it. We keep the ID as text, because it isn't `Sendable` on macOS.
         final class LifetimeProbe {
-            static let releasingThread = Mutex<pthread_t?>(nil)
+            static let releasingThread = Mutex<String?>(nil)
             func receive(_ batch: [Int]) {}
-            deinit { Self.releasingThread.withLock { $0 = pthread_self() } }
+            deinit { Self.releasingThread.withLock { $0 = "\(pthread_self())" } }
         }
         let loop = EventLoop()
         func thread() -> WorkerThread {
@@ -288,7 +285,7 @@ internal import Testing
         let end = Timer(on: loop) { if releasingThread() != nil { loop.stop() } }
         end.start(after: 1_000_000, repeating: 1_000_000)
         loop.run()
-        #expect(releasingThread() == pthread_self())
+        #expect(releasingThread() == "\(pthread_self())")
         sender.join()
         loop.close()
     }

@@ -6,6 +6,7 @@
 
 import Bytes
 import Disk
+import TestSupport
 import Testing
 
 /// The checks for one disk. They use an empty directory on it.
@@ -199,7 +200,8 @@ struct DiskContract<D: Disk> {
         #expect(try first?.tryLock(.openFileDescription) == true)
         #expect(try first?.tryLock(.openFileDescription) == true, "its owner may lock it again")
         #expect(try !second.tryLock(.openFileDescription))
-        #expect(try second.tryLock(.exclusive), "the kinds are independent")
+        if !usesLinuxExtensions { try first?.unlock(.openFileDescription) }
+        #expect(try second.tryLock(.exclusive), "on Linux, the kinds are independent")
         #expect(try first?.tryLock(.exclusive) == false)
         #expect(try first?.tryLock(.shared) == false)
         try second.unlock(.exclusive)

@@ -12,7 +12,7 @@ import Testing
 struct FileSystemTests {
     let disk = FileSystem()
 
-    @Test("a full disk and a failing disk cause different errors, each with a remedy")
+    @Test("a full disk and a failing disk cause different errors, each with a remedy", .needsLinux)
     func errorsOfDevices() throws {
         let full = try disk.open("/dev/full", .writing)
         let byte: ByteSlice = "x"
@@ -52,7 +52,7 @@ struct FileSystemTests {
         #expect(try disk.list(kept) == ["inner"])
     }
 
-    @Test("child processes do not inherit file descriptors")
+    @Test("child processes do not inherit file descriptors", .needsLinux)
     func closeOnExec() throws {
         let directory = try TemporaryDirectory()
         let file = try disk.open(directory.path + "/a", .creatingNew)
@@ -69,13 +69,13 @@ struct FileSystemTests {
         _ = file
     }
 
-    @Test("a program that the user has named does not read our input")
+    @Test("a program that the user has named does not read our input", .needsLinux)
     func emptyInput() throws {
         let script = #"[ "$(readlink /proc/self/fd/0)" = /dev/null ]"#
         #expect(ChildProcess.wait(for: try ChildProcess.start(["sh", "-c", script], adding: [:])) == 0)
     }
 
-    @Test("a process is found while it replaces its program, as the scripts of the archive do")
+    @Test("a process is found while it replaces its program, as the scripts of the archive do", .needsLinux)
     func findingDuringExec() throws {
         // This shell script execs itself forever. The unique argument identifies its process.
         let script = #"exec sh -c "$0" "$0" "$1""#
@@ -88,7 +88,7 @@ struct FileSystemTests {
         #expect(ChildProcess.find([name]) == nil)
     }
 
-    @Test("other programs see our locks, separately for each kind", .needsOtherPrograms)
+    @Test("other programs see our locks, separately for each kind", .needsLinux, .needsOtherPrograms)
     func locksBetweenProcesses() throws {
         let directory = try TemporaryDirectory()
         let path = directory.path + "/locked"
@@ -171,6 +171,20 @@ struct FileSystemTests {
         let thread = WorkerThread(named: "signaler") { semaphore.signal() }
         semaphore.wait()
         thread.join()
+    }
+
+    @Test("a worker thread has a large stack, whatever the system's default is")
+    func stackSize() {
+        /// Recurses with at least a kilobyte per frame, and returns the number of frames.
+        @inline(never) @Sendable func recurse(_ depth: Int) -> Int {
+            var frame = InlineArray<1024, UInt8>(repeating: 1)
+            frame[depth % 1024] = 0
+            guard depth > 0 else { return 0 }
+            return recurse(depth - 1) + Int(frame[(depth + 1) % 1024])
+        }
+        let frames = Atomic(0)
+        WorkerThread(named: "deep") { frames.store(recurse(1000), ordering: .relaxed) }.join()
+        #expect(frames.load(ordering: .relaxed) == 1000)
     }
 
     @Test("the clock agrees with the system's")

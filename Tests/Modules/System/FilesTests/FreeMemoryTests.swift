@@ -5,7 +5,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@Suite("Free memory")
+@Suite("Free memory", .needsLinux)
 struct FreeMemoryTests {
     private var residentMegabytes: Int { ThisProcess.usage.residentBytes >> 20 }
 

@@ -106,7 +106,7 @@ struct TLSFilesTests {
         try FileManager.default.moveItem(atPath: authority.path(name), toPath: path)
     }
 
-    @Test("writing a self-signed certificate to a full disk fails")
+    @Test("writing a self-signed certificate to a full disk fails", .needsLinux)
     func selfSignedOnFullDisk() {
         #expect(throws: TLSError.self) {
             try SelfSigned.write(certificate: "/dev/full", key: authority.path("unused.key"), hosts: [], now: 0)

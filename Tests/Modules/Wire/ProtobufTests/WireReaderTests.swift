@@ -4,6 +4,7 @@ import Bytes
 import Identifiers
 import Protobuf
 import RaftMessages
+import TestSupport
 import Testing
 
 /// An invalid message and the expected error.
@@ -176,8 +177,8 @@ struct WireReaderTests {
     }
 
     @Test("300 levels of nested messages are read, and one more is an error instead of a stack overflow")
-    func depth() throws {
-        func nested(_ levels: Int) -> ByteSlice {
+    func depth() async throws {
+        @Sendable func nested(_ levels: Int) -> ByteSlice {
             var bytes = ByteSlice()
             for _ in 1..<levels {
                 let inner = bytes
@@ -189,17 +190,25 @@ struct WireReaderTests {
             }
             return bytes
         }
-        let deepest = try Message(decoding: nested(WireReader.depthLimit))
+        @Sendable func decodingError(_ bytes: ByteSlice) -> WireError? {
+            do { _ = try Message(decoding: bytes) } catch { return error }
+            return nil
+        }
+
         // Encoding the message again makes it deeper, because each message now contains a snapshot. That is why the
         // log's reader accepts more levels.
-        #expect(throws: WireError.self) { try Message(decoding: deepest.encoded()) }
-        #expect(try Message(decoding: deepest.encoded(), levels: WireReader.storedDepthLimit) == deepest)
+        let (errorWithClientLimit, survivesStorage) = try await withLargeStack {
+            let deepest = try Message(decoding: nested(WireReader.depthLimit))
+            let stored = try Message(decoding: deepest.encoded(), levels: WireReader.storedDepthLimit)
+            return (decodingError(deepest.encoded()), stored == deepest)
+        }
+        #expect(errorWithClientLimit?.kind == .tooDeep)
+        #expect(survivesStorage)
+
         for levels in [WireReader.depthLimit + 1, 100_000] {
-            #expect {
-                try Message(decoding: nested(levels))
-            } throws: { error in
-                (error as? WireError)?.kind == .tooDeep && (error as? WireError)?.path.count == WireReader.depthLimit
-            }
+            let error = try await withLargeStack { decodingError(nested(levels)) }
+            #expect(error?.kind == .tooDeep)
+            #expect(error?.path.count == WireReader.depthLimit)
         }
     }
 }
