@@ -33,7 +33,7 @@ def clang(target, *arguments):
     )
 
 
-def test_on_other_systems_the_manifest_has_the_pure_layers_and_tests_that_need_nothing_else():
+def test_the_reduced_manifest_has_the_pure_layers_and_tests_that_need_nothing_else():
     command = ["swift", "package", "--package-path", TOP, "--scratch-path", work_directory(), "dump-package"]
     package = json.loads(subprocess.check_output(command, env={**os.environ, "ETCD_PURE_LAYERS": "1"}))
     targets = {target["name"]: target for target in package["targets"]}
@@ -55,6 +55,16 @@ def test_on_other_systems_the_manifest_has_the_pure_layers_and_tests_that_need_n
 def test_the_c_file_of_the_pure_layers_compiles_for_macos(target):
     files = [file for layer in PURE for file in TOP.glob(f"Sources/{layer}/**/*.c")]
     clang(target, "-ffreestanding", "-nostdlibinc", "-I", CHECKSUM / "include", "-c", *files)
+
+
+def test_every_fsync_goes_through_the_wrappers_that_use_f_fullfsync_on_macos():
+    call = re.compile(r"(?m)^(?!\s*//).*(?<![\w`])(uv_fs_)?f(data)?sync\(")
+    sources = [file for suffix in ("c", "swift") for file in TOP.glob(f"Sources/System/**/*.{suffix}")]
+    assert [file.name for file in sources if call.search(file.read_text())] == ["platform.c"]
+
+    macos_half = (TOP / "Sources/System/CFiles/platform.c").read_text().partition("#else")[0]
+    assert "fcntl(descriptor, F_FULLFSYNC)" in macos_half
+    assert not call.search(macos_half)
 
 
 def test_all_c_files_of_the_programs_compile_for_linux_on_arm64():

@@ -31,3 +31,18 @@ def test_the_swift_tests_pass(module, record_property):
     skipped = len(re.findall(r'(?m) Test .*[")] skipped(?:\.$|: ")', printed))
     record_property("swift_passed", total - skipped)
     record_property("swift_skipped", skipped)
+
+
+#: The modules with portable code paths or deep recursion. The others are only repeated before a release.
+PLATFORM_SENSITIVE = {"EventLoopTests", "FilesTests", "ProtobufTests", "TraceFilesTests"}
+
+
+@pytest.mark.parametrize(
+    "module",
+    [
+        pytest.param(name, marks=pytest.mark.debug_build if name in PLATFORM_SENSITIVE else pytest.mark.prerelease)
+        for name in MODULES
+    ],
+)
+def test_the_swift_tests_pass_with_a_macs_limits(module, like_macos):
+    run_swift_tests(rf"^{module}\.")

@@ -22,6 +22,11 @@ def test_the_first_command_kills_a_leader_and_loses_no_write():
     assert "election.svg" in output("bash", "Tutorials/quickstart.sh", ETCD_PROGRAMS=programs)
 
 
+@pytest.mark.debug_build
+def test_the_first_command_works_with_a_macs_limits(like_macos):
+    assert "election.svg" in output("bash", "Tutorials/quickstart.sh", ETCD_PROGRAMS=BUILT)
+
+
 @pytest.mark.prerelease
 def test_the_readmes_transcript_can_be_repeated(tmp_path):
     transcript = Path(CHECKOUT, "README.md").read_text().split("```console\n")[1].partition("```")[0]

@@ -4,9 +4,11 @@ A test that needs other flags creates a Server or a Cluster itself.
 """
 
 import subprocess
+from pathlib import Path
 
 import pytest
 
+from harness.faults.preloading import shared_library
 from harness.members import PATIENCE, STEADY, Cluster
 from harness.servers import IS_LONG, Server, program, work_directory
 
@@ -39,6 +41,14 @@ def run():
         )
 
     return run
+
+
+@pytest.fixture
+def like_macos(monkeypatch):
+    """The test's processes get 512 KiB thread stacks and a soft limit of 256 files, and avoid Linux's extensions."""
+    source = Path(__file__).parent / "faults/like_macos.c"
+    monkeypatch.setenv("LD_PRELOAD", shared_library(source.read_text(), "macos"))
+    monkeypatch.setenv("PORTABLE_SYSTEM_CALLS", "1")
 
 
 @pytest.fixture(params=range(10) if IS_LONG else None)
