@@ -8,7 +8,7 @@ struct BackwardWriterTests {
     private static let numbers = VarintTests.numbers
 
     @Test("a varint has the same bytes in both directions", arguments: numbers)
-    func varint(number: UInt64) {
+    func varintMatchesForwardEncoding(number: UInt64) {
         var forward = ByteBuffer()
         forward.append(varint: number)
         var backward = ByteBuffer()
@@ -24,8 +24,8 @@ struct BackwardWriterTests {
         #expect(padded.array == [UInt8](repeating: 0xDD, count: 11) + forward.view.array + [0xEE])
     }
 
-    @Test("values are in the right order and follow the existing content of the buffer")
-    func pieces() {
+    @Test("prepended values end up in order, after the buffer's existing contents")
+    func prependedValuesKeepOrder() {
         var buffer = ByteBuffer()
         buffer.append(literal: "head ")
         let slice: ByteSlice = "slice"
@@ -41,8 +41,8 @@ struct BackwardWriterTests {
         #expect(buffer.view.lossyText == "head >text, ü slice!")
     }
 
-    @Test("a new slice is filled in the same way, and an empty one allocates nothing")
-    func block() {
+    @Test("a slice can be written backward, including an empty one")
+    func buildsSliceBackward() {
         let slice = ByteSlice(backward: 3) { writer in
             writer.prepend(varint: 300)
             writer.prepend(7)
@@ -51,8 +51,8 @@ struct BackwardWriterTests {
         #expect(ByteSlice(backward: 0) { _ in }.isEmpty)
     }
 
-    @Test("Bytes-P1: writing more or fewer bytes than reserved stops the process")
-    func measuredWrongly() async {
+    @Test("Bytes-P1: writing more or fewer bytes than reserved traps")
+    func wrongReservedSizeTraps() async {
         await #expect(processExitsWith: .failure) {
             var buffer = ByteBuffer()
             buffer.append(backward: 1) { writer in writer.prepend(varint: 300) }

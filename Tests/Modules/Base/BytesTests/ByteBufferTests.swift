@@ -7,7 +7,7 @@ import Testing
 @Suite("ByteBuffer")
 struct ByteBufferTests {
     @Test("after random appends and removals, the buffer has the same content as an array", arguments: 0..<50)
-    func againstAnArray(seed: Int) {
+    func matchesArrayModel(seed: Int) {
         var random = RandomGenerator(seed: UInt64(seed))
         var buffer = ByteBuffer(capacity: random.roll(40))
         var model: [UInt8] = []
@@ -49,7 +49,7 @@ struct ByteBufferTests {
     }
 
     @Test("a buffer that is emptied regularly does not grow")
-    func steady() {
+    func drainedBufferDoesNotGrow() {
         var buffer = ByteBuffer(capacity: 256)
         for _ in 0..<10_000 {
             buffer.append([UInt8](repeating: 1, count: 100))
@@ -58,8 +58,8 @@ struct ByteBufferTests {
         #expect(buffer.capacity == 256)
     }
 
-    @Test("consuming more bytes than there are stops the process")
-    func overConsume() async {
+    @Test("consuming more bytes than the buffer holds traps")
+    func consumingTooMuchTraps() async {
         await #expect(processExitsWith: .failure) {
             var buffer = ByteBuffer()
             buffer.append(literal: "abc")

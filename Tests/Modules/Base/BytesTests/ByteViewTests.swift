@@ -11,7 +11,7 @@ struct ByteViewTests {
             ("", "", 0), ("", "a", -1), ("a", "", 1), ("a", "b", -1), ("ab", "a", 1), ("a", "ab", -1),
             ("\u{7F}", "\u{80}", -1), ("same", "same", 0),
         ])
-    func order(left: String, right: String, expected: Int) {
+    func comparesLexicographically(left: String, right: String, expected: Int) {
         let a = ByteSlice(utf8: left)
         let b = ByteSlice(utf8: right)
         #expect(a.view.compare(b.view).signum() == expected)
@@ -21,7 +21,7 @@ struct ByteViewTests {
     }
 
     @Test("a slice of a slice shares its bytes")
-    func sharing() {
+    func nestedSlicesShareBytes() {
         let whole: ByteSlice = "0123456789"
         let part = whole[2..<8][1..<4]
         #expect(part == "345")
@@ -35,21 +35,21 @@ struct ByteViewTests {
     }
 
     @Test("a slice keeps its bytes alive after the original slice is gone")
-    func lifetime() {
+    func sliceOutlivesOriginal() {
         func makeTail() -> ByteSlice { ByteSlice(utf8: String(repeating: "x", count: 1000) + "tail").dropFirst(1000) }
         #expect(makeTail() == "tail")
     }
 
     @Test("fixed-width numbers can be read at any alignment")
-    func numbers() {
+    func readsUnalignedIntegers() {
         let bytes: ByteSlice = [0xFF, 1, 2, 3, 4, 5, 6, 7, 8]
         #expect(bytes.view.littleEndian(at: 1, as: UInt32.self) == 0x0403_0201)
         #expect(bytes.view.bigEndian(at: 1, as: UInt64.self) == 0x0102_0304_0506_0708)
         #expect(bytes.view.bigEndian(at: 0, as: Int16.self) == -255)
     }
 
-    @Test("reading outside the bounds stops the process")
-    func outside() async {
+    @Test("reading out of bounds traps")
+    func outOfBoundsReadTraps() async {
         await #expect(processExitsWith: .failure) { _ = ByteSlice("abc")[3] }
         await #expect(processExitsWith: .failure) {
             let slice: ByteSlice = "abc"
@@ -68,7 +68,7 @@ struct ByteViewTests {
     }
 
     @Test("valid UTF-8 is converted to text and invalid UTF-8 is detected")
-    func text() {
+    func validatesUTF8() {
         #expect(ByteSlice("grüß").utf8Text == "grüß")
         #expect(ByteSlice([0xC3, 0x28]).utf8Text == nil)
         #expect(ByteSlice([0x41, 0xFF]).lossyText == "A\u{FFFD}")

@@ -16,15 +16,15 @@ struct ChecksumTests {
         ([], 0),
     ]
 
-    @Test("CRC-32C of published examples", arguments: published)
-    func crc(bytes: [UInt8], sum: UInt32) {
+    @Test("CRC-32C matches the published test vectors", arguments: published)
+    func crcMatchesTestVectors(bytes: [UInt8], sum: UInt32) {
         let slice = ByteSlice(bytes)
         #expect(CRC32C.checksum(slice.view) == sum)
         #expect(CRC32C.checksumByTable(slice.view) == sum)
     }
 
-    @Test("the instruction and the table give the same result for every length and offset, also when continuing")
-    func agreement() {
+    @Test("hardware, table-based and incremental CRC-32C agree for every length and alignment")
+    func crcImplementationsAgree() {
         var random = RandomGenerator(seed: 7)
         let bytes = ByteSlice((0..<600).map { _ in UInt8(random.roll(256)) })
         for length in 0..<560 {
@@ -41,11 +41,11 @@ struct ChecksumTests {
     }
 
     @Test(
-        "FNV-1a of published examples",
+        "FNV-1a matches the published test vectors",
         arguments: [
             ("", 0xCBF2_9CE4_8422_2325 as UInt64), ("a", 0xAF63_DC4C_8601_EC8C), ("foobar", 0x8594_4171_F739_67E8),
         ])
-    func fnv(text: String, sum: UInt64) {
+    func fnvMatchesTestVectors(text: String, sum: UInt64) {
         let bytes = ByteSlice(utf8: text)
         #expect(FNV1a.checksum64(bytes.view) == sum)
     }

@@ -6,8 +6,8 @@ import Testing
 
 @Suite("Decimal and hexadecimal digits")
 struct DecimalTests {
-    @Test("powers of ten, their neighbors, and random numbers of every length")
-    func digits() {
+    @Test("decimal output matches the standard library for numbers of every length")
+    func decimalMatchesStandardLibrary() {
         var numbers: [UInt64] = [0, 1, 9, .max, .max - 1]
         var power: UInt64 = 10
         while true {
@@ -31,8 +31,8 @@ struct DecimalTests {
         #expect(buffer.view.lossyText == expected)
     }
 
-    @Test("hexadecimal digits of every value at every length, without leading zeroes")
-    func hex() {
+    @Test("hexadecimal output matches the standard library for numbers of every length")
+    func hexMatchesStandardLibrary() {
         var numbers: [UInt64] = [0, .max, 0x0123_4567_89AB_CDEF, 0xFEDC_BA98_7654_3210, 0xA000_0000]
         for bit in 0..<64 {
             numbers += [1 << UInt64(bit), (1 << UInt64(bit)) - 1, 0x5C1F_0A8B_7D3E_2F10 >> UInt64(bit)]
@@ -47,8 +47,8 @@ struct DecimalTests {
         #expect(buffer.view.lossyText == expected)
     }
 
-    @Test("every number of up to six digits, and the smallest and largest with more digits")
-    func small() {
+    @Test("every number below one million is formatted correctly")
+    func formatsEveryNumberBelowOneMillion() {
         var buffer = ByteBuffer(capacity: 16)
         for number: UInt64 in 0..<1_000_000 {
             buffer.removeAll()
@@ -72,7 +72,7 @@ struct DecimalTests {
     }
 
     @Test("overwriting six digits adds leading zeroes and changes no other bytes")
-    func sixDigits() async {
+    func overwritesSixDigitsInPlace() async {
         var buffer = ByteBuffer(capacity: 16)
         var expected = ""
         for number: UInt32 in [0, 9, 10, 99, 100, 9_999, 10_000, 123_456, 999_999] {
@@ -89,8 +89,8 @@ struct DecimalTests {
         }
     }
 
-    @Test("JSON keys, with and without a comma in front")
-    func keys() {
+    @Test("a JSON key is quoted, followed by a colon, and optionally preceded by a comma")
+    func appendsJSONKeys() {
         var buffer = ByteBuffer(capacity: 16)
         buffer.append(literal: "{")
         buffer.append(jsonKey: "a", comma: false)

@@ -3,23 +3,23 @@
 import Bytes
 import Testing
 
-@Suite("Showing bytes to people")
+@Suite("Formatting bytes as text")
 struct HexTests {
     @Test("hex digits can be converted to bytes and back")
-    func hex() {
+    func hexRoundTrips() {
         #expect(ByteSlice([0, 0xAB, 0xFF]).hex == "00abff")
         #expect(ByteSlice(hex: "00 ab\nFF") == ByteSlice([0, 0xAB, 0xFF]))
         #expect(ByteSlice(hex: "0") == nil)
         #expect(ByteSlice(hex: "zz") == nil)
     }
 
-    @Test("a quoted key is unambiguous and fits on one line")
-    func quoted() {
+    @Test("a slice's description escapes quotes, backslashes and control characters")
+    func descriptionEscapesSpecialBytes() {
         #expect(ByteSlice("a\"b\\c\n\u{0}").description == #""a\"b\\c\x0a\x00""#)
     }
 
-    @Test("a dump has the format of hexdump -C")
-    func dump() {
+    @Test("a hex dump uses the same format as hexdump -C")
+    func dumpMatchesHexdump() {
         var bytes = [UInt8](repeating: 0, count: 64)
         bytes[63] = 0x41
         let expected = """

@@ -5,8 +5,8 @@ import Testing
 
 @Suite("Page memory")
 struct PageMemoryTests {
-    @Test("a block is found by its page number and keeps its address and content until it is dropped")
-    func lifecycle() {
+    @Test("a block can be looked up by page number until it's dropped, even after the table grows")
+    func findsBlockUntilDropped() {
         var memory = PageMemory(pageSize: 128, slack: 16)
         let nearBlock = memory.make(3)
         nearBlock.store(littleEndian: UInt32(0xDEAD), at: 8)
@@ -25,7 +25,7 @@ struct PageMemoryTests {
     }
 
     @Test("a frozen block can be read but not written")
-    func frozen() {
+    func frozenBlockIsReadOnly() {
         var memory = PageMemory(pageSize: 64, slack: 0)
         memory.make(7).store(littleEndian: UInt64(42), at: 0)
         memory.freeze(7)
@@ -33,8 +33,8 @@ struct PageMemoryTests {
         #expect(memory.lookup.bytes(of: 7)?.littleEndian(at: 0, as: UInt64.self) == 42)
     }
 
-    @Test("blocks are reused, and only a limited number is kept")
-    func spares() {
+    @Test("dropped blocks are kept for reuse, up to the spare limit")
+    func reusesSpareBlocks() {
         var memory = PageMemory(pageSize: 64, slack: 0, spareLimit: 2)
         for page in 2..<12 { _ = memory.make(UInt64(page)) }
         let tenBlocksBytes = memory.residentBytes
@@ -46,8 +46,8 @@ struct PageMemoryTests {
         #expect(memory.residentBytes * 5 == tenBlocksBytes)
     }
 
-    @Test("a page cannot have two blocks")
-    func twice() async {
+    @Test("allocating a second block for the same page traps")
+    func secondBlockForPageTraps() async {
         await #expect(processExitsWith: .failure) {
             var memory = PageMemory(pageSize: 64, slack: 0)
             _ = memory.make(2)
@@ -56,7 +56,7 @@ struct PageMemoryTests {
     }
 
     @Test("a writable view moves, copies and clears bytes")
-    func writing() {
+    func writableViewEditsBytes() {
         var memory = PageMemory(pageSize: 64, slack: 0)
         let view = memory.make(2)
         view.clear(from: 0, count: 64)
@@ -66,8 +66,8 @@ struct PageMemoryTests {
         #expect(view[56..<64].array == [0, 0] + Array("etcdcd".utf8))
     }
 
-    @Test("writing outside a view stops the process", arguments: [(61, 4), (-1, 4), (64, 1)])
-    func outside(offset: Int, length: Int) async {
+    @Test("writing outside a view traps", arguments: [(61, 4), (-1, 4), (64, 1)])
+    func outOfBoundsWriteTraps(offset: Int, length: Int) async {
         await #expect(processExitsWith: .failure) { [offset, length] in
             var memory = PageMemory(pageSize: 64, slack: 0)
             let bytes = ByteSlice([UInt8](repeating: 1, count: length))
@@ -76,7 +76,7 @@ struct PageMemoryTests {
     }
 
     @Test("scratch memory grows when necessary")
-    func scratch() {
+    func scratchMemoryGrows() {
         var scratch = ScratchMemory(64)
         let long = ByteSlice([UInt8](repeating: 7, count: 1000))
         #expect(scratch.copy(long.view) == long.view)

@@ -27,7 +27,7 @@ struct RecordCursorTests {
     }
 
     @Test("numbers of every length are read back, at the end of the record and before other data")
-    func numbers() throws {
+    func numbersRoundTrip() throws {
         var block = RecordBlock(capacity: 8192)
         let attempts = write(&block) { cursor in for number in Self.numbers { cursor.append(number: number) } }
         #expect(attempts == 1)
@@ -56,9 +56,9 @@ struct RecordCursorTests {
     }
 
     @Test(
-        "a record that does not fit enlarges the block, and is complete in the next attempt",
+        "the block grows until an oversized record fits, and the record reads back intact",
         arguments: [0, 1, 7, 64, 129, 1000, 5000])
-    func grows(length: Int) {
+    func blockGrowsUntilRecordFits(length: Int) {
         let text = ByteSlice((0..<length).map { UInt8(truncatingIfNeeded: $0) })
         var block = RecordBlock(capacity: 1)
         let attempts = write(&block) { cursor in
@@ -87,7 +87,7 @@ struct RecordCursorTests {
     }
 
     @Test("a full cursor ignores all further fields")
-    func full() {
+    func fullCursorIgnoresFields() {
         var block = RecordBlock(capacity: 128)
         var cursor = block.cursor
         for _ in 0..<10_000 {
@@ -104,7 +104,7 @@ struct RecordCursorTests {
     }
 
     @Test("views of every length are copied completely, and nothing after the slack is changed")
-    func views() {
+    func copiesViewsWithinBounds() {
         let text = ByteSlice((0..<200).map { UInt8(truncatingIfNeeded: $0 &* 7 &+ 1) })
         for count in 0...200 {
             let memory = StableBytes(zeros: 512)
@@ -124,8 +124,8 @@ struct RecordCursorTests {
         }
     }
 
-    @Test("consecutive records in a part of a StableBytes, until it is full")
-    func oneAfterTheOther() async {
+    @Test("a cursor writes consecutive records until its range is full, and never past it")
+    func writesRecordsUntilFull() async {
         let memory = StableBytes(zeros: 1024)
         var cursor = memory.cursor(16..<512)
         var start = 16
@@ -168,8 +168,8 @@ struct RecordCursorTests {
         await #expect(processExitsWith: .failure) { _ = StableBytes(zeros: 64).cursor(0..<64) }
     }
 
-    @Test("five words can hold at most forty bytes")
-    func words() async {
+    @Test("appending more than 40 bytes from five 8-byte words traps")
+    func oversizedInlineBytesTrap() async {
         await #expect(processExitsWith: .failure) {
             var block = RecordBlock(capacity: 128)
             var cursor = block.cursor

@@ -5,8 +5,8 @@ import Testing
 
 @Suite("Short byte strings")
 struct ShortBytesTests {
-    @Test("ShortBytes contains what was appended")
-    func short() async {
+    @Test("ShortBytes holds the appended bytes, and traps beyond its capacity")
+    func shortBytesHoldsAppendedBytes() async {
         var bytes = ShortBytes()
         bytes.append(bigEndian: 0x0102_0304_0506_0708)
         bytes.append(UInt8(ascii: "_"))
@@ -22,7 +22,7 @@ struct ShortBytesTests {
     }
 
     @Test("a fingerprint depends on every byte, on the length and on the seed")
-    func fingerprints() {
+    func fingerprintDependsOnAllInput() {
         for count in 0..<40 {
             let bytes = [UInt8](0..<UInt8(count))
             var seen: Set<UInt64> = []
@@ -58,8 +58,8 @@ struct ShortBytesTests {
         #expect(lowByteCounts.allSatisfy { 50...160 ~= $0 } && highByteCounts.allSatisfy { 50...160 ~= $0 })
     }
 
-    @Test("inserted bytes are in front of the existing ones")
-    func insertion() {
+    @Test("inserting into a buffer shifts the bytes after the insertion point")
+    func insertShiftsLaterBytes() {
         var buffer = ByteBuffer(capacity: 16)
         let long: ByteSlice = "a long text that does not fit into the free space"
         let short: ByteSlice = "xy"

@@ -14,7 +14,7 @@ struct VarintTests {
     }
 
     @Test("numbers of every length are encoded and decoded", arguments: numbers)
-    func roundTrip(number: UInt64) throws {
+    func varintRoundTrips(number: UInt64) throws {
         var buffer = ByteBuffer()
         buffer.append(varint: number)
         #expect(buffer.count == varintSize(number))
@@ -29,18 +29,18 @@ struct VarintTests {
     }
 
     @Test(
-        "the encoding is that of protobuf",
+        "varints use protobuf's encoding",
         arguments: [
             (UInt64(1), "01"), (300, "ac02"), (UInt64(bitPattern: -1), "ffffffffffffffffff01"),
         ])
-    func known(number: UInt64, hex: String) {
+    func matchesProtobufEncoding(number: UInt64, hex: String) {
         var buffer = ByteBuffer()
         buffer.append(varint: number)
         #expect(buffer.view.hex == hex)
     }
 
     @Test("numbers of more than 64 bits are rejected", arguments: ["ffffffffffffffffff02", "8080808080808080808001"])
-    func tooLong(hex: String) throws {
+    func rejectsOversizedVarint(hex: String) throws {
         let bytes = try #require(ByteSlice(hex: "00" + hex))
         var cursor = ByteCursor(bytes.view)
         try cursor.skip(1)
@@ -48,7 +48,7 @@ struct VarintTests {
     }
 
     @Test("a cursor reads from front to back and does not go past the end")
-    func cursor() throws {
+    func cursorStopsAtEnd() throws {
         let bytes: ByteSlice = [1, 0, 2, 0, 0, 3, 9, 9]
         var cursor = ByteCursor(bytes.view)
         #expect(try cursor.readByte() == 1)

@@ -12,8 +12,8 @@ struct GradualDictionaryTests {
         var number: UInt64
     }
 
-    @Test("random changes have the same result as those of an ordinary dictionary")
-    func model() {
+    @Test("random operations give the same results as on a standard dictionary")
+    func matchesDictionaryModel() {
         var model: [WideKey: Int] = [:]
         var gradual = GradualDictionary<WideKey, Int>()
         var random = RandomGenerator(seed: 7)
@@ -41,8 +41,8 @@ struct GradualDictionaryTests {
         for (key, value) in model { #expect(gradual[key] == value) }
     }
 
-    @Test("no part is much larger than the others, whichever bits of the keys differ", arguments: 0...48)
-    func parts(shift: Int) {
+    @Test("keys are spread over the parts, no matter which of their bits differ", arguments: 0...48)
+    func spreadsKeysOverParts(shift: Int) {
         var gradual = GradualDictionary<WideKey, Int>(seed: 0x1234_5678_9ABC_DEF1)
         for number in 0..<20_000 as Range<UInt64> { gradual[WideKey(number: number << shift)] = 0 }
         // No part holds as much as a tenth of the keys.

@@ -8,7 +8,7 @@ import Testing
 @Suite("Containers for many small values")
 struct SlabTests {
     @Test("elements keep their index when the slab grows")
-    func slab() {
+    func indexesSurviveGrowth() {
         var slab = Slab<UInt64>()
         for number in 0..<UInt64(20_000) { #expect(slab.append(number * 3) == Int(number)) }
         #expect(slab.count == 20_000)
@@ -31,8 +31,8 @@ struct SlabTests {
         #expect(slab.byteCount == 5 * 4096 * 8)
     }
 
-    @Test("an index that was never returned stops the process")
-    func outside() async {
+    @Test("an out-of-range index or a move across a chunk boundary traps")
+    func invalidSlabAccessTraps() async {
         await #expect(processExitsWith: .failure) {
             var slab = Slab<UInt32>()
             slab.append(repeating: 1, count: 3)
@@ -46,8 +46,8 @@ struct SlabTests {
         }
     }
 
-    @Test("keys of all sizes are found, and their memory is reused after removal")
-    func arena() {
+    @Test("an arena stores keys of all sizes, and reuses their memory after removal")
+    func arenaStoresKeysAndReusesMemory() {
         var arena = KeyArena()
         var keys: [(handle: UInt64, bytes: ByteSlice)] = []
         var random = RandomGenerator(seed: 1)
@@ -78,8 +78,8 @@ struct SlabTests {
         #expect(arena.byteCount == bytes)
     }
 
-    @Test("an invalid handle and an empty key stop the process")
-    func stray() async {
+    @Test("an arena traps on an invalid handle or an empty key")
+    func invalidArenaAccessTraps() async {
         await #expect(processExitsWith: .failure) {
             let arena = KeyArena()
             // A made-up handle for a 5-byte key far outside the arena.

@@ -5,8 +5,8 @@ import Testing
 
 @Suite("Identifiers")
 struct IdentifiersTests {
-    @Test("each type has the size of a machine word")
-    func size() {
+    @Test("each identifier type takes eight bytes")
+    func identifiersTakeEightBytes() {
         let sizes = [
             MemoryLayout<Term>.size, MemoryLayout<LogIndex>.size, MemoryLayout<MemberID>.size,
             MemoryLayout<ClusterID>.size, MemoryLayout<Revision>.size, MemoryLayout<LeaseID>.size,
@@ -15,7 +15,7 @@ struct IdentifiersTests {
     }
 
     @Test("IDs are printed as unsigned hexadecimal numbers without leading zeros")
-    func printing() {
+    func printsIDsInHex() {
         #expect("\(MemberID(rawValue: 0x4FC1_9633_C802_FD1))" == "4fc19633c802fd1")
         #expect("\(ClusterID(rawValue: 0x74D6_63E0_11FF_DB78))" == "74d663e011ffdb78")
         #expect("\(LeaseID(rawValue: -1))" == "ffffffffffffffff")
@@ -23,7 +23,7 @@ struct IdentifiersTests {
     }
 
     @Test("log indexes can be added and subtracted, but not below zero")
-    func arithmetic() async {
+    func logIndexArithmetic() async {
         #expect(LogIndex(rawValue: 5) + 3 == 8)
         #expect(LogIndex(rawValue: 5) - 3 == 2)
         #expect(LogIndex(rawValue: 5) - LogIndex(rawValue: 7) == -2)

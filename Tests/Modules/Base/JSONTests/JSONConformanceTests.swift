@@ -18,7 +18,7 @@ struct JSONConformanceTests {
         #"[true,false,null]"#,
     ]
 
-    /// Texts that end too early. The error is at their end.
+    /// Truncated inputs.
     static let incomplete: [String] = [
         "", "  ", "[", "{", "[1", "[1,", #"{"a""#, #"{"a":"#, #"{"a":1"#, #"{"a":1,"#, "tru", "nul", #"""#, #""abc"#,
         #""\"#,
@@ -67,7 +67,7 @@ struct JSONConformanceTests {
     ]
 
     @Test("valid JSON is accepted", arguments: valid)
-    func accepts(text: String) throws {
+    func acceptsValidJSON(text: String) throws {
         let tree = try JSONValue(parsing: text)
         // What JSONWriter writes can be read again and is equal.
         var writer = JSONWriter()
@@ -76,12 +76,12 @@ struct JSONConformanceTests {
         #expect(try JSONValue(parsing: text.view) == tree)
     }
 
-    @Test("invalid JSON is rejected with the position of the error and the message of Go's library", arguments: invalid)
-    func rejects(text: String, offset: Int, context: String) {
+    @Test("invalid JSON is rejected with the error's offset and Go's error message", arguments: invalid)
+    func rejectsInvalidJSON(text: String, offset: Int, context: String) {
         #expect(throws: JSONError(byte: Array(text.utf8)[offset], context, at: offset)) { try JSONValue(parsing: text) }
     }
 
-    @Test("an incomplete text is rejected at its end", arguments: incomplete)
+    @Test("truncated JSON is rejected with an error at the end of the input", arguments: incomplete)
     func rejectsIncomplete(text: String) throws {
         let error = #expect(throws: JSONError.self) { try JSONValue(parsing: text) }
         #expect(error?.byte == nil && error?.offset == text.utf8.count)
@@ -112,8 +112,8 @@ struct JSONConformanceTests {
         #expect(try JSONValue(parsing: text.view).string.map { Array($0.utf8) } == bytes)
     }
 
-    @Test("every prefix of valid JSON is rejected or, in the case of a number, valid")
-    func everyPrefix() throws {
+    @Test("every proper prefix of a JSON object is rejected")
+    func rejectsEveryPrefix() throws {
         let text = #"{"k\u0041":[1,-2.5e3,true,{"x":"é\n😀"},[],null]}"#
         let bytes = ByteSlice(utf8: text)
         _ = try JSONValue(parsing: bytes.view)
@@ -122,8 +122,8 @@ struct JSONConformanceTests {
         }
     }
 
-    @Test("a tree has at most 128 levels of brackets, and a reader 10,000 or fewer")
-    func depth() throws {
+    @Test("a tree allows 128 levels of nesting, and a reader allows 10,000 unless given a lower limit")
+    func limitsNestingDepth() throws {
         /// `depth` arrays inside each other.
         func nested(_ depth: Int) -> ByteSlice {
             ByteSlice(

@@ -9,22 +9,24 @@ import Testing
 @Suite("JSON values")
 struct JSONValueTests {
     @Test(
-        "integers are exact",
+        "64-bit integers are parsed without losing precision",
         arguments: [
             ("0", 0), ("-0", 0), ("7", 7), ("-7", -7), ("9007199254740993", 9_007_199_254_740_993),
             ("9223372036854775807", Int64.max), ("-9223372036854775808", Int64.min), ("10", 10),
         ] as [(String, Int64?)])
-    func integers(text: String, value: Int64?) throws { #expect(try JSONValue(parsing: text).integer() == value) }
+    func parsesIntegersExactly(text: String, value: Int64?) throws {
+        #expect(try JSONValue(parsing: text).integer() == value)
+    }
 
     @Test(
-        "numbers with a fraction or an exponent, and those that do not fit into the type, are nil",
+        "reading an integer returns nil for a fraction, an exponent or an overflow",
         arguments: [
             "0.5", "1e3", "2.0", "9223372036854775808", "-9223372036854775809", "123456789012345678901234567890",
         ])
-    func notIntegers(text: String) throws { #expect(try JSONValue(parsing: text).integer(Int64.self) == nil) }
+    func rejectsNonIntegers(text: String) throws { #expect(try JSONValue(parsing: text).integer(Int64.self) == nil) }
 
-    @Test("other number types have their own limits")
-    func otherTypes() throws {
+    @Test("reading an integer checks the range of the requested type")
+    func checksRangeOfEachIntegerType() throws {
         #expect(try JSONValue(parsing: "18446744073709551615").integer() == UInt64.max)
         #expect(try JSONValue(parsing: "18446744073709551616").integer(UInt64.self) == nil)
         #expect(try JSONValue(parsing: "-1").integer(UInt64.self) == nil)
@@ -36,7 +38,7 @@ struct JSONValueTests {
     }
 
     @Test("a lookup of a duplicate name finds the last value, and the tree keeps both")
-    func duplicates() throws {
+    func lastDuplicateKeyWins() throws {
         let tree = try JSONValue(parsing: #"{"a":1,"b":2,"a":3}"#)
         #expect(tree["a"]?.integer() == 3)
         #expect(tree.members?.map(\.name) == ["a", "b", "a"])
@@ -57,7 +59,7 @@ struct JSONValueTests {
         return buffer.view.lossyText
     }
 
-    @Test("only the required characters are escaped, or the same ones as in Go")
+    @Test("the writer escapes either the minimum that JSON requires or the same characters as Go")
     func writesEscapes() {
         let text = "a\"\\/\u{8}\u{C}\n\r\t\u{1}\u{1F}\u{7F}<>&é\u{2028}\u{2029}\u{202A}😀"
         #expect(
@@ -69,7 +71,7 @@ struct JSONValueTests {
     }
 
     @Test("each invalid byte is written as U+FFFD")
-    func writesForeignBytes() {
+    func writerReplacesInvalidUTF8() {
         var json = JSONWriter()
         let bytes: ByteSlice = [0x61, 0xFF, 0xC2, 0x62, 0xED, 0xA0, 0x80, 0xC3, 0xA9]
         withExtendedLifetime(bytes) { json.string(utf8: bytes.view) }
@@ -78,7 +80,7 @@ struct JSONValueTests {
     }
 
     @Test("the writer adds commas and colons in the right places")
-    func structure() {
+    func writerInsertsSeparators() {
         var json = JSONWriter()
         json.object { json in
             json.key("a")
@@ -108,8 +110,8 @@ struct JSONValueTests {
         #expect(buffer.view.lossyText == "-9223372036854775808")
     }
 
-    @Test("a call that would produce invalid JSON stops the process")
-    func mistakes() async {
+    @Test("a writer call that would produce invalid JSON traps")
+    func writerMisuseTraps() async {
         await #expect(processExitsWith: .failure) {
             var json = JSONWriter()
             json.beginObject()
@@ -133,7 +135,7 @@ struct JSONValueTests {
     }
 
     @Test("a reader can skip values")
-    func skipping() throws {
+    func readerSkipsValues() throws {
         let text: ByteSlice = #"{"skip": {"a":[1,{"b":2}]} , "keep" : 3, "last":[]}"#
         var reader = JSONReader(text.view)
         #expect(try reader.next() == .beginObject)
@@ -174,7 +176,7 @@ struct JSONValueTests {
 
     @Test(
         "Foundation and JSONReader can read what JSONWriter writes", arguments: [JSONWriter.Escaping.minimal, .asGo])
-    func againstFoundation(escaping: JSONWriter.Escaping) throws {
+    func interoperatesWithFoundation(escaping: JSONWriter.Escaping) throws {
         var random = SystemRandomNumberGenerator()
         for _ in 0..<500 {
             let tree = JSONValue.array([randomTree(&random, depth: 5)])
@@ -190,7 +192,7 @@ struct JSONValueTests {
     }
 
     @Test("corrupt JSON causes an error with a valid position and never a trap", arguments: 0..<40)
-    func corrupt(round: Int) throws {
+    func corruptInputNeverTraps(round: Int) throws {
         var random = SystemRandomNumberGenerator()
         var json = JSONWriter()
         json.value(randomTree(&random, depth: 6))
@@ -224,7 +226,7 @@ struct JSONValueTests {
     }
 
     @Test("bench: JSON")
-    func bench() throws {
+    func benchmarkWritingAndReading() throws {
         let isFullRun = benchmarksAreFull
         let rounds = isFullRun ? 1_000_000 : 100
         var json = JSONWriter()
@@ -265,8 +267,8 @@ struct JSONValueTests {
         }
     }
 
-    @Test("looking into nested values reads each bracket once, however deep they are")
-    func extents() throws {
+    @Test("with recorded extents, descending through deeply nested values takes linear time")
+    func nestedSkippingIsLinear() throws {
         let depth = 5000
         let brackets = (String(repeating: "[[1],", count: depth), String(repeating: "]", count: depth))
         let text = ByteSlice(utf8: brackets.0 + "7" + brackets.1)

@@ -5,8 +5,8 @@ import Testing
 
 @Suite("Random generator")
 struct RandomGeneratorTests {
-    @Test("the first numbers of seed 0 stay the same")
-    func sequences() {
+    @Test("seed 0 always produces the same numbers")
+    func sequencesAreStable() {
         var one = RandomGenerator(seed: 0)
         var other = RandomGenerator(seed: 0)
         #expect([one.next(), one.next()] == [0x4E17_CF67_001B_3979, 0x3B04_1D5B_6692_DD3D])
@@ -14,7 +14,7 @@ struct RandomGeneratorTests {
     }
 
     @Test("skipping numbers is the same as drawing them")
-    func skipping() {
+    func skippingEqualsDrawing() {
         var drawing = RandomGenerator(seed: 7)
         var skipping = RandomGenerator(seed: 7, skipping: 5)
         for _ in 0..<5 { _ = drawing.next() }

@@ -6,8 +6,8 @@ import Trace
 
 @Suite("TraceBytes")
 struct TraceBytesTests {
-    @Test("keys of 0 to 100 bytes are stored without adjacent bytes", arguments: 0...100)
-    func lengths(count: Int) {
+    @Test("keys of 0 to 100 bytes are stored exactly, without picking up adjacent bytes", arguments: 0...100)
+    func storesKeysOfEveryLength(count: Int) {
         // Put 0xFF before and after the key, to detect a load that reads beyond its ends.
         let padded = ByteSlice([UInt8](repeating: 0xFF, count: 50) + (0..<count).map { UInt8($0 + 1) } + [0xFF, 0xFF])
         let key = padded[50..<(50 + count)]
@@ -28,7 +28,7 @@ struct TraceBytesTests {
     }
 
     @Test("`upTo` limits the stored bytes")
-    func beginnings() {
+    func truncatesToLimit() {
         let value: ByteSlice = "a value that is longer than the beginning that a diagram shows"
         #expect(TraceBytes(value.view, upTo: 7).slice == "a value")
         #expect(TraceBytes(value.view, upTo: 1000).slice == value)

@@ -140,7 +140,7 @@ struct TraceRoundTripTests {
     static let origin = TraceOrigin(member: 0x8e9e_05c5_2164_694d, epoch: BootEpoch(rawValue: 3))
 
     @Test("a line has the documented format")
-    func line() throws {
+    func lineHasDocumentedFormat() throws {
         let record = TraceRecord(
             member: Self.origin.member, epoch: Self.origin.epoch, sequence: .init(rawValue: 17),
             causes: [.init(rawValue: 15)], message: MessageName(ConnectionID(rawValue: 0x5c1f_0a8b_7d3e_2f10), 4),
@@ -181,8 +181,8 @@ struct TraceRoundTripTests {
         return record
     }
 
-    @Test("every kind of event can be read back from both formats, with any values", arguments: 0..<50)
-    func everyEvent(seed: UInt64) throws {
+    @Test("every kind of event round-trips through the compact and JSON formats", arguments: 0..<50)
+    func everyEventRoundTrips(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
         for row in Event.table.rows {
             var record = try emitted(row, &filler)
@@ -234,8 +234,8 @@ struct TraceRoundTripTests {
         mutating func group(_ name: StaticString?, _ body: (inout Self) -> Void) { body(&self) }
     }
 
-    @Test("`names` contains the names of all cases")
-    func wordNames() {
+    @Test("each traced enum's `names` list matches its cases")
+    func enumNamesMatchCases() {
         var collector = WordCollector()
         for row in Event.table.rows {
             var payload = row.blank
@@ -250,7 +250,7 @@ struct TraceRoundTripTests {
     @Test(
         "the fast and the general writer write the same lines",
         arguments: 0..<50)
-    func quickAndStrict(seed: UInt64) throws {
+    func fastWriterMatchesStrictWriter(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
         for row in Event.table.rows {
             var record = try emitted(row, &filler)
@@ -269,7 +269,7 @@ struct TraceRoundTripTests {
     }
 
     @Test("a corrupt line never makes the reader trap", arguments: 0..<60)
-    func corruptLines(seed: UInt64) throws {
+    func corruptLinesNeverTrap(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
         let syntaxBytes = Array("\"\\{}[],:0a-x ".utf8)
         for row in Event.table.rows {
@@ -294,7 +294,7 @@ struct TraceRoundTripTests {
     }
 
     @Test("frequent events are recorded identically by the inlined and the general form of `emit`", arguments: 0..<50)
-    func frequentEvents(seed: UInt64) throws {
+    func inlinedEmitMatchesGeneralEmit(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
         let fast = MemoryTraceSink()
         let general = MemoryTraceSink()
@@ -326,9 +326,9 @@ struct TraceRoundTripTests {
     }
 
     @Test(
-        "a key passed as a view is recorded like a copied one, without adjacent bytes",
+        "a key passed as a view produces the same record as a copied key",
         arguments: 0...70)
-    func shownKeys(length: Int) {
+    func borrowedKeyMatchesCopiedKey(length: Int) {
         let padded = ByteSlice((0..<90).map { UInt8($0 + 1) })
         let key = padded.view[3..<(3 + length)]
         let other = padded.view[length..<70]
@@ -349,8 +349,8 @@ struct TraceRoundTripTests {
         #expect(memories[0].records == memories[1].records && memories[0].records.count == 2)
     }
 
-    @Test("long events and events with many causes are recorded once, while the block grows")
-    func longEvents() throws {
+    @Test("an event that outgrows the record buffer is recorded exactly once")
+    func largeEventsAreRecordedOnce() throws {
         let memory = MemoryTraceSink()
         let tracer = Tracer(to: TraceRecorder(Self.origin, sink: memory))
         var expected: [Event] = []
@@ -387,7 +387,7 @@ struct TraceRoundTripTests {
     }
 
     @Test("both writers escape every byte of a key in the same way", arguments: 0..<9)
-    func everyByte(offset: Int) throws {
+    func writersEscapeKeysAlike(offset: Int) throws {
         let times: [TraceTime?] = [
             nil, TraceTime(monotonic: 0, wall: 0), TraceTime(monotonic: 999_999, wall: -1),
             TraceTime(monotonic: 1_000_000, wall: 999_999), TraceTime(monotonic: .max, wall: .max),
@@ -412,8 +412,8 @@ struct TraceRoundTripTests {
         #expect(fast.buffer.view == written.view)
     }
 
-    @Test("both writers write the same times when one clock, both or neither changes, also backwards")
-    func clocksInOneEpoch() throws {
+    @Test("both writers produce the same timestamps, however the clocks move between lines")
+    func writersFormatTimesAlike() throws {
         var fast = LineTranscoder(Self.origin)
         var strict = JSONWriter()
         let monotonics: [UInt64] = [
@@ -444,7 +444,7 @@ struct TraceRoundTripTests {
     }
 
     @Test("every type of field can be read back from JSON", arguments: 0..<50)
-    func everyType(seed: UInt64) throws {
+    func everyFieldTypeRoundTrips(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
         var everything = AllFieldTypes()
         everything.fields(&filler)
@@ -459,7 +459,7 @@ struct TraceRoundTripTests {
     }
 
     @Test("field names are unique within an event and the envelope, and contain only lowercase letters, digits and `_`")
-    func names() {
+    func fieldNamesAreUniqueAndLowercase() {
         func isLowercaseOrDigit(_ byte: UInt8) -> Bool { "abcdefghijklmnopqrstuvwxyz0123456789".utf8.contains(byte) }
         for row in Event.table.rows {
             var collector = NameCollector()
@@ -506,7 +506,7 @@ struct TraceRoundTripTests {
             ),
             (#"[]"#, "line 1: the field \"member\" is missing or has an invalid value"),
         ])
-    func refusesLines(line: String, reason: String) throws {
+    func reportsInvalidLineAndContinues(line: String, reason: String) throws {
         var lines = TraceLines()
         let input = ByteSlice(
             utf8: line + "\n\n" + #"{"last":2,"seq":1,"x":[{}],"event":"gap","epoch":1,"member":"a","first":1}"#
@@ -526,7 +526,7 @@ struct TraceRoundTripTests {
     }
 
     @Test("a line above the length limit is an error")
-    func endlessLine() {
+    func rejectsOverlongLine() {
         var lines = TraceLines(lineLimitBytes: 100)
         let input = ByteSlice([UInt8](repeating: UInt8(ascii: " "), count: 101))
         withExtendedLifetime(input) { lines.feed(input.view) }
@@ -535,7 +535,7 @@ struct TraceRoundTripTests {
     }
 
     @Test("corrupt compact records cause errors, never traps", arguments: 0..<200)
-    func corruptRecords(seed: UInt64) throws {
+    func corruptRecordsNeverTrap(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
         for row in Event.table.rows {
             final class CapturingSink: TraceSink {
@@ -585,7 +585,7 @@ struct TraceRoundTripTests {
             (1_735_689_599_999_999_999, "2024-12-31T23:59:59.999999999Z"),
             (Int64.max, "2262-04-11T23:47:16.854775807Z"),
         ])
-    func times(nanoseconds: Int64, text: String) throws {
+    func timestampsRoundTrip(nanoseconds: Int64, text: String) throws {
         let record = TraceRecord(
             member: 1, epoch: .init(rawValue: 1), sequence: .init(rawValue: 1),
             time: .init(monotonic: 0, wall: nanoseconds),

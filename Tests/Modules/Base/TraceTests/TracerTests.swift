@@ -12,7 +12,7 @@ struct TracerTests {
     static let origin = TraceOrigin(member: 7, epoch: BootEpoch(rawValue: 1))
 
     @Test("if tracing is off, the event is not created")
-    func off() {
+    func disabledTracerBuildsNoEvent() {
         func build() -> MemberStopped {
             Issue.record("an event was created although tracing is off")
             return MemberStopped(reason: "")
@@ -24,7 +24,7 @@ struct TracerTests {
     }
 
     @Test("sequence numbers have no gaps, and each cause is recorded once")
-    func causes() {
+    func numbersEventsAndDeduplicatesCauses() {
         let memory = MemoryTraceSink()
         let tracer = Tracer(to: TraceRecorder(Self.origin, sink: memory))
         let copy = tracer
@@ -42,16 +42,16 @@ struct TracerTests {
         #expect(memory.records.map { $0.causes.map(\.rawValue) } == [[], [1], [2], [2], [2, 1], [2, 1], []])
     }
 
-    @Test("a cause that is not earlier than its event stops the program")
-    func laterCause() async {
+    @Test("emitting an event whose cause isn't an earlier event traps")
+    func futureCauseTraps() async {
         await #expect(processExitsWith: .failure) {
             let tracer = Tracer(to: TraceRecorder(TracerTests.origin, sink: MemoryTraceSink()))
             tracer.emit(MemberStopped(reason: ""), because: EventSequence(rawValue: 1))
         }
     }
 
-    @Test("TraceMemory takes times from the clock of a simulation")
-    func simulatedClock() {
+    @Test("MemoryTraceSink timestamps events with the clock it was given")
+    func sinkUsesInjectedClock() {
         var now: UInt64 = 0
         let memory = MemoryTraceSink { TraceTime(monotonic: now, wall: -1) }
         let tracer = Tracer(to: TraceRecorder(Self.origin, sink: memory))
@@ -63,7 +63,7 @@ struct TracerTests {
     }
 
     @Test("a subscriber receives every event immediately, together with other sinks")
-    func subscriber() {
+    func subscriberReceivesEventsImmediately() {
         var received: [Event] = []
         let memory = MemoryTraceSink()
         let subscriber = TraceSubscriber { received.append($0.event) }
@@ -106,7 +106,7 @@ struct TracerTests {
     }
 
     @Test("bench: a trace point")
-    func bench() {
+    func benchmarkTracePoint() {
         let isFullRun = benchmarksAreFull
         let rounds = isFullRun ? 20_000_000 : 2_000
         let nullSink = NullSink()

@@ -9,7 +9,7 @@ import Testing
 
 /// These tests run one after the other. Between `fork` and `exec`, a new process holds all file locks of this process,
 /// so it would interfere with other tests.
-@Suite("A client of real processes", .serialized)
+@Suite("The client against real server processes", .serialized)
 enum RealProcesses {}
 
 /// The members are numbered from 0, and named m0, m1 and so on.

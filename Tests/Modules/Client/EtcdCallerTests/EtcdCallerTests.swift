@@ -15,8 +15,8 @@ import Testing
 extension RealProcesses {
     @Suite("Calls and watches", .needsOtherPrograms)
     struct EtcdCallerTests {
-        @Test("one function makes all calls, and either waits or calls back")
-        func calls() throws {
+        @Test("`call` sends any request type, and either blocks or invokes a callback")
+        func blockingAndCallbackCalls() throws {
             let cluster = try Cluster()
             let client = try cluster.client()
             defer { client.close() }
@@ -33,8 +33,8 @@ extension RealProcesses {
             #expect(throws: GRPCStatus(.invalidArgument, APIError.emptyKey.text)) { try client.call(PutRequest()) }
         }
 
-        @Test("no call fails when a member does, and the error names the endpoint when all have failed")
-        func lostEndpoints() throws {
+        @Test("calls fail over when a member dies, and the error names an endpoint once all are down")
+        func failsOverBetweenEndpoints() throws {
             let cluster = try Cluster(3)
             let client = try cluster.client()
             defer { client.close() }
@@ -71,7 +71,7 @@ extension RealProcesses {
         @Test(
             "a watch continues after a restart, without missing or repeating an event",
             arguments: [(Cluster.ours, SIGKILL), (Cluster.ours, SIGTERM), (Cluster.real, SIGKILL)])
-        func watch(program: String, signal: Int32) throws {
+        func watchResumesAfterRestart(program: String, signal: Int32) throws {
             let cluster = try Cluster(of: program)
             let watchClient = try cluster.client()
             let writeClient = try cluster.client()
@@ -114,8 +114,8 @@ extension RealProcesses {
             #expect(values.count == 6)
         }
 
-        @Test("TLS with a certificate of each side")
-        func encrypted() throws {
+        @Test("the client connects with mutual TLS, and rejects a server it doesn't trust")
+        func connectsWithMutualTLS() throws {
             let directory = try TemporaryDirectory()
             let certificate = directory.path + "/cert.pem"
             let key = directory.path + "/key.pem"
@@ -142,8 +142,8 @@ extension RealProcesses {
             }
         }
 
-        @Test("a user logs in to a real etcd, and again after the members have forgotten the token")
-        func user() throws {
+        @Test("the client authenticates with Go etcd, and logs in again when a restart invalidates its token")
+        func logsInAgainAfterRestart() throws {
             let cluster = try Cluster(of: Cluster.real)
             let anonymous = try cluster.client()
             defer { anonymous.close() }

@@ -32,8 +32,8 @@ private final class FragmentingService: GRPCCallHandler {
 }
 
 @Suite struct FragmentTests {
-    @Test("after a stream breaks between fragments, their revision is requested again, and reported once and whole")
-    func reconnection() throws {
+    @Test("if a stream breaks between fragments, the watch resumes and delivers the whole revision once")
+    func resumesInterruptedFragments() throws {
         let loop = EventLoop()
         let grpc = GRPCServer()
         let service = FragmentingService()

@@ -40,12 +40,12 @@ private final class FailingServer {
 
 @Suite struct RepeatedCallTests {
     @Test(
-        "reads are repeated if a member is unavailable, writes only if it has rejected them",
+        "reads are retried after transient errors, but writes only if they certainly had no effect",
         arguments: [
             (APIError.timeout, 1, 3), (.stopped, 1, 3), (.leaderChanged, 1, 3), (.noLeader, 3, 3),
             (.notSupportedForLearner, 3, 3), (.authOldRevision, 3, 3), (.emptyKey, 1, 1), (.compacted, 1, 1),
         ])
-    func repetitions(error: APIError, puts: Int, ranges: Int) throws {
+    func retriesOnlyWhenSafe(error: APIError, puts: Int, ranges: Int) throws {
         // `puts` and `ranges` are the expected numbers of attempts. The server fails twice, so a call that's retried
         // succeeds on attempt 3, and one that isn't stops at 1.
         let status = GRPCStatus(GRPCCode(rawValue: error.code.rawValue)!, error.text)
@@ -57,15 +57,15 @@ private final class FailingServer {
         #expect((puts == 3) == (put.error == nil) && (ranges == 3) == (range.error == nil))
     }
 
-    @Test("a learner of etcd 3.6 rejects calls with another code, and they are repeated, too")
-    func newerLearner() throws {
+    @Test("a call is retried when an etcd 3.6 learner rejects it with FailedPrecondition")
+    func retriesAfterNewerLearnerRejection() throws {
         let status = GRPCStatus(.failedPrecondition, APIError.notSupportedForLearner.text)
         let server = try FailingServer(failing: status, times: 2)
         try server.client.call(PutRequest(key: "a"))
         #expect(server.puts == 3)
     }
 
-    @Test("repetitions end in time, with the latest error")
+    @Test("retries stop at the timeout and report the last error")
     func retriesTimeOut() throws {
         let status = GRPCStatus(.unavailable, APIError.noLeader.text)
         let server = try FailingServer(failing: status, times: .max)
@@ -77,12 +77,12 @@ private final class FailingServer {
     }
 
     @Test(
-        "invalid endpoints are explained",
+        "invalid endpoints are rejected with an explanation",
         arguments: [
             ([], "there is no endpoint"), (["localhost"], "localhost: this is not a host and a port"),
             (["ftp://a:1"], "must be http or https"), (["http://a:1", "https://b:1"], "some endpoints use TLS"),
         ])
-    func settings(endpoints: [String], error: String) {
+    func rejectsInvalidEndpoints(endpoints: [String], error: String) {
         #expect { try EtcdCaller(ClientSettings(endpoints: endpoints)) } throws: { "\($0)".contains(error) }
     }
 }

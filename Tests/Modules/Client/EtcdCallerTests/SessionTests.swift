@@ -82,7 +82,7 @@ private final class SessionServer: GRPCCallHandler {
 
 @Suite struct SessionTests {
     @Test("a watch that is canceled during the login is not created")
-    func canceled() throws {
+    func watchCanceledDuringLogin() throws {
         let server = try SessionServer()
         var pendingLogin: GRPCServerCall?
         server.logIn = { call, number in
@@ -99,8 +99,8 @@ private final class SessionServer: GRPCCallHandler {
         #expect(server.watches == 1)
     }
 
-    @Test("a watch survives an outage that is longer than the time limit of the login")
-    func outage() throws {
+    @Test("a watch keeps retrying when its login times out")
+    func watchSurvivesLoginTimeouts() throws {
         let server = try SessionServer()
         // The first logins get no reply.
         server.logIn = { call, number in if number > 2 { call.reply(AuthenticateResponse(token: "1")) } }
@@ -110,8 +110,8 @@ private final class SessionServer: GRPCCallHandler {
         #expect((try? results.first?.get())?.created == true)
     }
 
-    @Test("after a token has expired, a watch continues with a new one, but not forever")
-    func expired() throws {
+    @Test("a watch logs in again when its token expires, but fails if new tokens are rejected too")
+    func watchRefreshesExpiredToken() throws {
         let server = try SessionServer()
         let text = "rpc error: code = Unauthenticated desc = \(APIError.invalidAuthToken.text)"
         let rejection = WatchResponse(created: true, canceled: true, cancelReason: text)
@@ -128,8 +128,8 @@ private final class SessionServer: GRPCCallHandler {
         #expect(results == [.failure(GRPCStatus(.cancelled, text))])
     }
 
-    @Test("a reply to a request for progress does not change where a watch continues")
-    func progress() throws {
+    @Test("a reply to a progress request doesn't change the revision a watch resumes from")
+    func progressReplyKeepsResumeRevision() throws {
         let server = try SessionServer()
         let text = "rpc error: code = Unauthenticated desc = \(APIError.invalidAuthToken.text)"
 
@@ -153,8 +153,8 @@ private final class SessionServer: GRPCCallHandler {
         #expect(server.watchRequest?.requestUnion == .createRequest(WatchCreateRequest(key: "a", startRevision: 8)))
     }
 
-    @Test("a lease is renewed three times per lifetime, until it has expired")
-    func lease() throws {
+    @Test("a lease is renewed three times per TTL, until the server reports that it has expired")
+    func renewsLeaseUntilExpired() throws {
         let server = try SessionServer()
         var results: [Result<LeaseKeepAliveResponse, GRPCStatus>] = []
         server.client.keepAlive(7) { results.append($0) }
@@ -167,8 +167,8 @@ private final class SessionServer: GRPCCallHandler {
         #expect(results.count == 5)
     }
 
-    @Test("a lease is renewed in another call if a member does not reply", arguments: [1, 3])
-    func silentMember(renewal: Int) throws {
+    @Test("an unanswered renewal is retried on a new stream", arguments: [1, 3])
+    func retriesUnansweredRenewal(renewal: Int) throws {
         let server = try SessionServer()
         server.silentRenewal = renewal
         var results: [Result<LeaseKeepAliveResponse, GRPCStatus>] = []
@@ -179,8 +179,8 @@ private final class SessionServer: GRPCCallHandler {
         #expect(server.renewals == 5)
     }
 
-    @Test("a reply to a renewal counts although the client has meanwhile asked another member")
-    func slowMember() throws {
+    @Test("a slow renewal reply is accepted even if the client has already retried")
+    func acceptsSlowRenewalReply() throws {
         let server = try SessionServer()
         server.ttl = 60
         server.delay = 1_500_000_000
@@ -191,7 +191,7 @@ private final class SessionServer: GRPCCallHandler {
     }
 
     @Test("a huge TTL from a faulty server doesn't crash the client")
-    func hugeTTL() throws {
+    func survivesHugeTTL() throws {
         let server = try SessionServer()
         server.ttl = .max
         var results: [Result<LeaseKeepAliveResponse, GRPCStatus>] = []
@@ -200,8 +200,8 @@ private final class SessionServer: GRPCCallHandler {
         #expect(results == [.success(LeaseKeepAliveResponse(id: 7, ttl: .max))])
     }
 
-    @Test("a lease that no member renews ends at its time, although its keeper has just begun")
-    func unansweredLease() throws {
+    @Test("if no renewal is ever answered, keepalive fails at the expiry time it was given")
+    func failsAtInitialExpiry() throws {
         let server = try SessionServer()
         server.silentRenewal = 1
         server.staysSilent = true
@@ -213,8 +213,8 @@ private final class SessionServer: GRPCCallHandler {
         #expect(1_490_000_000..<4_000_000_000 ~= EventLoop.preciseNow - startTime)
     }
 
-    @Test("the lifetime begins when the renewal is sent, and not when its reply arrives")
-    func lateReply() throws {
+    @Test("the TTL counts from when the renewal was sent, not from when its reply arrived")
+    func countsTTLFromRequest() throws {
         let server = try SessionServer()
         server.delay = 700_000_000
         server.silentRenewal = 2
@@ -228,7 +228,7 @@ private final class SessionServer: GRPCCallHandler {
     }
 
     @Test("new endpoints must use TLS if the old ones do")
-    func endpoints() throws {
+    func rejectsSwitchingEndpointsToTLS() throws {
         let client = try EtcdCaller(ClientSettings(endpoints: ["127.0.0.1:1"]))
         defer { client.close() }
         try client.setEndpoints(["http://127.0.0.1:2"])

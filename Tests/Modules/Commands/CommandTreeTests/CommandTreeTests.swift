@@ -40,7 +40,7 @@ private let tool = Tool(
     }
 
     @Test(
-        "flags and arguments in any order",
+        "flags and arguments are parsed in any order, and commands can be abbreviated",
         arguments: [
             ("get a", "get : a"), ("get --limit=3 a", "get : a limit=3"), ("get a --limit 3", "get : a limit=3"),
             ("--limit 3 get a", "get : a limit=3"), ("--prefix get a", "get : a prefix=true"),
@@ -50,10 +50,10 @@ private let tool = Tool(
             ("--endpoints a,b --endpoints c lease grant 7", "lease grant : 7 endpoints=a,b,c"),
             ("lea g 7", "lease grant : 7"), ("get - b", "get : - b"), ("--timeout 1m lock", "lock : timeout=1m"),
         ])
-    func syntax(line: String, meaning: String) throws { #expect(try summary(line) == meaning) }
+    func parsesFlagsAndArguments(line: String, meaning: String) throws { #expect(try summary(line) == meaning) }
 
     @Test(
-        "mistakes",
+        "an invalid command line fails with exit code 1, a message and, where possible, a hint",
         arguments: [
             ("gte a", "unknown command \"gte\" for \"tool\"", "get"), ("l", "unknown command", "--help"),
             ("lease garnt", "unknown command \"garnt\" for \"tool lease\"", "grant"), ("ls", "use `tool get`", ""),
@@ -68,7 +68,7 @@ private let tool = Tool(
             ), ("get -p=7", #"invalid argument "7" for "-p, --prefix" flag"#, ""),
             ("lock --timeout=3", #"time: invalid duration "3""#, ""),
         ])
-    func mistakes(line: String, message: String, hint: String) {
+    func explainsInvalidCommandLines(line: String, message: String, hint: String) {
         #expect { try summary(line) } throws: { error in
             let failure = error as? CommandFailure
             return failure?.exitCode == 1 && failure?.message.contains(message) == true
@@ -76,8 +76,8 @@ private let tool = Tool(
         }
     }
 
-    @Test("exit codes")
-    func codes() {
+    @Test("the exit code depends on the kind of failure")
+    func exitCodeReflectsFailure() {
         func run(_ words: String...) -> Int32 { tool.run(words, environment: []) }
         // The code is 4 for an unsupported output format, 128 for bad arguments, and 1 for an unknown command.
         #expect(run("lock") == 0)
@@ -88,8 +88,8 @@ private let tool = Tool(
         #expect(run("nothing") == 1)
     }
 
-    @Test("completion")
-    func completion() {
+    @Test("shell completion suggests matching commands, subcommands and flags")
+    func completesCommandsAndFlags() {
         #expect(tool.completions(of: ["le"]) == ["lease"])
         #expect(tool.completions(of: ["lease", ""]) == ["grant", "keep-alive"])
         #expect(tool.completions(of: ["get", "--li"]) == ["--limit"])
@@ -99,11 +99,14 @@ private let tool = Tool(
 
 @Suite struct WordsTests {
     @Test(
-        "any bytes can be an argument", arguments: [[0x6B, 0xFF, 0x80, 0xC3], Array("é😀".utf8), [0xED, 0xA0, 0x80]])
-    func bytes(_ bytes: [UInt8]) { #expect(ShellWords.bytes(ShellWords.text(ByteSlice(bytes))).array == bytes) }
+        "an argument can hold any bytes, including invalid UTF-8",
+        arguments: [[0x6B, 0xFF, 0x80, 0xC3], Array("é😀".utf8), [0xED, 0xA0, 0x80]])
+    func arbitraryBytesRoundTrip(_ bytes: [UInt8]) {
+        #expect(ShellWords.bytes(ShellWords.text(ByteSlice(bytes))).array == bytes)
+    }
 
-    @Test("lines are split like those of a shell")
-    func lines() {
+    @Test("a line is split into words with shell-style quoting")
+    func splitsLinesLikeShell() {
         #expect(
             ShellWords.split(#"put  key1 "two words\n" 'a "b"' --lease=7"#) == [
                 "put", "key1", "two words\n", "a \"b\"", "--lease=7",

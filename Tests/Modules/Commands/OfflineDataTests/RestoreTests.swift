@@ -26,13 +26,13 @@ private func golden(_ name: String) -> String {
 
 @Suite struct RestoreTests {
     @Test(
-        "the status that etcdutl 3.5.1 prints, or 3.6.14 for a file of that version",
+        "snapshot status matches etcdutl 3.5.1, or etcdutl 3.6.14 for a file from that version",
         arguments: [
             ("etcd-3.4.23", 3_703_893_506, 536, 356, 212_992), ("etcd-3.5.1", 3_297_924_639, 530, 346, 233_472),
             ("etcd-3.5.1-saved", 3_297_924_639, 530, 346, 233_472),
             ("etcd-3.6.14", 1_114_038_557, 539, 228, 245_760),
         ] as [(String, UInt32, Int64, Int, Int)])
-    func status(name: String, hash: UInt32, revision: Int64, keys: Int, bytes: Int) throws {
+    func statusMatchesEtcdutl(name: String, hash: UInt32, revision: Int64, keys: Int, bytes: Int) throws {
         let status = try SavedDatabase(golden(name)).status()
         #expect(status.hash == hash)
         #expect(status.revision == Revision(rawValue: revision))
@@ -40,8 +40,8 @@ private func golden(_ name: String) -> String {
         #expect(status.bytes == bytes)
     }
 
-    @Test("a changed byte anywhere in a saved snapshot is found")
-    func corruption() throws {
+    @Test("a flipped bit in a saved snapshot fails the checksum")
+    func detectsCorruptSnapshot() throws {
         let scratch = try TemporaryDirectory()
         let original = try FileSystem().contents(of: golden("etcd-3.5.1-saved"), limit: 1 << 20)
 
@@ -61,8 +61,8 @@ private func golden(_ name: String) -> String {
         try SavedDatabase(golden("etcd-3.5.1-saved")).verify()
     }
 
-    @Test("a restored directory has the files of a new member, at a raised revision if wanted")
-    func restoring() throws {
+    @Test("a restore creates a new member's data directory, and can bump the revision")
+    func createsDataDirectory() throws {
         let scratch = try TemporaryDirectory()
         var restore = Restore(golden("etcd-3.5.1-saved"), to: scratch["a/b"])
         restore.cluster = "default=http://example.com:2380,it's=http://10.0.0.2:2380"
@@ -87,8 +87,8 @@ private func golden(_ name: String) -> String {
 
     /// Saved with `etcdctl snapshot save` from clusters of these versions. test_backup_and_restore.py starts servers
     /// with the restored directories.
-    @Test("snapshots of etcd 3.6 and 3.7 keep their version", arguments: ["3.6.14", "3.7.1"])
-    func newer(version: String) throws {
+    @Test("restoring an etcd 3.6 or 3.7 snapshot preserves its cluster version", arguments: ["3.6.14", "3.7.1"])
+    func keepsNewerClusterVersion(version: String) throws {
         let scratch = try TemporaryDirectory()
         let source = testDirectory.appendingPathComponent("Golden/etcd-\(version)-saved.db").path
         #expect(try Restore(source, to: scratch["new"]).run().revision == 25)
@@ -102,9 +102,9 @@ private func golden(_ name: String) -> String {
         #expect(try saved.status().revision == 25)
     }
 
-    /// The version of the cluster is checked after the database was copied.
-    @Test("a restore that fails late removes only the files that it has created")
-    func failingLate() throws {
+    /// An unsupported cluster version triggers this, since it's only detected after the database has been copied.
+    @Test("a restore that fails partway removes only the files it created")
+    func failedRestoreCleansUp() throws {
         let scratch = try TemporaryDirectory()
         try FileSystem().createDirectories(scratch["empty"])
         try FileSystem().createDirectories(scratch["log"])

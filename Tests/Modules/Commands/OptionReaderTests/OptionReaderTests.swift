@@ -38,8 +38,10 @@ struct OptionReaderTests {
             ("--seed 256", "--seed needs a number, not `256`"),
             ("--all=no", "--all takes no value"),
         ])
-    func syntax(line: String, expected: String) { #expect(read(line) == expected) }
+    func parsesOptionsAndArguments(line: String, expected: String) { #expect(read(line) == expected) }
 
     @Test("a tool can accept arguments that begin with a dash")
-    func dashes() { #expect(read("put -3 -h --all", allowsDashInArguments: true) == "-h --all | put -3") }
+    func allowsArgumentsWithLeadingDash() {
+        #expect(read("put -3 -h --all", allowsDashInArguments: true) == "-h --all | put -3")
+    }
 }

@@ -17,9 +17,9 @@ struct ConformanceTests {
     }
 
     @Test(
-        "at least 90% of the public scripts have the same output",
+        "our output matches on at least 90% of the library's test scripts",
         .enabled(if: Settings.conformanceDirectory != nil, "needs a checkout of etcd-io/raft in ETCD_RAFT_SCRIPTS"))
-    func scripts() throws {
+    func matchesUpstreamScripts() throws {
         let directory = try #require(Settings.conformanceDirectory)
         var outcomes: [Outcome] = []
         var comparedLines = 0

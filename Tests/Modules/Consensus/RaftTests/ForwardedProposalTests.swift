@@ -12,7 +12,7 @@ struct ForwardedProposalTests {
     }
 
     @Test("proposals that arrive out of order and twice are each applied once")
-    func duplicates() throws {
+    func appliesDuplicatesOnce() throws {
         let cluster = try NodeCluster()
         let proposals = try forward("ab", from: cluster[2]) + forward("c", from: cluster[3])
         try cluster.settle(delivering: proposals.reversed() + proposals)
@@ -20,7 +20,7 @@ struct ForwardedProposalTests {
     }
 
     @Test("a leader drops a proposal from an earlier term, since it may already be in the log")
-    func earlierTerm() throws {
+    func dropsProposalFromEarlierTerm() throws {
         let cluster = try NodeCluster()
         let proposal = try forward("a", from: cluster[2])
         try cluster.settle(delivering: proposal)
@@ -32,7 +32,7 @@ struct ForwardedProposalTests {
     }
 
     @Test("a leader forgets the sequence numbers it saw in an earlier term")
-    func newTerm() throws {
+    func newTermResetsSequenceNumbers() throws {
         // A stray proposal from another cluster has the number that our node 2 will use next.
         let stray = try forward("x", from: NodeCluster()[2])
         let cluster = try NodeCluster()
@@ -66,7 +66,7 @@ struct ForwardedProposalTests {
     }
 
     @Test("forwarding doesn't cost an fsync per proposal")
-    func reservedNumbers() throws {
+    func forwardedProposalsShareFsync() throws {
         let follower = try NodeCluster()[2]
         let expected = follower.fsyncs + 1
         for letter in ["a", "b", "c"] { _ = try forward(letter, from: follower) }
@@ -74,7 +74,7 @@ struct ForwardedProposalTests {
     }
 
     @Test("the leader's memory is bounded, so it drops proposals that are too old to check")
-    func window() throws {
+    func dropsProposalsOutsideWindow() throws {
         let cluster = try NodeCluster(founders: 2)
         let applied = try forward("a", from: cluster[2])
         let veryLate = try forward("b", from: cluster[2])

@@ -10,7 +10,7 @@ import RandomGenerator
 import Testing
 import Trace
 
-@Suite("Rules and bad input")
+@Suite("Raft invariants and invalid input")
 struct InvariantTests {
     /// One of three voters. `entries` lists the term of each log entry. The entries' data is the member's ID, so it
     /// differs between members.
@@ -46,31 +46,31 @@ struct InvariantTests {
         return raft
     }
 
-    @Test("Raft-E4: two leaders in one term")
-    func twoLeaders() throws {
+    @Test("Raft-E4: two leaders in one term are detected")
+    func detectsTwoLeaders() throws {
         var checker = Raft.ClusterChecker()
         try checker.observe(elected(member(1), by: 3))
         #expect(throws: Raft.Violation.self) { try checker.observe(elected(member(2), by: 3)) }
     }
 
-    @Test("Raft-R2: two different entries with the same index and term")
-    func logsDiffer() throws {
+    @Test("Raft-R2: different entries with the same index and term are detected")
+    func detectsLogMismatch() throws {
         var checker = Raft.ClusterChecker()
         try checker.observe(member(1, entries: [1, 1]))
         let violation = #expect(throws: Raft.Violation.self) { try checker.observe(member(2, entries: [1, 1])) }
         #expect(violation?.rule == .logsMatch)
     }
 
-    @Test("Raft-R4: a leader without a committed entry")
-    func incompleteLeader() throws {
+    @Test("Raft-R4: a leader that lacks a committed entry is detected")
+    func detectsIncompleteLeader() throws {
         var checker = Raft.ClusterChecker()
         try checker.observe(member(1, entries: [1, 1], commit: 2))
         let violation = #expect(throws: Raft.Violation.self) { try checker.observe(elected(member(2, term: 1), by: 3)) }
         #expect(violation?.rule == .leadersAreComplete)
     }
 
-    @Test("Raft-R5: two members commit different entries")
-    func commitsDiffer() throws {
+    @Test("Raft-R5: members that commit different entries at one index are detected")
+    func detectsConflictingCommits() throws {
         var checker = Raft.ClusterChecker()
         try checker.observe(member(1, entries: [1], commit: 1))
         let violation = #expect(throws: Raft.Violation.self) {
@@ -80,7 +80,7 @@ struct InvariantTests {
     }
 
     @Test("Raft-E1, Raft-L3, Raft-L4: the term and the commit index never decrease, and committed entries never change")
-    func changes() throws {
+    func detectsInvalidTransitions() throws {
         func violatedRule(_ before: Raft, _ after: Raft) -> Raft.Rule? {
             do { try Raft.check(from: before, to: after) } catch { return error.rule }
             return nil
@@ -95,8 +95,8 @@ struct InvariantTests {
         #expect(violatedRule(member(1, entries: [1], commit: 1), member(1, term: 2, entries: [2], commit: 1)) != nil)
     }
 
-    @Test("Raft-D2: a vote request that does not wait for the disk")
-    func earlyReply() throws {
+    @Test("Raft-D2: a vote request that doesn't wait for the fsync is detected")
+    func detectsVoteRequestBeforeFsync() throws {
         var raft = member(1)
         var output = Raft.Output()
         raft.step(.campaign, into: &output)
@@ -124,8 +124,8 @@ struct InvariantTests {
         return raft
     }
 
-    @Test("Raft-C2: a new leader expects that its log contains an unapplied membership change")
-    func inheritedChange() throws {
+    @Test("Raft-C2: a new leader rejects membership changes while an inherited one is unapplied")
+    func inheritedChangeBlocksNewOnes() throws {
         var leader = try memberWithInheritedChange(flaws: [])
         try leader.check()
         var output = Raft.Output()
@@ -141,8 +141,8 @@ struct InvariantTests {
         #expect(violation?.rule == .oneChangeAtATime)
     }
 
-    @Test("Raft-P2: a match index beyond the end of the follower's log")
-    func unacknowledgedMatch() throws {
+    @Test("Raft-P2: a match index beyond the end of the follower's log is detected")
+    func detectsUnacknowledgedMatch() throws {
         var checker = Raft.ClusterChecker()
         var leader = elected(member(1), by: 2)
         try checker.observe(member(2, term: 2))
@@ -153,8 +153,8 @@ struct InvariantTests {
         #expect(violation?.rule == .matchIsAcknowledged)
     }
 
-    @Test("Raft-V1, Raft-D4: reads before the first commit, and writes without the vote")
-    func earlyRead() throws {
+    @Test("Raft-V1, Raft-D4: a read before the term's first commit and an unsaved vote are detected")
+    func detectsEarlyReadAndUnsavedVote() throws {
         let leader = elected(member(1), by: 2)
         var early = Raft.Output()
         early.effects.append(.send(Message(type: .readIndexResp, to: 2, from: 1, term: 2), event: .none))
@@ -167,8 +167,8 @@ struct InvariantTests {
         #expect(violation?.rule == .voteIsWritten)
     }
 
-    @Test("Raft-D4: a vote is synced before the reply leaves, also in a term that the member already knows")
-    func voteInKnownTerm() throws {
+    @Test("Raft-D4: a vote is fsynced before the reply is sent, even if the term hasn't changed")
+    func fsyncsVoteInKnownTerm() throws {
         var raft = member(2, entries: [1])
         var disk = HardState(term: 1)
         for (candidate, index, isGranted) in [(1, 0, false), (3, 1, true)] as [(MemberID, LogIndex, Bool)] {
@@ -187,7 +187,7 @@ struct InvariantTests {
     }
 
     @Test("a follower commits only entries that it has compared with the leader's")
-    func commitIsLimited() {
+    func followerCommitsOnlyMatchedEntries() {
         var raft = member(2, entries: [1, 1, 1])
         var output = Raft.Output()
         // The leader's log agrees with entry 1. Entries 2 and 3 are of an earlier leader.
@@ -197,7 +197,7 @@ struct InvariantTests {
     }
 
     @Test("a member does not campaign with a committed change that it has not applied")
-    func unappliedChange() {
+    func unappliedChangeBlocksCampaign() {
         var stored = Raft.PersistentState()
         stored.confState.voters = [1, 2, 3]
         stored.hardState = HardState(term: 1, commit: 1)
@@ -213,8 +213,8 @@ struct InvariantTests {
         #expect(raft.role == .preCandidate)
     }
 
-    @Test("the state machine restores a snapshot only when it is durable, and the member does not campaign before")
-    func restoring() throws {
+    @Test("a snapshot is restored only once it's durable, and the member can't campaign until it's applied")
+    func restoresSnapshotOnlyWhenDurable() throws {
         var raft = member(2)
         var output = Raft.Output()
         let entry = Entry(term: 2, index: 1, data: "x")
@@ -239,7 +239,7 @@ struct InvariantTests {
     }
 
     @Test("a membership change that exceeds the limit for uncommitted bytes does not block later changes")
-    func changeOverLimit() throws {
+    func rejectedChangeDoesNotBlockLaterOnes() throws {
         var stored = Raft.PersistentState()
         stored.confState.voters = [1]
         var options = Raft.Options()
@@ -266,8 +266,8 @@ struct InvariantTests {
 
     // MARK: - Errors of the caller stop the process
 
-    @Test("reporting a write as durable that was never issued stops the member")
-    func unknownTicket() async {
+    @Test("reporting an unknown write as durable traps")
+    func unknownTicketTraps() async {
         await #expect(processExitsWith: .failure) {
             var raft = Raft(id: 1)
             var output = Raft.Output()
@@ -275,8 +275,8 @@ struct InvariantTests {
         }
     }
 
-    @Test("reporting entries as applied that the state machine has not received stops the member")
-    func appliesTooMuch() async {
+    @Test("reporting entries as applied before Raft has handed them out traps")
+    func applyingUnknownEntriesTraps() async {
         await #expect(processExitsWith: .failure) {
             var raft = Raft(id: 1)
             var output = Raft.Output()
@@ -285,7 +285,7 @@ struct InvariantTests {
     }
 
     @Test("contradictory options are rejected with a reason")
-    func options() {
+    func rejectsInvalidOptions() {
         var options = Raft.Options()
         #expect(options.problem == nil)
         options.heartbeatTicks = 10
@@ -308,7 +308,7 @@ struct InvariantTests {
     // MARK: - Errors of other members do not
 
     @Test("a heartbeat with a commit index beyond the end of the log raises an alarm")
-    func lostLog() {
+    func lostLogRaisesAlarm() {
         var raft = member(2)
         var output = Raft.Output()
         var heartbeat = Message()
@@ -322,8 +322,8 @@ struct InvariantTests {
         #expect(raft.log.committed == 0)
     }
 
-    @Test("no message stops a member or breaks a rule", arguments: PartsTests.seeds)
-    func hostile(seed: UInt64) throws {
+    @Test("random messages never crash a member or violate an invariant", arguments: PartsTests.seeds)
+    func survivesRandomMessages(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
         var raft = member(1, entries: [1, 1, 1], commit: 1)
         var output = Raft.Output()

@@ -9,7 +9,7 @@ import RaftMessages
 import RandomGenerator
 import Testing
 
-@Suite("Parts of Raft against simple models")
+@Suite("Raft's data structures")
 struct PartsTests {
     static let seeds = (0..<UInt64(Settings.seeds)).map { Settings.firstSeed + $0 }
 
@@ -19,8 +19,8 @@ struct PartsTests {
         Raft.Configuration(ConfState(voters: incoming, votersOutgoing: outgoing)).voters
     }
 
-    @Test("the committed index of a majority is the middle one of the sorted indexes", arguments: seeds)
-    func committed(seed: UInt64) {
+    @Test("the commit index is the median of the voters' acknowledged indexes", arguments: seeds)
+    func commitIndexIsMedian(seed: UInt64) {
         var random = RandomGenerator(seed: seed)
         for _ in 0..<200 {
             let members = (1...UInt64(1 + random.roll(7))).map { MemberID(rawValue: $0) }
@@ -35,7 +35,7 @@ struct PartsTests {
     }
 
     @Test("a vote is decided exactly when the missing replies cannot change it", arguments: seeds)
-    func votes(seed: UInt64) {
+    func voteIsDecidedOnceCertain(seed: UInt64) {
         var random = RandomGenerator(seed: seed)
         for _ in 0..<100 {
             let all = (1...5 as ClosedRange<UInt64>).map { MemberID(rawValue: $0) }
@@ -56,8 +56,8 @@ struct PartsTests {
         }
     }
 
-    @Test("two quorums of one configuration share a member, in each half")
-    func quorumsMeet() {
+    @Test("any two quorums of a configuration share an incoming voter")
+    func quorumsIntersect() {
         let all = (1...5 as ClosedRange<UInt64>).map { MemberID(rawValue: $0) }
         func subset(_ bits: Int) -> [MemberID] { all.enumerated().filter { bits >> $0.offset & 1 == 1 }.map(\.element) }
         // Each set of members is a five-bit mask. Try every incoming set against a sample of outgoing ones.
@@ -72,15 +72,15 @@ struct PartsTests {
         }
     }
 
-    @Test("an empty set of voters holds back no commit")
-    func noVoters() {
+    @Test("an empty set of voters doesn't limit the commit index")
+    func emptyMajorityCommitsEverything() {
         #expect(Raft.Majority().committed { _ in .zero } == LogIndex(rawValue: .max))
     }
 
     // MARK: Changes
 
-    @Test("a configuration without voters, which would win every vote, is neither valid nor half of a joint one")
-    func needsVoters() throws {
+    @Test("a configuration without voters is invalid, on its own or as half of a joint one")
+    func configurationNeedsVoters() throws {
         let window = Raft.Inflights(maxMessages: 4)
         var empty = try Raft.ProgressTracker(ConfState(), next: 1, emptyInflights: window)
         let additions = [ConfChangeSingle(type: .addNode, nodeID: 1), ConfChangeSingle(type: .addNode, nodeID: 2)]
@@ -94,9 +94,9 @@ struct PartsTests {
     }
 
     @Test(
-        "after each change the configuration is valid, and its quorums share a member with the earlier ones",
+        "random membership changes keep the configuration valid, and old and new quorums overlap",
         arguments: seeds)
-    func changes(seed: UInt64) throws {
+    func changesPreserveQuorumOverlap(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
         var state = ConfState()
         state.voters = [1, 2, 3]
@@ -136,7 +136,7 @@ struct PartsTests {
     // MARK: The log
 
     @Test("a log has the same entries as an array after the same changes", arguments: seeds)
-    func log(seed: UInt64) {
+    func logMatchesArrayModel(seed: UInt64) {
         var random = RandomGenerator(seed: seed)
         var log = Raft.Log(base: Raft.Position(index: 5, term: 1), committed: 5, applied: 5)
         var model: [Entry] = []
@@ -189,7 +189,7 @@ struct PartsTests {
     }
 
     @Test("the search for the last common entry skips whole terms")
-    func agreement() {
+    func conflictSearchSkipsTerms() {
         func log(_ terms: [UInt64]) -> Raft.Log {
             let entries = terms.enumerated().map { offset, term in
                 Entry(term: Term(rawValue: term), index: LogIndex(rawValue: UInt64(offset + 1)))
@@ -208,7 +208,7 @@ struct PartsTests {
     // MARK: Messages in flight
 
     @Test("messages in flight are freed in order", arguments: seeds)
-    func inflights(seed: UInt64) {
+    func freesInflightsInOrder(seed: UInt64) {
         var random = RandomGenerator(seed: seed)
         var inflights = Raft.Inflights(maxMessages: 1 + random.roll(20), maxBytes: 50)
         var model: [(last: LogIndex, bytes: Int)] = []
@@ -233,8 +233,8 @@ struct PartsTests {
 
     // MARK: Writes in progress
 
-    @Test("a completed write does not make entries durable that were replaced while it was in progress")
-    func overtaken() {
+    @Test("entries replaced during a write aren't marked durable when that write completes")
+    func staleWriteSkipsReplacedEntries() {
         var writes = Raft.Writes()
         let first = writes.issue(last: 5)
         let second = writes.issue(last: 9)

@@ -8,7 +8,7 @@ import Testing
 @Suite("Raft as a library")
 struct RaftNodeTests {
     @Test("a node refuses to start with an invalid configuration")
-    func configuration() {
+    func rejectsInvalidConfiguration() {
         let invalid: [(id: UInt64, founders: [UInt64], ticks: Int, harm: String)] = [
             (0, [1], 10, "a vote for node 0 would look like no vote"),
             (1, [], 10, "nobody could ever be elected"),
@@ -24,7 +24,7 @@ struct RaftNodeTests {
     }
 
     @Test("an input that the node can't act on is refused")
-    func refusals() throws {
+    func refusesInvalidInput() throws {
         let cluster = try NodeCluster()
         try cluster[1].node.propose(.addLearner(4))
         let appendForNode2 = cluster[1].run()[0].bytes
@@ -40,7 +40,7 @@ struct RaftNodeTests {
     }
 
     @Test("all nodes apply the same commands in the same order, and none of Raft's own entries")
-    func replication() throws {
+    func nodesApplySameCommands() throws {
         let cluster = try NodeCluster()
         try cluster.write("a")
         try cluster.change(.addLearner(4))
@@ -79,7 +79,7 @@ struct RaftNodeTests {
     }
 
     @Test("an acknowledged command survives a crash, even right after a compaction", arguments: [false, true])
-    func durability(compacts: Bool) throws {
+    func acknowledgedCommandSurvivesCrash(compacts: Bool) throws {
         let cluster = try NodeCluster()
         try cluster.write("a")
         try cluster[1].propose("b")
@@ -147,7 +147,7 @@ struct RaftNodeTests {
     // MARK: Snapshots and membership
 
     @Test("compaction leaves one record, which restores both the state and the membership")
-    func compaction() throws {
+    func restartsFromCompactedRecord() throws {
         let cluster = try NodeCluster()
         try cluster.write("ab")
         try cluster.change(.remove(3))
@@ -163,7 +163,7 @@ struct RaftNodeTests {
     }
 
     @Test("a new node catches up from a snapshot taken before it joined")
-    func joining() throws {
+    func newNodeCatchesUpFromSnapshot() throws {
         let cluster = try NodeCluster(spares: 1)
         try cluster.write("ab")
         cluster[1].compact()
@@ -276,7 +276,7 @@ struct RaftNodeTests {
     // MARK: Tracing
 
     @Test("tracing is off by default, and each traced run has its own epoch")
-    func tracing() throws {
+    func eachTracedRunHasOwnEpoch() throws {
         let host = try NodeHost(id: 1, founders: [1])
         #expect(host.node.takeTrace(at: 0) == [])
         for epoch in 1...2 {

@@ -19,13 +19,13 @@ struct RaftScenarioTests {
         return files.filter { $0.hasSuffix(".txt") }.sorted()
     }()
 
-    @Test("there is a script for each behavior")
-    func count() {
+    @Test("the scenario scripts are found")
+    func findsScripts() {
         #expect(Self.names.count >= 25, "scripts are missing")
     }
 
-    @Test("the members do what the script expects", arguments: names)
-    func scenario(_ name: String) throws {
+    @Test("each script produces its expected output without violating an invariant", arguments: names)
+    func outputMatchesScript(_ name: String) throws {
         let url = Settings.directory.appending(path: "Scripts/\(name)")
         let text = try String(contentsOf: url, encoding: .utf8)
         let script = ScriptFile(text)
@@ -43,7 +43,7 @@ struct RaftScenarioTests {
 
     /// The simulation finds these flaws too, with random faults. A script shows the shortest way to trigger one.
     @Test("each planted flaw changes the output of a script", arguments: Raft.Flaws.all.indices)
-    func flaws(index: Int) throws {
+    func scriptsCatchPlantedFlaws(index: Int) throws {
         let (flaw, flawName) = Raft.Flaws.all[index]
         var changed: [String] = []
         var rules: Set<String> = []

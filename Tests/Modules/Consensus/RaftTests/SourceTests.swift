@@ -4,7 +4,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@Suite("The source of Raft")
+@Suite("Raft's source conventions")
 struct SourceTests {
     private let files: [String: String]
 
@@ -20,7 +20,7 @@ struct SourceTests {
     }
 
     @Test("READ NEXT leads from Raft.swift through every file once")
-    func readingOrder() {
+    func readingOrderCoversEveryFile() {
         var order = ["Raft.swift"]
         while let next = files[order.last!]?.firstMatch(of: #/\/\/ READ NEXT\W+(\w+\.swift)/#) {
             let name = String(next.1)
@@ -34,7 +34,7 @@ struct SourceTests {
     }
 
     @Test("every rule is defined once, and every precondition names one")
-    func rules() {
+    func preconditionsNameDefinedRules() {
         let defined = files["RaftInvariants.swift"]!.matches(of: #/case \w+ = "(Raft-[A-Z]\d)"/#).map { String($0.1) }
         #expect(defined.count > 20 && Set(defined).count == defined.count)
         for (name, text) in files {

@@ -27,8 +27,8 @@ internal import Testing
         return client
     }
 
-    @Test("messages count with their decompressed size, so one read can take several turns")
-    func manyFrames() throws {
+    @Test("messages that decompress to a lot of data are spread over several event loop turns")
+    func spreadsDecompressionOverTurns() throws {
         let test = try TestServer()
         var receivedSoFar = 0
         var maxPerTurn = 0
@@ -44,8 +44,8 @@ internal import Testing
         client.close()
     }
 
-    @Test("one frame cannot decompress to many times the limit of a message")
-    func oneFrame() throws {
+    @Test("a frame that decompresses to far more than the message size limit ends the call")
+    func limitsDecompressedBytesPerFrame() throws {
         let test = try TestServer { $0.maxReceiveBytes = 150_000 }
         let client = try send(frames: 1, messages: 20, to: test)
         #expect(test.loop.run { test.recorder.ended != nil })
@@ -54,7 +54,7 @@ internal import Testing
     }
 
     @Test("a large response is sent uncompressed", arguments: [(1_000, 1), (200_000, 0)])
-    func largeResponse(bytes: Int, compressedFlag: Int) throws {
+    func skipsCompressingLargeResponse(bytes: Int, compressedFlag: Int) throws {
         var body = ByteBuffer()
         try GRPCFramer.write(into: &body, encoding: .gzip) { $0.append(zeros: bytes) }
         // A message has a five-byte prefix: the compressed flag, and then the length.

@@ -144,8 +144,8 @@ final class SilentServer: SocketHandler {
 }
 
 @Suite struct GRPCCallTests {
-    @Test("a unary call with metadata in both directions")
-    func unary() throws {
+    @Test("a unary call carries metadata in both directions, and calls share one connection")
+    func unaryCallCarriesMetadata() throws {
         let test = try TestServer()
         let (result, trailers) = test.unary("/t.T/Echo", "hello", metadata: HeaderList([("in", "x")]))
         #expect(try result.get() == "hello")
@@ -158,8 +158,8 @@ final class SilentServer: SocketHandler {
         #expect(test.server.counters.accepted == 1)
     }
 
-    @Test("messages with sizes around the limits of frames and windows")
-    func sizes() throws {
+    @Test("messages near the frame and flow-control window sizes are echoed in full")
+    func echoesBoundarySizes() throws {
         let test = try TestServer()
 
         // With the five-byte prefix, 16,379 bytes fill a frame and 65,530 fill HTTP/2's default window.
@@ -169,8 +169,8 @@ final class SilentServer: SocketHandler {
         }
     }
 
-    @Test("an error has no message, and its text arrives unchanged")
-    func failure() throws {
+    @Test("an error's code and text reach the client unchanged")
+    func errorStatusArrivesUnchanged() throws {
         let test = try TestServer()
         let (result, _) = test.unary("/t.T/Fail", "nothing at 100% – ü\n")
         #expect(result == .failure(GRPCStatus(.notFound, "nothing at 100% – ü\n")))
@@ -182,13 +182,13 @@ final class SilentServer: SocketHandler {
             ("/t.T/Nope", "unknown method Nope for service t.T"), ("/x.Y/Z", "unknown service x.Y"),
             ("/x", "malformed method name: \"/x\""),
         ])
-    func unknown(path: String, message: String) throws {
+    func rejectsUnknownMethods(path: String, message: String) throws {
         let test = try TestServer()
         #expect(test.unary(path, "").0 == .failure(GRPCStatus(.unimplemented, message)))
     }
 
     @Test("messages that are too large fail with the messages of official gRPC libraries")
-    func sizesRefused() throws {
+    func rejectsOversizedRequests() throws {
         let test = try TestServer(
             {
                 $0.maxReceiveBytes = 1000
@@ -203,7 +203,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("a message above the server's limit ends the call and never reaches the client")
-    func largeReply() throws {
+    func oversizedReplyEndsCall() throws {
         let test = try TestServer({ $0.maxSendBytes = 1000 })
         test.recorder.onMessage = { call, _ in
             call.send { $0.append(literal: "fits") }
@@ -218,7 +218,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("the deadline ends the call on both sides")
-    func deadline() throws {
+    func deadlineEndsBothSides() throws {
         let test = try TestServer()
         let (call, caller) = test.begin("/t.T/Stream", timeout: 60_000_000)
         call.send { $0.append(literal: "x") }
@@ -230,7 +230,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("the server enforces the deadline even if the client does not")
-    func serverDeadline() throws {
+    func serverEnforcesDeadline() throws {
         let test = try TestServer()
         let caller = Caller()
         let call = test.channel.call(
@@ -242,7 +242,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("the server's handler is notified when the client cancels")
-    func cancellation() throws {
+    func cancellationReachesHandler() throws {
         let test = try TestServer()
         let (call, caller) = test.begin("/t.T/Stream")
         call.send { $0.append(literal: "x") }
@@ -256,8 +256,8 @@ final class SilentServer: SocketHandler {
         test.recorder.calls[0].finish(.ok)
     }
 
-    @Test("client streaming and bidirectional streaming")
-    func streams() throws {
+    @Test("client-streaming and bidirectional calls deliver every message")
+    func streamingCallsDeliverMessages() throws {
         let test = try TestServer()
         test.recorder.onEnd = { [recorder = test.recorder] call in
             call.reply { $0.append("\(recorder.messages.count)") }
@@ -282,7 +282,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("if the client does not read, the service stops producing, and continues when it reads again")
-    func backpressure() throws {
+    func slowClientPausesService() throws {
         let test = try TestServer()
         var sent = 0
 
@@ -320,8 +320,8 @@ final class SilentServer: SocketHandler {
         #expect(caller.status == .ok && caller.messages.count == 1000)
     }
 
-    @Test("bytes of a message are no longer counted when its client gives up in the middle")
-    func halfMessages() throws {
+    @Test("a partly received message's memory is released when the client cancels")
+    func cancellationReleasesPartialMessage() throws {
         let test = try TestServer(limits: { $0.streamWindowBytes = 65_536 }, memory: 300_000)
         let recorder = test.recorder
         test.grpc.stream("/t.T/Held") { call in
@@ -349,8 +349,8 @@ final class SilentServer: SocketHandler {
         #expect(recorder.ended == .tooManyRequests)
     }
 
-    @Test("a call with two messages or none fails if its method takes one")
-    func counts() throws {
+    @Test("a server-streaming call fails unless the client sends exactly one request")
+    func requiresExactlyOneRequest() throws {
         let test = try TestServer()
         let (two, caller) = test.begin("/t.T/Feed")
         two.send { $0.append(literal: "1") }
@@ -363,8 +363,8 @@ final class SilentServer: SocketHandler {
         #expect(other.status?.code == .internal)
     }
 
-    @Test("other requests go to the fallback service, and malformed headers are rejected")
-    func otherRequests() throws {
+    @Test("an invalid timeout or encoding is rejected, and a non-gRPC request gets a 404")
+    func rejectsBadHeadersAndPlainHTTP() throws {
         let test = try TestServer()
         let caller = Caller()
         _ = test.channel.call("/t.T/Stream", metadata: HeaderList([("grpc-timeout", "soon")]), handler: caller)
@@ -384,8 +384,8 @@ final class SilentServer: SocketHandler {
 }
 
 @Suite struct GRPCClientTests {
-    @Test("without a server, a call fails with the reason")
-    func unavailable() throws {
+    @Test("a call fails as unavailable if the connection is refused")
+    func failsWhenServerIsDown() throws {
         let test = try TestServer()
         test.server.closeAll()
         let (result, _) = test.unary("/t.T/Echo", "x")
@@ -398,7 +398,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("a call can wait for a connection, and its deadline includes the wait")
-    func waits() throws {
+    func waitsForConnection() throws {
         let test = try TestServer()
         test.server.closeAll()
         let caller = Caller()
@@ -415,7 +415,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("a call that the server has processed is not sent again")
-    func noSecondTry() throws {
+    func doesNotRetryProcessedCall() throws {
         let test = try TestServer()
         test.recorder.onMessage = { call, _ in call.exchange.reset(.cancel) }
         let (call, caller) = test.begin("/t.T/Stream")
@@ -426,9 +426,9 @@ final class SilentServer: SocketHandler {
     }
 
     @Test(
-        "a call whose stream is refused is sent again with all its messages, or fails",
+        "a call on a refused stream is retried only if all its messages are still buffered",
         arguments: [(1, false, true), (1, true, false), (100_000, false, false)])
-    func refusedStream(firstBytes: Int, sendsOnStream: Bool, isSentAgain: Bool) throws {
+    func retriesRefusedStream(firstBytes: Int, sendsOnStream: Bool, isSentAgain: Bool) throws {
         let test = try TestServer()
 
         // The server refuses the first stream when "last" arrives. The client only retries if the messages were small
@@ -454,7 +454,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("the channel reconnects after the server was restarted")
-    func reconnects() throws {
+    func reconnectsAfterRestart() throws {
         let test = try TestServer()
         #expect(try test.unary("/t.T/Echo", "1").0.get() == "1")
         let (_, caller) = test.begin("/t.T/Stream")
@@ -476,7 +476,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("a graceful shutdown completes open calls")
-    func graceful() throws {
+    func shutdownCompletesOpenCalls() throws {
         let test = try TestServer()
         test.recorder.onEnd = { $0.reply { $0.append(literal: "done") } }
         let (call, caller) = test.begin("/t.T/Stream")
@@ -499,7 +499,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("calls are distributed over the connected endpoints")
-    func balance() throws {
+    func balancesAcrossEndpoints() throws {
         let test = try TestServer()
         let second = HTTPServer(on: test.loop, service: test.grpc)
         let other = try second.listen(at: Endpoint("127.0.0.1:0")!.resolve()[0])
@@ -514,8 +514,8 @@ final class SilentServer: SocketHandler {
         #expect(test.server.counters.requests == 9)
     }
 
-    @Test("calls above the server's limit of streams wait")
-    func concurrency() throws {
+    @Test("calls beyond the server's concurrent stream limit wait for a free stream")
+    func queuesCallsAboveStreamLimit() throws {
         let test = try TestServer(limits: { $0.concurrentStreams = 2 })
         test.recorder.onEnd = { $0.finish(.ok) }
         #expect(try test.unary("/t.T/Echo", "x").0.get() == "x")
@@ -528,7 +528,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("a server that does not respond is detected with a PING")
-    func keepalive() throws {
+    func keepaliveDetectsSilentServer() throws {
         let loop = EventLoop()
         defer { loop.close() }
         let server = try SilentServer(on: loop, greets: true)
@@ -543,7 +543,7 @@ final class SilentServer: SocketHandler {
     }
 
     @Test("no call is sent to a server that accepts connections but does not respond")
-    func hanging() throws {
+    func avoidsUnresponsiveServer() throws {
         let test = try TestServer()
         let silent = try SilentServer(on: test.loop, greets: false)
         var options = GRPCChannelOptions()
@@ -567,8 +567,8 @@ final class SilentServer: SocketHandler {
         #expect(caller.status?.message.contains("accepts connections but does not respond") == true)
     }
 
-    @Test("pauses between attempts grow up to the limit, with a random change")
-    func backoff() {
+    @Test("backoff grows exponentially up to its limit, with jitter")
+    func backoffGrowsWithJitter() {
         var backoff = Backoff(base: 100, factor: 2, limit: 1000, jitter: 0.1)
         // A chance of 0.5 means no jitter, while 0 and 1 subtract and add 10%.
         #expect((0..<6).map { _ in backoff.next(chance: 0.5) } == [100, 200, 400, 800, 1000, 1000])

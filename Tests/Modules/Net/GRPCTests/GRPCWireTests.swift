@@ -13,20 +13,20 @@ internal import Zlib
             ("etcdserver: key not found", "etcdserver: key not found"), ("100%", "100%25"), ("a\nb", "a%0Ab"),
             ("ü", "%C3%BC"), ("", ""), ("~ ", "~ "), ("\u{7F}", "%7F"),
         ])
-    func percent(text: String, field: String) {
+    func percentEncodesMessages(text: String, field: String) {
         #expect(PercentCoding.encode(text) == field)
         let slice = ByteSlice(utf8: field)
         #expect(PercentCoding.decode(slice.view) == text)
     }
 
     @Test("malformed escapes are kept as they are", arguments: ["%", "%2", "%zz", "50% off"])
-    func broken(field: String) {
+    func keepsMalformedEscapes(field: String) {
         let slice = ByteSlice(utf8: field)
         #expect(PercentCoding.decode(slice.view) == field)
     }
 
-    @Test("statuses have the same text as in Go")
-    func text() {
+    @Test("statuses are printed and derived from HTTP status codes as in Go")
+    func statusesMatchGo() {
         #expect(
             "\(GRPCStatus(.notFound, "no lease"))" == "rpc error: code = NotFound desc = no lease")
         #expect(GRPCCode.allCases.count == 17)
@@ -37,13 +37,13 @@ internal import Zlib
 
 @Suite struct GRPCMetadataTests {
     @Test(
-        "timeouts are parsed",
+        "timeouts are parsed in every unit, and malformed ones are rejected",
         arguments: [
             ("5S", 5_000_000_000), ("100m", 100_000_000), ("1n", 1), ("7u", 7000), ("2M", 120_000_000_000),
             ("1H", 3_600_000_000_000), ("99999999n", 99_999_999), ("", nil), ("S", nil), ("1", nil), ("1x", nil),
             ("-1S", nil), ("100000000S", nil), ("1 S", nil),
         ] as [(String, UInt64?)])
-    func timeouts(field: String, expected: UInt64?) {
+    func parsesTimeouts(field: String, expected: UInt64?) {
         let slice = ByteSlice(utf8: field)
         #expect(GRPCTimeout.parse(slice.view) == expected)
     }
@@ -51,7 +51,7 @@ internal import Zlib
     @Test(
         "a formatted timeout is never shorter than the original, and has at most eight digits",
         arguments: [1, 99_999_999, 100_000_000, 4_999_999_999, 7_200_000_000_001, UInt64.max >> 2])
-    func format(nanoseconds: UInt64) throws {
+    func formattedTimeoutRoundsUp(nanoseconds: UInt64) throws {
         let field = ByteSlice(utf8: GRPCTimeout.format(nanoseconds))
         #expect(field.count <= 9)
 
@@ -71,8 +71,8 @@ internal import Zlib
         return buffer.slice()
     }
 
-    @Test("messages are complete, wherever the stream is split", arguments: [GRPCEncoding.identity, .gzip])
-    func everyCut(encoding: GRPCEncoding) throws {
+    @Test("messages are reassembled wherever the stream is split", arguments: [GRPCEncoding.identity, .gzip])
+    func reassemblesSplitMessages(encoding: GRPCEncoding) throws {
         let messages: [[UInt8]] = [[1, 2, 3], [], Array(repeating: 9, count: 40), [7]]
         let stream = try framed(messages, encoding)
         for firstCut in 0...stream.count {
@@ -93,7 +93,7 @@ internal import Zlib
     }
 
     @Test("a message that is too large is rejected as soon as its length arrives")
-    func tooLarge() throws {
+    func rejectsOversizedMessageEarly() throws {
         let stream = try framed([Array(repeating: 1, count: 11)])
 
         // Try the prefix alone, and then the whole message.
@@ -106,15 +106,15 @@ internal import Zlib
         }
     }
 
-    @Test("a message of 4 GiB or more does not fit into the format")
-    func doesNotFit() throws {
+    @Test("a message of 4 GiB or more is rejected because its length doesn't fit the prefix")
+    func rejectsLengthOverflow() throws {
         #expect(try GRPCFramer.prefixLength(Int(UInt32.max)) == .max)
         let error = #expect(throws: GRPCStatus.self) { _ = try GRPCFramer.prefixLength(1 << 32) }
         #expect(error == GRPCStatus(.resourceExhausted, "grpc: message too large (4294967296 bytes)"))
     }
 
     @Test("a small gzip message that decompresses to a huge one is rejected at the limit")
-    func bomb() throws {
+    func rejectsDecompressionBomb() throws {
         let stream = try framed([Array(repeating: 0, count: 100_000)], .gzip)
         #expect(stream.count < 200)
         var deframer = GRPCDeframer(limit: 5000, encoding: .gzip)
@@ -129,7 +129,7 @@ internal import Zlib
             ([2, 0, 0, 0, 0], "grpc: received unexpected payload format 2"),
             ([1, 0, 0, 0, 0], "grpc: compressed flag set with identity or empty encoding"),
         ] as [([UInt8], String)])
-    func nonsense(bytes: [UInt8], message: String) {
+    func rejectsMalformedPrefix(bytes: [UInt8], message: String) {
         let slice = ByteSlice(bytes)
         var deframer = GRPCDeframer(limit: 10, encoding: .identity)
         let single = deframer.single(in: slice.view)
@@ -138,8 +138,8 @@ internal import Zlib
         #expect(error == GRPCStatus(.internal, message))
     }
 
-    @Test("a message that claims to be gzip but is not is rejected")
-    func notGzip() {
+    @Test("a compressed message that isn't valid gzip is rejected")
+    func rejectsInvalidGzip() {
         let slice = ByteSlice([1, 0, 0, 0, 3, 1, 2, 3])
         var deframer = GRPCDeframer(limit: 10, encoding: .gzip)
         let error = #expect(throws: GRPCStatus.self) { try deframer.take(slice.view) { _ in true } }

@@ -30,13 +30,13 @@ private final class Page: HTTPService {
 
 @Suite struct LocalCallTests {
     @Test(
-        "replies, errors and streams, for a page",
+        "an in-process call delivers replies, errors and streamed messages to its HTTP handler",
         arguments: [
             ("/t.T/Echo", "[5] OK ;"), ("/t.T/Fail", " NotFound hello;"),
             ("/x.Y/Z", " Unimplemented unknown service x.Y;"),
             ("/t.T/Parts", "[0][300000][7] Aborted enough;"),
         ])
-    func replies(path: String, expected: String) throws {
+    func deliversResponsesAndStatus(path: String, expected: String) throws {
         let test = try TestServer()
         let page = Page(test.grpc)
         test.grpc.fallback = page

@@ -24,8 +24,8 @@ extension TestServer {
 @Suite struct ClientMemoryTests {
     private let megabyte = 1_000_000
 
-    @Test("a connection that does not read waits for its own share, in order, and others do not wait for it")
-    func waiting() throws {
+    @Test("reservations beyond a connection's share queue in order, without blocking other connections")
+    func queuesReservationsPerConnection() throws {
         let test = try TestServer(memory: 128 * megabyte)
         let greedy = try test.open(streams: 10)
         let other = try test.open(streams: 1)
@@ -45,8 +45,8 @@ extension TestServer {
         #expect(granted == [0, 1, 2, 10, 4, 5])
     }
 
-    @Test("when the budget is full, large work waits and short work continues; what never fits is refused")
-    func full() throws {
+    @Test("with a full budget, large reservations wait, small ones succeed and oversized ones are refused")
+    func fullBudgetDefersLargeReservations() throws {
         let test = try TestServer(memory: 4 * megabyte)
         let first = try test.open(streams: 1)
         let second = try test.open(streams: 1)
@@ -64,8 +64,8 @@ extension TestServer {
         #expect(test.loop.run(forAtMost: 60) { granted.last == "second" })
     }
 
-    @Test("above the limit, the largest connection is closed, and not the one that has added the last byte")
-    func closing() throws {
+    @Test("exceeding the limit closes the largest connection, not the one that allocated last")
+    func closesLargestConnection() throws {
         let test = try TestServer(memory: 4 * megabyte)
         let memory = test.server.clientMemory
         do {
@@ -81,9 +81,9 @@ extension TestServer {
     }
 
     @Test(
-        "work that waits closes the connections that do not read, but not small ones, nor those that wait for the server"
+        "a waiting reservation evicts slow readers, but not small connections or ones waiting on the server"
     )
-    func slowReaders() throws {
+    func evictsOnlySlowReaders() throws {
         let test = try TestServer(memory: 16 * megabyte)
         let slow = try test.open(streams: 4)
         let idle = try test.open(streams: 20)
@@ -105,8 +105,8 @@ extension TestServer {
         #expect(!idle.exchanges[0].isEnded && !converting.exchanges[0].isEnded)
     }
 
-    @Test("between their parts, long responses give way to work that waits, even if it needs the memory of several")
-    func yielding() throws {
+    @Test("long responses yield their memory to a waiting reservation, even if it takes several of them")
+    func longResponsesYieldMemory() throws {
         let test = try TestServer(memory: 16 * megabyte)
         let readers = try (0..<24).map { _ in try test.open(streams: 1) }
         let other = try test.open(streams: 1)
@@ -130,8 +130,8 @@ extension TestServer {
         #expect(test.loop.run(forAtMost: 60) { ready.count == 24 })
     }
 
-    @Test("a buffer counts until its last byte is read")
-    func lastByte() throws {
+    @Test("a response buffer counts against the budget until its last byte is sent")
+    func countsBufferUntilDrained() throws {
         let test = try TestServer()
         let (client, exchanges) = try test.open(streams: 1)
         exchanges[0].send { $0.append(zeros: 60_000) }

@@ -40,7 +40,7 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
     }
 
     @Test("many requests share a connection")
-    func reuse() throws {
+    func reusesConnection() throws {
         let test = try TestServer()
         let client = HTTPClient(to: Endpoint("\(test.address)")!, on: test.loop)
         for _ in 0..<20 { #expect(fetch(client, test, "GET", "/now").body == "now\n") }
@@ -53,7 +53,7 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
     }
 
     @Test("a client connects from its source address, and fails if the machine does not have it")
-    func source() throws {
+    func bindsSourceAddress() throws {
         let test = try TestServer()
 
         // 192.0.2.1 is reserved for documentation (RFC 5737), so this machine doesn't have it.
@@ -65,7 +65,7 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
     }
 
     @Test("if the server has closed an idle connection, the request is repeated on a new one")
-    func stale() throws {
+    func retriesOnStaleConnection() throws {
         let test = try TestServer { $0.idleTime = 100_000_000 }
         let client = HTTPClient(to: Endpoint("\(test.address)")!, on: test.loop)
         #expect(fetch(client, test, "GET", "/now").status == 200)
@@ -84,7 +84,7 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
     }
 
     @Test("a server that sends nothing for too long is disconnected")
-    func silence() throws {
+    func disconnectsSilentServer() throws {
         let test = try TestServer()
         let connection = HTTP1ClientConnection(
             to: [test.address], host: "x", tls: nil, within: 50_000_000_000, on: test.loop, scratch: TransportScratch())
@@ -107,8 +107,8 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
         #expect(test.loop.now - lastBeat >= limit)
     }
 
-    @Test("a request over TLS, with the server's certificate checked")
-    func encrypted() throws {
+    @Test("a request over TLS succeeds only if the certificate matches the server name")
+    func verifiesServerCertificate() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
         let client = HTTPClient(
@@ -121,8 +121,8 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
         #expect(fetch(wrongName, test, "GET", "/now").failure?.contains("other.example") == true)
     }
 
-    @Test("a body is sent in parts, and an endless response is received in parts")
-    func streams() throws {
+    @Test("request and response bodies can be streamed")
+    func streamsBodies() throws {
         let test = try TestServer()
         let scratch = TransportScratch()
         let connection = HTTP1ClientConnection(
@@ -148,8 +148,8 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
         #expect(test.loop.run { endless.failure != nil && test.service.ended.contains(.cancel) })
     }
 
-    @Test("on one connection, requests with and without a body follow each other in any order")
-    func bodies() throws {
+    @Test("a connection stays reusable after empty, fixed-length and chunked bodies in any order")
+    func reusesConnectionAcrossBodyKinds() throws {
         let test = try TestServer()
         let connection = HTTP1ClientConnection(
             to: [test.address], host: "x", tls: nil, within: 50_000_000_000, on: test.loop,
@@ -174,8 +174,8 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
         }
     }
 
-    @Test("errors have reasons: no server, no response in time, an incomplete or malformed response")
-    func failures() throws {
+    @Test("refused connections, timeouts, and truncated or malformed responses are each explained")
+    func reportsFailureReasons() throws {
         let test = try TestServer()
         let unreachable = HTTPClient(to: Endpoint("127.0.0.1:1")!, on: test.loop)
         #expect(fetch(unreachable, test, "GET", "/").failure?.contains("connection refused") == true)

@@ -97,7 +97,7 @@ final class TestServer {
 
 @Suite struct HTTP1ServerTests {
     @Test("a response has a date and a length, and the connection stays open")
-    func simple() throws {
+    func sendsStandardHeaders() throws {
         let test = try TestServer()
         let reply = test.talk("GET /now HTTP/1.1\r\nHost: x\r\n\r\n", until: "now\n")
         #expect(reply.hasPrefix("HTTP/1.1 200 OK\r\n"))
@@ -107,7 +107,7 @@ final class TestServer {
     }
 
     @Test("pipelined requests are answered in order, and HEAD has no body")
-    func pipelining() throws {
+    func answersPipelinedRequestsInOrder() throws {
         let test = try TestServer()
         let reply = test.talk(
             "GET /now HTTP/1.1\r\nHost: x\r\n\r\nHEAD /now HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -125,14 +125,14 @@ final class TestServer {
     }
 
     @Test("if the response comes before the end of a chunked body, the connection is closed")
-    func unreadBody() throws {
+    func earlyResponseClosesConnection() throws {
         let test = try TestServer()
         let reply = test.talk("POST /now HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n")
         #expect(reply.contains("Connection: close") && reply.hasSuffix("now\n"))
     }
 
-    @Test("a chunked body with extensions and trailers that arrives byte by byte")
-    func chunked() throws {
+    @Test("a chunked body with extensions and trailers is parsed when it arrives byte by byte")
+    func parsesChunkedBodyByteByByte() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         let request =
@@ -149,7 +149,7 @@ final class TestServer {
     }
 
     @Test("100 Continue is sent before the body, and only if the body is wanted")
-    func expectation() throws {
+    func handlesExpectContinue() throws {
         let test = try TestServer()
         let head = "POST /echo HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n"
         let client = RawClient(to: test.address, on: test.loop)
@@ -163,7 +163,7 @@ final class TestServer {
     }
 
     @Test("a body that the server does not read is not parsed as the next request")
-    func refusedBody() throws {
+    func unreadBodyCannotSmuggleRequest() throws {
         let test = try TestServer()
         let smuggled = "GET /now HTTP/1.1\r\nHost: x\r\n\r\n"
         let client = RawClient(to: test.address, on: test.loop)
@@ -176,7 +176,7 @@ final class TestServer {
     }
 
     @Test("the server stops reading when many pipelined requests wait")
-    func pipelineBound() throws {
+    func limitsPipelinedRequests() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         client.send("GET /held HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -197,7 +197,7 @@ final class TestServer {
     }
 
     @Test("HTTP/1.0 connections are closed unless keep-alive is requested, and responses have no chunks")
-    func http10() throws {
+    func supportsHTTP10() throws {
         let test = try TestServer()
         #expect(test.talk("GET /now HTTP/1.0\r\n\r\n").contains("Connection: close"))
         let keptAlive = test.talk("GET /now HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", until: "now\n")
@@ -207,7 +207,7 @@ final class TestServer {
     }
 
     @Test(
-        "ambiguous requests are rejected",
+        "malformed or ambiguous requests are rejected",
         arguments: [
             ("GET / HTTP/1.1\r\n\r\n", 400), ("GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n", 400),
             ("GET / HTTP/1.1\nHost: a\n\n", 400), ("GET  / HTTP/1.1\r\nHost: a\r\n\r\n", 400),
@@ -224,7 +224,7 @@ final class TestServer {
             ("GET / HTTP/2.0\r\nHost: a\r\n\r\n", 505), ("G@T / HTTP/1.1\r\nHost: a\r\n\r\n", 400),
             ("GET nopath HTTP/1.1\r\nHost: a\r\n\r\n", 400), ("\u{0}\u{0}\u{0}garbage\r\n\r\n", 400),
         ])
-    func rejected(request: String, status: Int) throws {
+    func rejectsMalformedRequests(request: String, status: Int) throws {
         let test = try TestServer()
         let reply = test.talk(request)
         #expect(reply.hasPrefix("HTTP/1.1 \(status) "), "\(reply)")
@@ -233,16 +233,16 @@ final class TestServer {
         #expect(reply.components("\r\nConnection: close").count == 1)
     }
 
-    @Test("a head above the limit is answered with 431")
-    func headLimit() throws {
+    @Test("headers above the size limit are rejected with 431")
+    func rejectsOversizedHeaders() throws {
         let test = try TestServer { $0.headerListBytes = 1000 }
         let reply = test.talk("GET / HTTP/1.1\r\nHost: a\r\nX: " + String(repeating: "x", count: 2000))
         #expect(reply.hasPrefix("HTTP/1.1 431 "))
         #expect(test.server.counters[.headerList] == 1)
     }
 
-    @Test("an incomplete head, an incomplete body and a silent connection reach their time limits")
-    func slow() throws {
+    @Test("incomplete headers, incomplete bodies and idle connections time out")
+    func stalledConnectionsTimeOut() throws {
         let test = try TestServer {
             $0.headTime = 100_000_000
             $0.bodyTime = 100_000_000
@@ -262,8 +262,8 @@ final class TestServer {
         #expect(test.server.counters[.idleTime] == 1)
     }
 
-    @Test("a head that arrives byte by byte has a time limit, too")
-    func slowHead() throws {
+    @Test("headers time out even if bytes keep trickling in")
+    func trickledHeadersTimeOut() throws {
         let test = try TestServer {
             $0.headTime = 200_000_000
             $0.wholeHeadTime = 600_000_000
@@ -286,8 +286,8 @@ final class TestServer {
         #expect(test.loop.now - sendTimes[0] >= 600_000_000 || wasPaused)
     }
 
-    @Test("after status 101, both sides exchange any bytes, without a time limit for silence")
-    func otherProtocol() throws {
+    @Test("after 101 Switching Protocols, the connection carries raw bytes and has no idle timeout")
+    func upgradedConnectionPassesRawBytes() throws {
         let test = try TestServer {
             $0.bodyTime = 50_000_000
             $0.idleTime = 50_000_000
@@ -305,7 +305,7 @@ final class TestServer {
     }
 
     @Test("a TLS handshake on a plain port is explained to the operator")
-    func tlsOnPlain() throws {
+    func reportsTLSOnPlainPort() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
 
@@ -316,8 +316,8 @@ final class TestServer {
         #expect(test.events.first!.description.contains("port without TLS"))
     }
 
-    @Test("if a client stops reading, the service stops producing, and the connection is closed in the end")
-    func slowReader() throws {
+    @Test("a client that stops reading pauses the service, and is disconnected after the write timeout")
+    func disconnectsSlowReader() throws {
         let test = try TestServer { $0.writeTime = 300_000_000 }
         let client = RawClient(to: test.address, on: test.loop, reads: false)
         client.send("GET /endless HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -339,7 +339,7 @@ final class TestServer {
     }
 
     @Test("a service learns that the client has closed the connection before the response, and can abort the exchange")
-    func closedByClient() throws {
+    func notifiesServiceOfClientClose() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         client.send("GET /held HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -352,7 +352,7 @@ final class TestServer {
     }
 
     @Test("shutdown completes open requests and closes idle connections")
-    func shutdown() throws {
+    func shutsDownGracefully() throws {
         let test = try TestServer()
         let idle = RawClient(to: test.address, on: test.loop)
         let busy = RawClient(to: test.address, on: test.loop)
@@ -369,12 +369,12 @@ final class TestServer {
     }
 
     @Test(
-        "dates have the format of HTTP",
+        "dates use the HTTP date format",
         arguments: [
             (0, "Thu, 01 Jan 1970 00:00:00 GMT"), (1_795_169_656, "Fri, 20 Nov 2026 10:14:16 GMT"),
             (951_825_600, "Tue, 29 Feb 2000 12:00:00 GMT"),
         ])
-    func dates(seconds: Int, expected: String) {
+    func formatsHTTPDates(seconds: Int, expected: String) {
         #expect(EventLoop.httpDate(Int64(seconds)) == expected)
     }
 }

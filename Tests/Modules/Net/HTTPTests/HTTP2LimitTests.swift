@@ -103,7 +103,7 @@ struct ReceivedFrame: CustomStringConvertible {
     ]
 
     @Test("floods end with ENHANCE_YOUR_CALM and are reported; other clients are not affected", arguments: attacks)
-    func floods(attack: Attack) throws {
+    func floodClosesOnlyAttacker(attack: Attack) throws {
         let test = try TestServer {
             $0.pings = nil
             // A debug build on a busy machine can't send frames faster than the default rate.
@@ -145,7 +145,7 @@ struct ReceivedFrame: CustomStringConvertible {
     }
 
     @Test("gRPC's ping policy: the third strike closes the connection, and a response resets the strikes")
-    func tooManyPings() throws {
+    func enforcesPingPolicy() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings + Frame.request(1, path: "/endless"))
@@ -169,7 +169,7 @@ struct ReceivedFrame: CustomStringConvertible {
     }
 
     @Test("a client may reset any number of streams on which it has received something")
-    func resetsAfterResponses() throws {
+    func allowsResetsAfterResponses() throws {
         let test = try TestServer { $0.resets = TokenBucket(burst: 5, perSecond: 0) }
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings)
@@ -190,7 +190,7 @@ struct ReceivedFrame: CustomStringConvertible {
     }
 
     @Test("a PING after each response is allowed, however many there are")
-    func pingsAfterResponses() throws {
+    func allowsPingsAfterResponses() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings)
@@ -209,8 +209,8 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.server.counters[.pingFlood] == 0)
     }
 
-    @Test("the PING with which a Go client measures is answered after half a window, and other ones at once")
-    func measuringPings() throws {
+    @Test("grpc-go's bandwidth probe is acknowledged after half a window of data, and other PINGs at once")
+    func delaysBandwidthProbeAck() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
 
@@ -235,8 +235,8 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.loop.run(forAtMost: 1) { pingAcks().last == bandwidthProbe })
     }
 
-    @Test("on a quiet connection, that PING is answered at the next check")
-    func measuringPingWithoutResponses() throws {
+    @Test("on an idle connection, grpc-go's bandwidth probe is still acknowledged eventually")
+    func acksBandwidthProbeWhenIdle() throws {
         let test = try TestServer { $0.writeTime = 200_000_000 }
         let client = RawClient(to: test.address, on: test.loop)
 
@@ -249,7 +249,7 @@ struct ReceivedFrame: CustomStringConvertible {
     }
 
     @Test("a header block that never ends closes the connection")
-    func continuations() throws {
+    func endlessHeaderBlockClosesConnection() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings + Frame.frame(FrameType.headers, 0, 1, [0x82, 0x86, 0x84]))
@@ -259,8 +259,8 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.server.counters[.malformed] == 1)
     }
 
-    @Test("a small header block that decompresses to a large one is answered with 431, and the connection continues")
-    func headerBomb() throws {
+    @Test("a header block that decompresses past the size limit is rejected, and the connection stays usable")
+    func rejectsHeaderBomb() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         // A literal of 3000 bytes is added to the HPACK table. Forty references to it, one byte each, decompress to 120
@@ -276,8 +276,8 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(!client.hasEnded)
     }
 
-    @Test("an incomplete header block and an incomplete preface reach their time limit")
-    func slowHeaders() throws {
+    @Test("an incomplete header block or connection preface times out")
+    func incompleteHeadersAndPrefaceTimeOut() throws {
         let test = try TestServer { $0.headTime = 150_000_000 }
         let block = RawClient(to: test.address, on: test.loop)
         block.send(Frame.preface + Frame.settings + Frame.frame(FrameType.headers, 0, 1, [0x82]))
@@ -293,7 +293,7 @@ struct ReceivedFrame: CustomStringConvertible {
     }
 
     @Test("a preface that arrives byte by byte is accepted")
-    func slowPreface() throws {
+    func acceptsPrefaceByteByByte() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         var rest = (Frame.preface + Frame.settings + Frame.request(1))[...]
@@ -307,7 +307,7 @@ struct ReceivedFrame: CustomStringConvertible {
     }
 
     @Test("idle connections are closed with NO_ERROR")
-    func idle() throws {
+    func closesIdleConnection() throws {
         let test = try TestServer { $0.idleTime = 100_000_000 }
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings + Frame.request(1))
@@ -317,7 +317,7 @@ struct ReceivedFrame: CustomStringConvertible {
     }
 
     @Test("a client that disappeared is detected with a PING")
-    func vanished() throws {
+    func pingDetectsDeadClient() throws {
         let test = try TestServer {
             $0.pings?.serverInterval = 50_000_000
             $0.pings?.serverTimeout = 50_000_000
@@ -330,8 +330,8 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.service.ended == [.cancel])
     }
 
-    @Test("if responses are not read, more requests are rejected, and then the connection is closed")
-    func unread() throws {
+    @Test("a client that doesn't read its responses has new requests rejected, and is then disconnected")
+    func unreadResponsesCloseConnection() throws {
         let test = try TestServer(memory: 16_000_000) { $0.writeTime = 300_000_000 }
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings)
@@ -349,8 +349,8 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.loop.run { test.service.ended.count == 100 })
     }
 
-    @Test("too many streams are refused, and are an error after the client has acknowledged the limit")
-    func streams() throws {
+    @Test("excess streams are refused, and become a protocol error once the client has acknowledged the limit")
+    func enforcesStreamLimit() throws {
         let test = try TestServer { $0.concurrentStreams = 5 }
         let early = RawClient(to: test.address, on: test.loop)
         var burst = Frame.preface + Frame.settings
@@ -377,8 +377,8 @@ struct ReceivedFrame: CustomStringConvertible {
         return client
     }
 
-    @Test("the streams of a closed connection end in slices")
-    func manyStreamsEnd() throws {
+    @Test("a closed connection's streams are cleaned up over several event loop turns")
+    func closesStreamsInBatches() throws {
         let test = try TestServer()
         let client = clientWithManyStreams(test)
         var ended = 0
@@ -394,7 +394,7 @@ struct ReceivedFrame: CustomStringConvertible {
     }
 
     @Test("a read with thousands of tiny requests is processed in several turns")
-    func tinyRequests() throws {
+    func spreadsTinyRequestsOverTurns() throws {
         let test = try TestServer()
         var requestsSoFar: UInt64 = 0
         var maxPerTurn: UInt64 = 0
@@ -414,8 +414,8 @@ struct ReceivedFrame: CustomStringConvertible {
         client.close()
     }
 
-    @Test("with many streams, a few SETTINGS frames in one write are a flood, but not one at a time")
-    func settingsForManyStreams() throws {
+    @Test("with many open streams, a burst of SETTINGS frames counts as a flood, but spaced ones don't")
+    func settingsBurstWithManyStreamsIsFlood() throws {
         let test = try TestServer()
         let client = clientWithManyStreams(test)
 
@@ -434,7 +434,7 @@ struct ReceivedFrame: CustomStringConvertible {
     }
 
     @Test("a connection above the limit is closed immediately")
-    func connections() throws {
+    func enforcesConnectionLimit() throws {
         let test = try TestServer { $0.connections = 2 }
         let clients = (0..<3).map { _ in RawClient(to: test.address, on: test.loop) }
         for client in clients { client.send("GET /now HTTP/1.1\r\nHost: x\r\n\r\n") }
@@ -488,7 +488,7 @@ struct ReceivedFrame: CustomStringConvertible {
                 GoAwayCode.protocolError
             ),
         ] as [(String, [UInt8], Int)])
-    func protocolErrors(name: String, bytes: [UInt8], code: Int) throws {
+    func protocolViolationClosesConnection(name: String, bytes: [UInt8], code: Int) throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings + bytes)
@@ -506,7 +506,7 @@ struct ReceivedFrame: CustomStringConvertible {
             ("pseudo-field after a field", [0x82, 0x86, 0x00, 1, 0x61, 1, 0x62, 0x84, 0x01, 1, 0x78]),
             ("two methods", [0x82, 0x82, 0x86, 0x84, 0x01, 1, 0x78]),
         ] as [(String, [UInt8])])
-    func malformedRequests(name: String, block: [UInt8]) throws {
+    func malformedRequestResetsItsStream(name: String, block: [UInt8]) throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
 
@@ -523,7 +523,7 @@ struct ReceivedFrame: CustomStringConvertible {
     }
 
     @Test("shutdown sends two GOAWAY frames and completes open requests")
-    func shutdown() throws {
+    func shutsDownGracefully() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings + Frame.request(1, path: "/endless"))
@@ -551,8 +551,8 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(lastStreamIDs == [[0x7F, 0xFF, 0xFF, 0xFF], [0, 0, 0, 3]])
     }
 
-    @Test("an idle client that does not respond delays a shutdown by two seconds at most")
-    func shutdownWithoutResponse() throws {
+    @Test("an unresponsive idle client doesn't hold up a shutdown until its deadline")
+    func silentClientDoesNotStallShutdown() throws {
         let test = try TestServer()
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings)
@@ -562,8 +562,8 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.loop.run(forAtMost: 15) { ended })
     }
 
-    @Test("random bytes on 200 connections do not stop the server")
-    func noise() throws {
+    @Test("random bytes on 200 connections don't crash the server")
+    func survivesRandomBytes() throws {
         let test = try TestServer()
         var random = SystemRandomNumberGenerator()
         for round in 0..<200 {

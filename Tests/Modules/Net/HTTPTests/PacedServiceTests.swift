@@ -71,9 +71,9 @@ private final class PacedServer {
 
     /// A turn gets its work budget twice, before and after polling the sockets, so it can start 20 requests.
     @Test(
-        "a turn begins only some of many requests, but all without pacing", arguments: BurstKind.allCases,
+        "a burst of requests is spread over several turns only if pacing is on", arguments: BurstKind.allCases,
         [true, false])
-    func crowd(burst: BurstKind, isPaced: Bool) throws {
+    func limitsRequestsPerTurn(burst: BurstKind, isPaced: Bool) throws {
         let test = try PacedServer(isPaced: isPaced)
         var clients: [RawClient] = []
         switch burst {
@@ -95,8 +95,8 @@ private final class PacedServer {
         #expect(test.loop.run(forAtMost: 60) { responses() == 60 })
     }
 
-    @Test("a request does not wait for all those of another connection")
-    func fairness() throws {
+    @Test("a request doesn't have to wait for another connection's whole backlog")
+    func burstDoesNotStarveOthers() throws {
         let test = try PacedServer()
         let other = test.connect(sending: Self.get())
         #expect(test.loop.run(forAtMost: 60) { other.text.hasSuffix("now\n") })
@@ -108,8 +108,8 @@ private final class PacedServer {
         #expect(test.paths.last == "/now")
     }
 
-    @Test("a request that has waited receives its body and trailers", arguments: [5, 1_000_000])
-    func body(count: Int) throws {
+    @Test("a deferred request still receives its body and trailers", arguments: [5, 1_000_000])
+    func deferredRequestKeepsBody(count: Int) throws {
         let test = try PacedServer()
         let body = String(repeating: "x", count: count - 1) + "y"
         let post =
@@ -122,8 +122,8 @@ private final class PacedServer {
         #expect(client.text.contains("X-Trailer: 7") && client.received.reversed().starts(with: body.utf8.reversed()))
     }
 
-    @Test("a request that has waited can switch to another protocol")
-    func switching() throws {
+    @Test("a deferred request can still switch protocols")
+    func deferredRequestCanUpgrade() throws {
         let test = try PacedServer()
         let upgrade = "GET /switch HTTP/1.1\r\nHost: x\r\nUpgrade: x\r\n\r\n"
 

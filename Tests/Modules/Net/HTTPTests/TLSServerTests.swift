@@ -73,7 +73,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
 
 @Suite struct TLSServerTests {
     @Test("HTTP/2 is negotiated with ALPN, and large bodies are transferred")
-    func wholeExchange() throws {
+    func servesHTTP2OverTLS() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
         let tlsClient = try RecordingTLSClient(test, certificates.client())
@@ -90,7 +90,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     }
 
     @Test("a probe that connects and sends nothing is not reported, but an interrupted handshake is")
-    func probes() throws {
+    func reportsOnlyStartedHandshakes() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
         for bytes in [[], partialClientHello] as [[UInt8]] {
@@ -104,7 +104,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     }
 
     @Test("if a client does not trust the certificate, both sides report the reason")
-    func untrusted() throws {
+    func reportsUntrustedCertificate() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
         let tlsClient = try RecordingTLSClient(test, certificates.client(trusting: false))
@@ -118,8 +118,8 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
         #expect(test.loop.run { trusting.ready })
     }
 
-    @Test("a client that sends plain HTTP to a TLS port receives the advice to use https")
-    func plain() throws {
+    @Test("a client that sends plain HTTP to a TLS port is told to use https")
+    func explainsPlainHTTPOnTLSPort() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
         let reply = test.talk("GET /now HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -131,7 +131,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     }
 
     @Test("one port can accept connections with and without TLS")
-    func mixed() throws {
+    func acceptsTLSAndPlainOnOnePort() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files), acceptsPlain: true)
         let tlsClient = try RecordingTLSClient(test, certificates.client())
@@ -143,8 +143,8 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
         #expect(test.events.isEmpty)
     }
 
-    @Test("CVE-2026-73500: incomplete handshakes reach their time limit and do not delay other clients")
-    func halfOpen() throws {
+    @Test("CVE-2026-73500: incomplete handshakes time out and don't delay other clients")
+    func incompleteHandshakesTimeOut() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files)) {
             $0.handshakeTime = 300_000_000
@@ -161,7 +161,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     }
 
     @Test("new certificate files apply to new connections, unusable ones are ignored, and both are reported")
-    func reload() throws {
+    func reloadsCertificates() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
         var fileReports: [String] = []
@@ -182,8 +182,8 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
         #expect(fileReports.count == 2 && fileReports[1].contains("key.pem"))
     }
 
-    @Test("a certificate that clients will reject causes a warning")
-    func warnings() throws {
+    @Test("a certificate that doesn't cover an advertised host causes a warning")
+    func warnsAboutUncoveredHost() throws {
         let certificates = try Certificates()
         let context = try TLSContext(.server, files: certificates.files)
         #expect(CertificateWarnings.about(context, advertising: ["127.0.0.1", "localhost"]).isEmpty)
@@ -195,7 +195,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
     }
 
     @Test("random bytes during the handshake end only their own connection")
-    func noise() throws {
+    func survivesRandomHandshakeBytes() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
         for round in 0..<50 {

@@ -61,8 +61,8 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
 }
 
 @Suite struct WebSocketTests {
-    @Test("the examples of RFC 6455, section 5.7")
-    func examples() throws {
+    @Test("frames match the examples in RFC 6455, section 5.7")
+    func matchesRFCExamples() throws {
         let masked = try #require(ByteSlice(hex: "818537fa213d7f9f4d5158"))
         #expect(frame(Opcode.text, "Hello") == masked.array)
         #expect(read(masked.array).0 == [.message("Hello")])
@@ -78,8 +78,8 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
         #expect(output.view.prefix(10).hex == "827f0000000000010000")
     }
 
-    @Test("messages of several frames, with control frames in between, in parts of any size", arguments: 1...40)
-    func parts(size: Int) {
+    @Test("fragments are reassembled around control frames, however the input is split", arguments: 1...40)
+    func reassemblesFragments(size: Int) {
         // The close frame's payload is code 1000 (normal closure) in big-endian order.
         let bytes =
             frame(Opcode.text, "{\"a\"", isLast: false) + frame(Opcode.ping, "beat")
@@ -94,8 +94,10 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
             ])
     }
 
-    @Test("long messages, up to the limit", arguments: [125, 126, 65535, 65536, 70000])
-    func lengths(count: Int) {
+    @Test(
+        "a message at the size limit is accepted, and one byte more is rejected",
+        arguments: [125, 126, 65535, 65536, 70000])
+    func enforcesMessageSizeLimit(count: Int) {
         let payload = (0..<count).map { UInt8($0 % 100) }
         #expect(read(frame(Opcode.text, payload), partsOf: 4096, limit: count).0 == [.message(ByteSlice(payload))])
         #expect(read(frame(Opcode.text, payload), partsOf: 4096, limit: count - 1).1?.code == CloseCode.messageTooBig)
@@ -106,15 +108,15 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
         #expect(read(split, partsOf: 4096, limit: count - 1).1?.code == CloseCode.messageTooBig)
     }
 
-    @Test("a length is rejected before the frame arrives")
-    func announced() {
+    @Test("an oversized frame is rejected from its header, before the payload arrives")
+    func rejectsOversizedFrameEarly() {
         // These headers announce 2^64 - 1 and 1,024 bytes. The limit is 1,000.
         #expect(read([0x82, 0xFF, 0xFF, 255, 255, 255, 255, 255, 255, 255]).1?.code == CloseCode.messageTooBig)
         #expect(read([0x82, 0xFE, 4, 0]).1?.code == CloseCode.messageTooBig)
     }
 
     @Test(
-        "violations of the protocol",
+        "each protocol violation fails with the right close code and a reason",
         arguments: [
             ("no mask", [0x81, 0], CloseCode.protocolError), ("a reserved bit", [0xC1, 0x80], CloseCode.protocolError),
             ("kind 3", [0x83, 0x80], CloseCode.protocolError),
@@ -136,7 +138,7 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
             ("code 0", frame(Opcode.close, [0, 0]), CloseCode.protocolError),
             ("a reason that is not UTF-8", frame(Opcode.close, [3, 232, 255]), CloseCode.invalidPayload),
         ] as [(String, [UInt8], UInt16)])
-    func violations(what: String, bytes: [UInt8], code: UInt16) {
+    func rejectsProtocolViolations(what: String, bytes: [UInt8], code: UInt16) {
         let (events, error) = read(bytes)
         #expect(events.isEmpty)
         #expect(error?.code == code)
@@ -144,7 +146,7 @@ private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000)
     }
 
     @Test("a character may be split between frames")
-    func splitCharacter() {
+    func acceptsCharacterSplitAcrossFrames() {
         #expect(
             read(frame(Opcode.text, [0xC3], isLast: false) + frame(Opcode.continuation, [0xA9])).0 == [.message("é")])
     }

@@ -78,10 +78,10 @@ private func text(_ message: Message) -> String {
     return "term=\(message.term) logTerm=\(message.logTerm) index=\(message.index) commit=\(message.commit)" + entries
 }
 
-@Suite("Frames of both streams")
+@Suite("Peer stream framing")
 struct FrameTests {
     @Test("recorded streams are read correctly and written with the same bytes", arguments: Recording.all)
-    func recorded(_ recording: Recording) throws {
+    func recordedStreamsRoundTrip(_ recording: Recording) throws {
         let messages = try recording.messages()
         let expected = recording.frames.filter { !recording.isHeartbeat($0) }
         #expect(messages.count == expected.count)
@@ -106,8 +106,8 @@ struct FrameTests {
         #expect(writer.count == UInt64(messages.count))
     }
 
-    @Test("it does not matter how a stream is split into parts", arguments: Recording.all)
-    func parts(_ recording: Recording) throws {
+    @Test("a stream decodes to the same messages however it's split", arguments: Recording.all)
+    func decodesAnySplit(_ recording: Recording) throws {
         let expected = try recording.messages()
         for size in [1, 2, 3, 5, 7, 8, 9, 16, 17, 60, 1000] {
             let cuts = Array(stride(from: size, to: recording.bytes.count, by: size))
@@ -145,8 +145,8 @@ struct FrameTests {
             type: .app, to: 2, from: 1, term: term, logTerm: logTerm, index: index, entries: entries, commit: commit)
     }
 
-    @Test("only appends that follow the one before, in the same term, are written without a message")
-    func types() throws {
+    @Test("an append uses the compact form only if it continues the previous one in the same term")
+    func usesCompactFormForConsecutiveAppends() throws {
         let types = try roundTrip([
             append(term: 3, after: 21, of: 2, 1),
             append(term: 3, after: 22, of: 3, commit: 22),
@@ -162,8 +162,8 @@ struct FrameTests {
         #expect(types == [2, 1, 1, 1, 2, 1, 2, 1])
     }
 
-    @Test("an impossible index in a message does not stop the reader, because Raft rejects the message")
-    func impossibleIndex() throws {
+    @Test("an overflowing log index doesn't crash the reader")
+    func indexOverflowDoesNotTrap() throws {
         var writer = FrameWriter(.appends)
         var bytes = ByteBuffer()
         writer.write(append(term: 3, after: LogIndex(rawValue: .max), of: 3), into: &bytes)
@@ -176,7 +176,7 @@ struct FrameTests {
     }
 
     @Test("random appends arrive unchanged", arguments: 0..<50)
-    func random(seed: UInt64) throws {
+    func randomAppendsRoundTrip(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
         var term: Term = 1
         var logTerm: Term = 1
@@ -207,7 +207,7 @@ struct FrameTests {
             (.messages, "8000000000000000", "exceeds"),
             (.messages, "0000000000000002 0a05", "cannot be decoded"),
         ])
-    func malformed(_ kind: StreamKind, _ hex: String, _ words: String) throws {
+    func rejectsMalformedFrames(_ kind: StreamKind, _ hex: String, _ words: String) throws {
         var reader = FrameReader(kind, from: 1, to: 2)
         let bytes = try #require(ByteSlice(hex: hex))
         do {

@@ -137,16 +137,16 @@ struct Check: Sendable {
 
 @Suite("Requests to the peer port")
 struct PeerServiceTests {
-    @Test("requests are checked in etcd's order, and rejected with its texts")
-    func checks() throws {
+    @Test("requests are validated in the same order as in etcd, with the same error messages")
+    func rejectsInvalidRequestsLikeEtcd() throws {
         let cluster = try Cluster(1)
         cluster[1].peers.add(5, at: ["http://127.0.0.1:1"])
         Check.run(Check.all(own: 1, peer: 5, cluster: TestMember.cluster), at: cluster[1].port, on: cluster.loop)
         #expect(cluster[1].received.isEmpty && cluster[1].calls.isEmpty)
     }
 
-    @Test("messages of removed members, and those for other members, are rejected")
-    func senders() throws {
+    @Test("messages from removed members or addressed to another member are rejected")
+    func rejectsRemovedSenderAndWrongRecipient() throws {
         let cluster = try Cluster(1)
         cluster[1].peers.remove(5)
         let fields = Request.fields(from: 5) + [("X-Raft-To", "1")]
@@ -175,8 +175,8 @@ struct PeerServiceTests {
         #expect(cluster[1].received.first?.name == nil, "the sender has not named the message")
     }
 
-    @Test("two members of different clusters both report the cluster of the other, once")
-    func clusters() throws {
+    @Test("members of different clusters each report the other's cluster ID once")
+    func reportsClusterMismatchOnce() throws {
         let cluster = try Cluster(1)
         let other = try TestMember(2, on: cluster.loop, cluster: 0xabc)
         cluster.members.append(other)
@@ -190,8 +190,8 @@ struct PeerServiceTests {
         for (member, report) in pairs { #expect(member.reports.count { $0 == report } == 1) }
     }
 
-    @Test("large request bodies are not stored (etcd's pull request 22132)")
-    func largeBodies() throws {
+    @Test("oversized request bodies are rejected with 413 (etcd's pull request 22132)")
+    func rejectsOversizedBodies() throws {
         let cluster = try Cluster(1)
         let body = ByteSlice([UInt8](repeating: 0, count: 65_537))
         let checks = ["POST /leases", "POST /leases/internal", "GET /members/hashkv"].map {
@@ -201,8 +201,8 @@ struct PeerServiceTests {
         #expect(cluster[1].calls.isEmpty)
     }
 
-    @Test("all other requests are passed to the owner")
-    func calls() throws {
+    @Test("requests that don't carry Raft messages are passed to the delegate")
+    func passesOtherRequestsToDelegate() throws {
         let cluster = try Cluster(1)
         let paths: [(String, ByteSlice?, PeerCall)] = [
             ("GET /members", nil, .members), ("GET /version", nil, .version), ("GET /raft/probing", nil, .probing),

@@ -74,8 +74,8 @@ struct PeersTests {
             type: type, to: to, from: from, term: 3, logTerm: 2, index: 7, entries: [entry], commit: 6, context: "ctx")
     }
 
-    @Test("messages of all types arrive unchanged, in order, and with the same name at both ends")
-    func allTypes() throws {
+    @Test("every message type arrives unchanged, in order, and with the same trace name at both ends")
+    func deliversEveryMessageType() throws {
         let cluster = try Cluster(3)
         var names: [MessageName?] = []
         for type in Self.types { names.append(cluster[1].peers.send(message(type, from: 1, to: 2))) }
@@ -100,7 +100,7 @@ struct PeersTests {
     }
 
     @Test("a member that the others do not know yet exchanges messages with POST requests")
-    func remote() throws {
+    func unknownMemberFallsBackToPost() throws {
         let cluster = try Cluster(1)
         let joiner = try TestMember(9, on: cluster.loop)
         cluster.members.append(joiner)
@@ -124,7 +124,7 @@ struct PeersTests {
     }
 
     @Test("when connections are lost, the streams are opened again")
-    func reconnect() throws {
+    func reopensLostStreams() throws {
         let cluster = try Cluster(2)
         let first = cluster[1]
         let second = cluster[2]
@@ -148,8 +148,8 @@ struct PeersTests {
         #expect(cluster.loop.run { second.received.count == 1 })
     }
 
-    @Test("a stream that is cut at any byte of a message loses this message, and the next connection works")
-    func cutMessage() throws {
+    @Test("a message cut off at any byte is dropped, and the next connection works")
+    func dropsTruncatedMessage() throws {
         var options = Peers.Options()
         options.redialInterval = 1_000_000
         options.readTimeout = 60_000_000_000
@@ -169,7 +169,7 @@ struct PeersTests {
     }
 
     @Test("heartbeats keep idle streams open, and a silent peer is disconnected")
-    func silence() throws {
+    func disconnectsOnlySilentPeers() throws {
         let cluster = try Cluster(2)
         let connectedAt = cluster[1].peers.connectedSince(2)
         #expect(!cluster.loop.run(forAtMost: 1.2) { cluster[1].reports.count > 1 })
@@ -191,7 +191,7 @@ struct PeersTests {
     }
 
     @Test("a snapshot on a stream is ignored, because its database is missing")
-    func snapshotOnStream() throws {
+    func ignoresSnapshotOnStream() throws {
         let cluster = try Cluster(1)
         var frames = ByteBuffer()
         var writer = FrameWriter(.messages)
@@ -209,7 +209,7 @@ struct PeersTests {
 
     /// Our writes to a dead peer don't fail, because the kernel buffers several megabytes of them.
     @Test("a peer whose machine has lost power is disconnected, although its connections stay open")
-    func powerFailure() throws {
+    func disconnectsDeadPeer() throws {
         let cluster = try Cluster(1)
         let silentPeer = UnresponsivePeer()
         let dead = UnresponsivePeer()
@@ -226,8 +226,8 @@ struct PeersTests {
         listener.close()
     }
 
-    @Test("requested faults lose or delay the messages of one direction, and end")
-    func faults() throws {
+    @Test("injected faults drop or delay messages in one direction, until they're ended")
+    func injectedFaultsDropOrDelayMessages() throws {
         let cluster = try Cluster(2)
         let first = cluster[1]
         let second = cluster[2]
@@ -260,8 +260,8 @@ struct PeersTests {
         #expect(cluster.loop.run { first.received.count == 4 && second.received.count == 3 })
     }
 
-    @Test("a delay is not shortened by the time that the turn has already taken")
-    func delayInLongTurn() throws {
+    @Test("an injected delay counts from the send, not from the start of the event loop turn")
+    func delayIgnoresCachedTime() throws {
         let cluster = try Cluster(2)
         let faults = Faults()
         cluster[1].peers.faults = faults
@@ -275,8 +275,8 @@ struct PeersTests {
         #expect(EventLoop.preciseNow - start >= 100_000_000)
     }
 
-    @Test("a peer that does not read costs a limited amount of memory")
-    func slowReader() throws {
+    @Test("the send queue for a peer that doesn't read is bounded")
+    func boundsQueueForSlowPeer() throws {
         var options = TestMember.quick
         options.maxQueuedBytes = 1 << 20
         let cluster = try Cluster(1, options)
@@ -304,8 +304,8 @@ struct PeersTests {
         client.close()
     }
 
-    @Test("appends wait for a congested stream, without duplicates and without a report to Raft")
-    func backpressure() throws {
+    @Test("appends queue behind a congested stream, without duplicates or an unreachable report")
+    func queuesAppendsWhileCongested() throws {
         var options = TestMember.quick
         options.readTimeout = 60_000_000_000
         options.maxQueuedBytes = 1 << 20
@@ -323,8 +323,8 @@ struct PeersTests {
         #expect(!cluster[1].reports.contains(.unreachable(2)))
     }
 
-    @Test("the owner learns when it can forward proposals again")
-    func drained() throws {
+    @Test("the delegate is told when congestion ends, so it can forward proposals again")
+    func reportsEndOfCongestion() throws {
         var options = TestMember.quick
         options.readTimeout = 60_000_000_000
         let cluster = try Cluster(3, options)
@@ -334,8 +334,8 @@ struct PeersTests {
         #expect(!cluster[1].peers.checkCongestion(of: 2))
     }
 
-    @Test("a limited number of messages waits for POST requests")
-    func slowPosts() throws {
+    @Test("the queue of messages waiting to be sent by POST is bounded")
+    func boundsPostQueue() throws {
         let cluster = try Cluster(1)
         let silent = UnresponsivePeer()
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { silent.hold($0) }
@@ -351,7 +351,7 @@ struct PeersTests {
     }
 
     @Test("if a peer has several URLs, the one that works is used")
-    func severalURLs() throws {
+    func findsWorkingURL() throws {
         let cluster = try Cluster(1)
         let other = try TestMember(2, on: cluster.loop)
         cluster.members.append(other)
@@ -364,7 +364,7 @@ struct PeersTests {
     }
 
     @Test("a removed member learns that it was removed, and its messages are rejected")
-    func removal() throws {
+    func rejectsRemovedMember() throws {
         let cluster = try Cluster(3)
         cluster[1].peers.remove(3)
         #expect(cluster.loop.run { cluster[3].reports.contains(.wasRemoved) })
@@ -379,15 +379,15 @@ struct PeersTests {
     }
 
     @Test("a removed member still receives the messages that were sent before its removal")
-    func lastMessages() throws {
+    func flushesMessagesBeforeRemoval() throws {
         let cluster = try Cluster(2)
         for _ in 0..<5 { cluster[1].peers.send(message(.app, from: 1, to: 2)) }
         cluster[1].peers.remove(2)
         #expect(cluster.loop.run { cluster[2].received.count == 5 })
     }
 
-    @Test("the owner may remove a peer while it receives its messages")
-    func removalInside() throws {
+    @Test("the delegate can remove a peer while handling one of its messages")
+    func removesPeerDuringCallback() throws {
         let cluster = try Cluster(2)
         let second = cluster[2]
         second.respond = { _ in second.peers.remove(1) }
@@ -396,8 +396,8 @@ struct PeersTests {
         #expect(second.received.count == 1)
     }
 
-    @Test("messages over TLS")
-    func encrypted() throws {
+    @Test("a large message arrives intact over TLS")
+    func deliversOverTLS() throws {
         let certificates = try Certificates()
         let cluster = try Cluster(1)
         let pair = (server: try certificates.server(), client: try certificates.client())

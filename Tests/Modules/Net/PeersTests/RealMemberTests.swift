@@ -55,8 +55,8 @@ struct RealMemberTests {
         }
     }
 
-    @Test("both open their streams, a leader is elected with our vote, and reads, entries and a snapshot are exchanged")
-    func conversation() throws {
+    @Test("Go etcd opens streams to us, wins our vote, sends appends, answers a read and accepts a snapshot")
+    func interoperatesWithGoEtcd() throws {
         let ports = (own: ServerPorts(), real: ServerPorts())
         let urls = (own: ports.own.peerURL, real: ports.real.peerURL)
 

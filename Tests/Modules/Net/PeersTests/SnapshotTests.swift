@@ -132,8 +132,8 @@ struct SnapshotTests {
         return Message(type: .snap, to: to, from: from, term: 4, snapshot: Snapshot(data: "{}", metadata: metadata))
     }
 
-    @Test("an image of 50 MB arrives unchanged, while both members keep only a small part in memory")
-    func large() throws {
+    @Test("a 50 MB snapshot arrives intact, with only a small part of it in memory at a time")
+    func streamsLargeSnapshot() throws {
         let cluster = try Cluster(2)
         let source = Source(parts: 200, on: cluster.loop)
         let sink = Sink(on: cluster.loop)
@@ -155,8 +155,8 @@ struct SnapshotTests {
         #expect(cluster[1].peers.openStreamCount == 4, "other messages are not affected")
     }
 
-    @Test("if the source fails or the sender disappears, the image is rejected")
-    func cut() throws {
+    @Test("the receiver discards a snapshot if the sender can't read it or aborts the transfer")
+    func discardsAbortedTransfer() throws {
         let cluster = try Cluster(2)
         let sink = Sink(on: cluster.loop)
         cluster[2].sink = sink
@@ -183,7 +183,7 @@ struct SnapshotTests {
     }
 
     @Test("a snapshot is rejected if its sender is removed during the transfer")
-    func removedSender() throws {
+    func rejectsSnapshotFromRemovedSender() throws {
         let cluster = try Cluster(2)
         let sink = Sink(on: cluster.loop)
         cluster[2].sink = sink
@@ -197,9 +197,9 @@ struct SnapshotTests {
     }
 
     @Test(
-        "an image that is shorter than announced, or whose last chunk is missing, is rejected",
+        "a snapshot is discarded if it's shorter than announced or lacks its last chunk",
         arguments: [true, false])
-    func short(hasLength: Bool) throws {
+    func discardsTruncatedSnapshot(hasLength: Bool) throws {
         let cluster = try Cluster(1)
         let sink = Sink(on: cluster.loop)
         cluster[1].sink = sink
@@ -223,9 +223,9 @@ struct SnapshotTests {
 
     /// The image is tiny. With a large backlog, the receiver would stop reading and miss the close during the write.
     @Test(
-        "if the sender disappears during the last write, a complete image is used, and an incomplete one is deleted",
+        "if the sender disconnects during the last write, the snapshot is kept only if it's complete",
         arguments: [true, false])
-    func lastWrite(isComplete: Bool) throws {
+    func disconnectDuringLastWrite(isComplete: Bool) throws {
         let cluster = try Cluster(1)
         let member = cluster[1]
         let sink = Sink(on: cluster.loop)
@@ -251,8 +251,8 @@ struct SnapshotTests {
         #expect(sink.isFinished == isComplete && member.received.count == (isComplete ? 1 : 0))
     }
 
-    @Test("the receiver can reject an image, at the beginning or when writing fails")
-    func rejected() throws {
+    @Test("the sender is told if the receiver refuses a snapshot or fails to write it")
+    func reportsRejectedSnapshot() throws {
         let cluster = try Cluster(2)
         let source = Source(parts: 100, on: cluster.loop)
         cluster[1].peers.sendSnapshot(message(), from: source)
@@ -273,8 +273,8 @@ struct SnapshotTests {
         #expect(cluster[1].peers.sendSnapshot(message(to: 77), from: source) == nil)
     }
 
-    @Test("a snapshot that a real leader sent is received")
-    func recorded() throws {
+    @Test("a snapshot recorded from a Go etcd leader is accepted")
+    func receivesRecordedSnapshot() throws {
         var body = ByteBuffer()
         let compressed = try Golden.bytes(Golden.directory.appendingPathComponent("snapshot.gz"))
         try Gzip.decompress(compressed.view, into: &body, limit: 1 << 20)

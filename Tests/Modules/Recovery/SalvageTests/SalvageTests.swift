@@ -102,7 +102,7 @@ private final class KeyCounts: CustomStringConvertible {
     }
 }
 
-@Suite("Salvage: a campaign")
+@Suite("Salvage after random corruption")
 struct SalvageTests {
     private let keyCounts = KeyCounts()
 
@@ -110,8 +110,8 @@ struct SalvageTests {
         ProcessInfo.processInfo.environment[name].flatMap { UInt64($0) } ?? defaultValue
     }
 
-    @Test("no key is wrong or missing without being in the findings", .needsOptimizer)
-    func campaign() throws {
+    @Test("salvage reports every wrong or missing key", .needsOptimizer)
+    func reportsEveryWrongOrMissingKey() throws {
         let first = Self.setting("ETCD_TEST_FIRST_SEED", or: 1)
         var counts: [String: Int] = [:]
         for seed in first..<first + min(Self.setting("ETCD_TEST_SEEDS", or: 6), 400) {
@@ -169,7 +169,7 @@ struct SalvageTests {
     }
 
     @Test(
-        "trials that once failed in longer campaigns",
+        "trials that once failed in longer campaigns now pass",
         arguments: [
             // A key was deleted after the last anchor, and rows may be missing after that.
             13_000,
@@ -196,15 +196,15 @@ struct SalvageTests {
             // A hole hides the end of a lease.
             6_098_046,
         ] as [UInt64])
-    func found(number: UInt64) throws {
+    func regressionSeedsPass(number: UInt64) throws {
         let seed = number / 1000
         let history = try KnownHistory(seed: seed, size: seed % 3 == 0 ? 3 : 1)
         let trial = Trial(of: history, seed: number)
         _ = try run(trial, of: history, named: "\(trial)")
     }
 
-    @Test("the campaign fails if the findings omit their warnings")
-    func hiddenDoubts() throws {
+    @Test("the checker rejects an outcome whose key warnings have been removed")
+    func checkerNoticesMissingWarnings() throws {
         let history = try KnownHistory(seed: 1, size: 1)
         let isNoticed = (0..<UInt64(50)).contains { number in
             let trial = Trial(of: history, seed: number)

@@ -118,10 +118,10 @@ extension Outcome {
     fileprivate func keys(with warning: KeyWarning) -> [ByteSlice] { findings.keyWarnings[warning]?.map(\.name) ?? [] }
 }
 
-@Suite("Salvage: traps")
+@Suite("Salvage edge cases")
 struct TrapTests {
-    @Test("any single bit of a record can flip without a loss", .needsOptimizer)
-    func flippedBits() throws {
+    @Test("any single flipped bit in a WAL record is recovered without loss", .needsOptimizer)
+    func correctsSingleBitFlips() throws {
         var log = WALBuilder()
         log.entry(1, put("a", "1"))
         let records = log.entry(2, put("b", "2")).lowerBound..<log.commit(2).upperBound
@@ -135,8 +135,8 @@ struct TrapTests {
         }
     }
 
-    @Test("a hole that hides a replacement leaves no index missing, and is still a loss")
-    func replacedEntries() throws {
+    @Test("losing an entry that overwrote another is reported, even though no index is missing")
+    func reportsLostReplacementEntry() throws {
         var log = WALBuilder()
         log.entry(1, put("a", "1"))
         log.commit(1)
@@ -152,8 +152,8 @@ struct TrapTests {
         #expect(outcome.keys(with: .outdated) == ["a"] && outcome.keys(with: .guessed) == ["never committed"])
     }
 
-    @Test("the updates after a hole take effect although their revisions have shifted, and are flagged")
-    func shiftedRevisions() throws {
+    @Test("a compare-and-swap after a WAL hole is applied despite shifted revisions, and its key is flagged")
+    func flagsUpdatesWithShiftedRevisions() throws {
         var log = WALBuilder()
         log.entry(1, put("a", "1"))
         log.commit(1)
@@ -168,8 +168,8 @@ struct TrapTests {
         #expect(outcome.values == ["a": "1", "b": "2"] && outcome.keys(with: .guessed) == ["b"])
     }
 
-    @Test("an entry that is not known to be committed is applied, and named")
-    func uncommitted() throws {
+    @Test("an entry that may be uncommitted is applied, and its key is flagged")
+    func flagsUncommittedEntry() throws {
         var log = WALBuilder()
         log.entry(1, put("a", "1"))
         log.commit(1)
@@ -180,8 +180,8 @@ struct TrapTests {
         )
     }
 
-    @Test("a log inside a value is not taken for the member's own")
-    func logInValue() throws {
+    @Test("WAL records embedded in a value are never silently accepted as real entries")
+    func distrustsWALInsideValue() throws {
         var inner = WALBuilder()
         for index in 1...3 as ClosedRange<UInt64> { inner.entry(index, put("invented", "1")) }
         inner.commit(3)
@@ -202,8 +202,8 @@ struct TrapTests {
         }
     }
 
-    @Test("a backup must fit the entries before it, and one common pair is not enough")
-    func backupOfAnotherHistory() throws {
+    @Test("a backup that doesn't match the WAL is rejected or flagged, even if one key-value pair matches")
+    func detectsUnrelatedBackup() throws {
         func salvage(_ commands: [InternalRaftRequest.Command], member: ByteSlice = "1") throws -> SalvageFindings {
             var log = WALBuilder()
             for (index, command) in zip(UInt64(8)..., commands + [put("later", "1")]) { log.entry(index, command) }
@@ -223,19 +223,19 @@ struct TrapTests {
     }
 
     @Test("a backup may have a name that ends in .snap")
-    func backupNamedSnap() throws {
+    func acceptsBackupNamedSnap() throws {
         #expect(try Outcome(of: [["night.snap": database(at: 1, ["a"])]]).values == ["a": "1"])
     }
 
     @Test("a row on a stale page is flagged if its key is written again only after the chosen revision")
-    func staleRowAtLimit() throws {
+    func flagsStaleRowAtRevisionLimit() throws {
         let stale = try database(at: 99, ["twice", "twice", "deleted"] + longKeys + ["deleted"], compacted: 5)
         #expect(try Outcome(of: [["db": stale]], until: 20).keys(with: .outdated).contains("deleted"))
         #expect(try !Outcome(of: [["db": stale]]).keys(with: .outdated).contains("deleted"))
     }
 
-    @Test("a write that an alarm rejects clears no warning")
-    func rejectedWrite() throws {
+    @Test("a write that's rejected by an alarm doesn't clear its key's warning")
+    func rejectedWriteKeepsWarning() throws {
         var log = WALBuilder()
         log.entry(100, alarm(.activate))
         log.entry(101, put("a", "2"))
@@ -245,8 +245,8 @@ struct TrapTests {
         #expect(outcome.values["a"] == "1" && outcome.keys(with: .outdated) == ["a"])
     }
 
-    @Test("a hole may have ended an alarm, so the writes that it rejects are named")
-    func lostEndOfAlarm() throws {
+    @Test("writes rejected by an alarm are flagged if the alarm may have been disarmed in a WAL hole")
+    func flagsWritesAfterLostDisarm() throws {
         var log = WALBuilder()
         log.entry(1, alarm(.activate))
         log.commit(1)
@@ -258,8 +258,9 @@ struct TrapTests {
         #expect(try Outcome(of: [log.files]).keys(with: .guessed) == ["new"])
     }
 
-    @Test("a member is alone only when the removal of the other one is committed", arguments: [2, 3] as [UInt64])
-    func uncommittedRemoval(commit: UInt64) throws {
+    @Test(
+        "a member only counts as the sole voter once the other's removal is committed", arguments: [2, 3] as [UInt64])
+    func soleVoterNeedsCommittedRemoval(commit: UInt64) throws {
         var log = WALBuilder()
         log.change(1, .addNode, 1)
         log.change(2, .addNode, 2)
@@ -269,8 +270,8 @@ struct TrapTests {
         #expect(try Outcome(of: [log.files]).keys(with: .uncommitted) == (commit == 2 ? ["a"] : []))
     }
 
-    @Test("the logs of a majority of the voters leave no doubt about the last entry")
-    func majorityOfLogs() throws {
+    @Test("with an uncommitted last entry, salvage is only lossless given the WALs of a majority of voters")
+    func quorumOfWALsIsLossless() throws {
         func isLossless(_ members: [MemberID], promotes: Bool = false) throws -> Bool {
             let files = members.map { member in
                 var log = WALBuilder(of: member)
@@ -290,8 +291,8 @@ struct TrapTests {
         #expect(try !isLossless([1]) && !isLossless([1, 1]) && !isLossless([1, 3]))
     }
 
-    @Test("a zeroed sector is not corrected, although one bit would explain the checksum")
-    func zeroedSectorLikeOneBit() throws {
+    @Test("a zeroed sector isn't mistaken for a bit flip that would give the same checksum")
+    func zeroedSectorIsNotBitFlip() throws {
         func written(_ value: [UInt8]) -> WALBuilder {
             var log = WALBuilder()
             log.entry(1, put("a", ByteSlice(value)))
@@ -312,8 +313,8 @@ struct TrapTests {
         #expect(outcome.values.isEmpty && !outcome.findings.isLossless)
     }
 
-    @Test("elements that overlap are corruption, and are not all copied")
-    func overlappingElements() throws {
+    @Test("a leaf page with overlapping elements is reported as corrupt")
+    func reportsOverlappingElements() throws {
         var file = try database(at: 1, ["a"], members: ["1": ByteSlice([UInt8](repeating: 7, count: 200_000))])
 
         // Find the large value's leaf by its overflow page count, at byte 12 of the page header. Then set its element
@@ -333,7 +334,7 @@ struct TrapTests {
     @Test(
         "a log with a hole and a new term at each entry is read in linear time", .needsOptimizer,
         .timeLimit(.minutes(1)))
-    func manyHoles() throws {
+    func readsManyHolesInLinearTime() throws {
         var log = WALBuilder()
         for number in 1...UInt64(400_000) { log.entry(2 * number, term: Term(rawValue: number), put("a", "1")) }
         let bytes = ByteSlice(log.bytes)
@@ -343,8 +344,8 @@ struct TrapTests {
         withExtendedLifetime(bytes) {}
     }
 
-    @Test("a put that repeats an older one does not make the log seem to reach back", arguments: [0, 7, 14])
-    func repeatedPut(keyIndex: Int) throws {
+    @Test("a put that repeats an older one doesn't hide the loss of purged entries", arguments: [0, 7, 14])
+    func repeatedPutDoesNotHideLoss(keyIndex: Int) throws {
         // Entries 21 to 29 are purged, and the leaf with their rows is lost. Entry 32 repeats a put of the backup.
         let keys = longKeys
         var file = try database(at: 32, keys, compacted: 16)
@@ -360,16 +361,16 @@ struct TrapTests {
         #expect(outcome.values[keys[19]] == nil && !outcome.findings.losses.isEmpty)
     }
 
-    @Test("rewinding raises the revision above the last one of the log")
-    func raiseAfterGoingBack() throws {
+    @Test("after a rewind, the revision bump still starts from the WAL's latest revision")
+    func bumpsFromLatestRevisionAfterRewind() throws {
         var log = WALBuilder()
         for index in 1...UInt64(5) { log.entry(index, put("a", "1")) }
         log.commit(5)
         #expect(try Outcome(of: [log.files], until: 2).bumpedRevision == 1_000_006)
     }
 
-    @Test("files with many random changes never crash or hang it", .needsOptimizer)
-    func hostileFiles() throws {
+    @Test("heavily corrupted files never make salvage crash or hang", .needsOptimizer)
+    func survivesHeavyCorruption() throws {
         let history = try KnownHistory(seed: 2, size: 1, requests: 80)
         var random = RandomGenerator(seed: 1)
         for _ in 0..<300 {

@@ -7,7 +7,7 @@ import Testing
 @Suite("Invalid .proto files", .needsOtherPrograms)
 struct InvalidProtoTests {
     @Test(
-        "the generator rejects unsupported descriptions, and prints the name",
+        "the generator rejects an unsupported definition and says what's wrong with it",
         arguments: [
             ("message M {\n// a\nint32 a = 1; }", "p.M has no comment"),
             ("// m\nmessage M { int32 a = 1; }", "p.M.a has no comment"),
@@ -44,7 +44,7 @@ struct InvalidProtoTests {
                 "an encodable view cannot have lists"
             ),
         ])
-    func rejected(text: String, reason: String) throws {
+    func rejectsUnsupportedDefinitions(text: String, reason: String) throws {
         let directory = try TemporaryDirectory()
         let proto = "syntax = \"proto3\";\npackage p;\nimport \"options.proto\";\n\(text)\n"
         try proto.write(toFile: directory["test.proto"], atomically: false, encoding: .utf8)

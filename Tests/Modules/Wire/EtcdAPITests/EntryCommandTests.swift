@@ -8,8 +8,8 @@ import Testing
 
 @Suite("Requests in recorded logs")
 struct EntryCommandTests {
-    @Test("each entry of 3.4.23, 3.5.1 and 3.6.14 is encoded as it was read")
-    func recorded() throws {
+    @Test("entries recorded from etcd 3.4.23, 3.5.1 and 3.6.14 re-encode to the same bytes")
+    func recordedEntriesRoundTrip() throws {
         let entries = try GoldenEntry.read()
         #expect(entries.count == 126)
         #expect(Set(entries.map(\.version)) == ["3.4.23", "3.5.1", "3.6.14"])
@@ -31,7 +31,7 @@ struct EntryCommandTests {
     @Test(
         "protoc prints the recorded entries in the same way with this project's and with etcd's .proto files",
         .needsOtherPrograms)
-    func texts() throws {
+    func protocTextMatchesRecording() throws {
         let names = ["internal": "etcdserverpb.InternalRaftRequest", "v2": "etcdserverpb.Request"]
         for entry in try GoldenEntry.read() where entry.text.utf8.count < 2000 {
             let name = try #require(names[entry.kind])
@@ -43,8 +43,10 @@ struct EntryCommandTests {
         }
     }
 
-    @Test("no v2 method is a valid message", arguments: ["PUT", "POST", "DELETE", "QGET", "SYNC", "GET", "HEAD"])
-    func methods(_ method: String) throws {
+    @Test(
+        "a v2 request never decodes as a v3 request",
+        arguments: ["PUT", "POST", "DELETE", "QGET", "SYNC", "GET", "HEAD"])
+    func v2RequestIsNotValidV3(_ method: String) throws {
         var request = V2Request()
         request.id = 7
         request.method = method
@@ -54,7 +56,7 @@ struct EntryCommandTests {
     }
 
     @Test("a v2 request writes all fields except the two optional ones")
-    func proto2() {
+    func v2RequestEncodesZeroFields() {
         let bytes = V2Request().encoded()
         // Each field is a tag followed by a zero.
         #expect(bytes.hex == "080012001a00220028003200380048005000580060006800700078008001" + "00")
@@ -66,7 +68,7 @@ struct EntryCommandTests {
     }
 
     @Test("the header is encoded between the fields with lower and higher numbers")
-    func order() throws {
+    func encodesHeaderInFieldOrder() throws {
         let header = RequestHeader(id: 1)
         let put = InternalRaftRequest(command: .put(PutRequest(key: "k", value: "v")), header: header)
         // The put is field 4 (tag 22), the header is field 100 (a206), and enabling auth is field 1000 (c23e).

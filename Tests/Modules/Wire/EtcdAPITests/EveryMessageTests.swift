@@ -14,7 +14,7 @@ struct EveryMessageTests {
     private let rounds = ProcessInfo.processInfo.environment["ETCD_TEST_ROUNDS"].flatMap { Int($0) } ?? 40
 
     @Test("the schema, the codecs and the calls contain the same messages")
-    func tables() {
+    func schemaTablesAgree() {
         let names = EtcdAPISchema.messages.map(\.name)
         #expect(names.count == 132 && Set(names).count == names.count)
         #expect(Set(EtcdAPISchema.codecs.map(\.name)) == Set(names))
@@ -23,7 +23,7 @@ struct EveryMessageTests {
     }
 
     @Test("random messages are decoded and encoded without a change, and protoc agrees", .needsOtherPrograms)
-    func roundTrip() throws {
+    func protobufRoundTrips() throws {
         for (seed, schema) in EtcdAPISchema.messages.enumerated() {
             var generator = RandomMessages(seed: UInt64(seed))
             let messages = (0..<rounds).map { _ in generator.message(schema.name) }
@@ -39,7 +39,7 @@ struct EveryMessageTests {
     }
 
     @Test("random messages are converted to JSON and back without a change")
-    func json() throws {
+    func jsonRoundTrips() throws {
         for (seed, schema) in EtcdAPISchema.messages.enumerated() {
             // Each test offsets its seeds, so it gets different messages.
             var generator = RandomMessages(seed: UInt64(seed) + 1000)
@@ -53,7 +53,7 @@ struct EveryMessageTests {
     }
 
     @Test("truncated or corrupt messages are decoded or rejected without a crash")
-    func corruption() throws {
+    func corruptMessagesNeverTrap() throws {
         for (seed, schema) in EtcdAPISchema.messages.enumerated() {
             var generator = RandomMessages(seed: UInt64(seed) + 2000)
             let codec = try #require(EtcdAPISchema.codec(schema.name))

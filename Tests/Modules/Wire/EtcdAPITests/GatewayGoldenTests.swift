@@ -9,8 +9,8 @@ import Testing
 
 @Suite("Recorded responses of etcd's JSON gateway")
 struct GatewayGoldenTests {
-    @Test("each request is accepted or rejected as by 3.5.1, with the same message")
-    func requests() throws {
+    @Test("each request is accepted or rejected as in etcd 3.5.1, with the same error message")
+    func validatesRequestsLikeEtcd() throws {
         let requests = try GoldenRequest.read()
         #expect(requests.count == 262)
         for request in requests {
@@ -19,8 +19,8 @@ struct GatewayGoldenTests {
         }
     }
 
-    @Test("each response of 3.5.1 is converted to a message and back to the same text")
-    func replies() throws {
+    @Test("each recorded response round-trips from JSON to protobuf and back")
+    func recordedResponsesRoundTrip() throws {
         var count = 0
         for request in try GoldenRequest.read() where request.status == 200 {
             let call = try #require(EtcdAPISchema.call(request.path))
@@ -45,8 +45,8 @@ struct GatewayGoldenTests {
         #expect(count > 80)
     }
 
-    @Test("a response is converted to the right values")
-    func values() throws {
+    @Test("a recorded member list decodes to the expected values")
+    func decodesMemberList() throws {
         let request = try #require(try GoldenRequest.read().first { $0.path == "/v3/cluster/member/list" })
         let message = try GatewayJSON.api.read(
             ByteSlice(utf8: request.reply), as: "etcdserverpb.MemberListResponse")
@@ -58,7 +58,7 @@ struct GatewayGoldenTests {
 
     /// Ambiguous requests, and how 3.5.1 understood them according to its recorded responses.
     @Test(
-        "ambiguous requests have the same meaning as for 3.5.1",
+        "ambiguous requests are interpreted as in etcd 3.5.1",
         arguments: [
             (#"{"key":"Zm9v","prev_kv":true,"prevKv":false}"#, PutRequest(key: "foo")),
             (#"{"key":"Zm9v","prevKv":false,"prev_kv":true}"#, PutRequest(key: "foo")),
@@ -68,13 +68,13 @@ struct GatewayGoldenTests {
             (#"{"key":"YQ==","key":"Zm9v","lease":"null"}"#, PutRequest(key: "foo")),
             (#"{"lease":" -7","value":"\n","ke\u0079":"Zm9v"}"#, PutRequest(key: "foo", lease: -7)),
         ])
-    func meanings(_ text: String, _ expected: PutRequest) throws {
+    func resolvesAmbiguityLikeEtcd(_ text: String, _ expected: PutRequest) throws {
         let message = try GatewayJSON.api.read(ByteSlice(utf8: text), as: "etcdserverpb.PutRequest")
         #expect(message == expected.encoded())
     }
 
-    @Test("if a oneof has several fields, the one with the highest number counts")
-    func oneofs() throws {
+    @Test("if several fields of a oneof are set, the highest-numbered one wins")
+    func highestOneofFieldWins() throws {
         let put = RequestOp(request: .requestPut(PutRequest(key: "a")))
         for text in [
             #"{"success":[{"request_range":{"key":"Zm9v"},"request_put":{"key":"YQ=="}}]}"#,

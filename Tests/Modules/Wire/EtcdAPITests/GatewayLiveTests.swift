@@ -31,9 +31,9 @@ struct GatewayLiveTests {
     ]
 
     @Test(
-        "a real etcd accepts random requests, and its responses are converted",
+        "etcd's gateway accepts our JSON for random requests, and its responses round-trip",
         arguments: [InstalledEtcd.reference, .old])
-    func requests(_ version: InstalledEtcd) throws {
+    func etcdAcceptsOurJSON(_ version: InstalledEtcd) throws {
         let etcd = try ServerProcess(version.server)
         var generator = RandomMessages(seed: 7, onlyKnownEnums: true)
         var requests: [(path: String, body: ByteSlice)] = []
@@ -62,7 +62,7 @@ struct GatewayLiveTests {
     }
 
     @Test("values sent as JSON are stored correctly", arguments: [InstalledEtcd.reference, .old])
-    func values(_ version: InstalledEtcd) throws {
+    func binaryValuesRoundTrip(_ version: InstalledEtcd) throws {
         let etcd = try ServerProcess(version.server)
         var generator = RandomMessages(seed: 8)
         var puts: [PutRequest] = []
@@ -84,8 +84,8 @@ struct GatewayLiveTests {
     }
 
     /// Only uses the old release: Debian builds the reference with a newer gateway library, whose messages differ.
-    @Test("corrupt JSON is accepted or rejected as by etcd, with the same message")
-    func corruption() throws {
+    @Test("corrupt JSON is accepted or rejected as in etcd, with the same error message")
+    func rejectsCorruptJSONLikeEtcd() throws {
         let etcd = try ServerProcess(InstalledEtcd.old.server)
         var generator = RandomMessages(seed: 9)
         let validRequests = [

@@ -10,7 +10,7 @@ import Testing
 @Suite("Recorded calls of etcd 3.5.1")
 struct GoldenRPCTests {
     @Test("requests and responses of unary calls are decoded and encoded to the same bytes")
-    func unary() throws {
+    func unaryCallsRoundTrip() throws {
         let golden = try GoldenRPC.read()
         #expect(golden.unary.count == 49)
         for call in golden.unary {
@@ -25,7 +25,7 @@ struct GoldenRPCTests {
     }
 
     @Test("messages of streams are decoded and encoded to the same bytes")
-    func streams() throws {
+    func streamMessagesRoundTrip() throws {
         let golden = try GoldenRPC.read()
         #expect(golden.streams.count == 5)
         for stream in golden.streams {
@@ -37,7 +37,7 @@ struct GoldenRPCTests {
     }
 
     @Test("requests that the server rejected are decoded and encoded to the same bytes")
-    func errors() throws {
+    func rejectedRequestsRoundTrip() throws {
         let golden = try GoldenRPC.read()
         // The last request is only described, because its value is longer than a megabyte.
         let requests = golden.errors.filter { !$0.request_hex.hasPrefix("(") }
@@ -48,7 +48,7 @@ struct GoldenRPCTests {
     }
 
     @Test("protoc prints the same texts with this project's .proto files as with etcd's", .needsOtherPrograms)
-    func texts() throws {
+    func protocTextMatchesRecording() throws {
         for call in try GoldenRPC.read().unary {
             let schema = try #require(EtcdAPISchema.call(call.method))
             #expect(try Protoc.decode(call.request_hex, as: schema.request) == call.request_text)
@@ -56,8 +56,8 @@ struct GoldenRPCTests {
         }
     }
 
-    @Test("a response with many fields has the recorded values")
-    func values() throws {
+    @Test("a recorded range response decodes to the expected values")
+    func decodesRangeResponse() throws {
         let call = try #require(try GoldenRPC.read().unary.first { $0.note == "limit 2, more=true" })
         let reply = try RangeResponse(decoding: try #require(ByteSlice(hex: call.response_hex)))
         #expect(reply.header?.clusterID == 17_839_877_000_561_908_216)

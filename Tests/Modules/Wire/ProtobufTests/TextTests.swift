@@ -28,18 +28,18 @@ struct TextTests {
     }
 
     @Test("valid text is unchanged", arguments: ["", "a", "naïve", "日本語", "🙂\u{0}x", "\u{10FF7F}", "e\u{301}"])
-    func good(text: String) {
+    func validUTF8IsUnchanged(text: String) {
         let input = ByteSlice(utf8: text)
         #expect(String(wire: input.view).utf8.elementsEqual(text.utf8))
         #expect(bytes(of: text) == Array(text.utf8))
     }
 
     @Test(
-        "invalid bytes are preserved, and so are the characters that normally represent them",
+        "invalid UTF-8 survives a round trip, as do the characters used to escape it",
         arguments: [
             "ff", "61ff62", "c3", "c328", "eda080", "f48fbf80", "61f48fbfbf", "f4908080", "e282", "80bf", "c0af",
         ])
-    func bad(hex: String) throws {
+    func invalidUTF8RoundTrips(hex: String) throws {
         let input = try #require(ByteSlice(hex: hex))
         let text = String(wire: input.view)
         #expect(bytes(of: text) == input.array)
@@ -47,7 +47,7 @@ struct TextTests {
     }
 
     @Test("every pair of bytes is preserved")
-    func pairs() {
+    func everyBytePairRoundTrips() {
         for first in UInt8.min...UInt8.max {
             for second in UInt8.min...UInt8.max {
                 let input = ByteSlice([first, second])
@@ -58,7 +58,7 @@ struct TextTests {
     }
 
     @Test("different bytes never become the same text")
-    func injective() {
+    func distinctBytesGiveDistinctText() {
         var seen: [[UInt8]: String] = [:]
         // Cover all non-ASCII bytes, which can be invalid, and two ASCII ones.
         for first in UInt8(0x7E)...0xFF {

@@ -60,8 +60,8 @@ struct WireReaderTests {
         BadInput("an unknown field of four bytes with only three", "f501 000000", .truncated, at: 2, 30),
     ]
 
-    @Test("bad input", arguments: table)
-    func bad(row: BadInput) throws {
+    @Test("a malformed message is rejected with the error's kind, offset and field path", arguments: table)
+    func reportsMalformedInput(row: BadInput) throws {
         let bytes = try #require(ByteSlice(hex: row.hex))
         #expect {
             try Message(decoding: bytes)
@@ -75,7 +75,7 @@ struct WireReaderTests {
     }
 
     @Test("a number in a packed field must not extend past the end of the field")
-    func packedTooShort() throws {
+    func rejectsTruncatedPackedField() throws {
         // Field 1 holds the varints 1 and 300 (AC 02). With a length of 2, the second one is cut in half.
         #expect(try ConfState(decoding: ByteSlice([0x0A, 3, 1, 0xAC, 2])).voters.map(\.rawValue) == [1, 300])
         #expect {
@@ -83,8 +83,8 @@ struct WireReaderTests {
         } throws: { ($0 as? WireError)?.kind == .truncated && ($0 as? WireError)?.path == [1] }
     }
 
-    @Test("errors are readable sentences")
-    func sentences() throws {
+    @Test("an error's description gives the offset, the field and the likely cause")
+    func errorDescribesProblem() throws {
         let bytes = try #require(ByteSlice(hex: "3a 02 20 01"))
         #expect {
             try Message(decoding: bytes)
@@ -95,7 +95,7 @@ struct WireReaderTests {
     }
 
     @Test("unknown fields of every wire type are skipped, including groups")
-    func unknown() throws {
+    func skipsUnknownFields() throws {
         let known = Message(type: .app, term: 5, context: "c")
         let plain = known.encoded()
         let unknowns = [
@@ -119,7 +119,7 @@ struct WireReaderTests {
     }
 
     @Test("numbers are truncated to their type as in Go, and every number except 0 is true")
-    func widths() throws {
+    func truncatesNumbersLikeGo() throws {
         let record = try Record(decoding: try #require(ByteSlice(hex: "08 ffffffff1f 10 8180808020")))
         #expect(record.type == .unrecognized(-1))
         #expect(record.crc == 1)
@@ -129,8 +129,8 @@ struct WireReaderTests {
         #expect(record.encoded().hex == "08ffffffffffffffffff01" + "1001")
     }
 
-    @Test("numbers of every length, at the end of the input and before other data", arguments: 0..<64)
-    func lengths(bit: UInt64) throws {
+    @Test("varints of every length are decoded, with or without data after them", arguments: 0..<64)
+    func decodesVarintsOfEveryLength(bit: UInt64) throws {
         for number in [(1 as UInt64) << bit, 1 << bit &- 1, .max >> bit, 0x5555_5555_5555_5555 >> bit] {
             var buffer = ByteBuffer()
             // The tag of field 4, the term.
@@ -144,13 +144,13 @@ struct WireReaderTests {
     }
 
     @Test("a varint with unnecessary bytes is accepted")
-    func overlong() throws {
+    func acceptsOverlongVarint() throws {
         let message = try Message(decoding: try #require(ByteSlice(hex: "20 8580808080808000")))
         #expect(message.term == 5)
     }
 
     @Test("if a field occurs twice, the last value is used, but messages are merged")
-    func twice() throws {
+    func mergesDuplicateFields() throws {
         #expect(try Message(decoding: ByteSlice([0x20, 1, 0x20, 2])).term == 2)
         // The first snapshot has data and an index, and the second has a term.
         let message = try Message(decoding: try #require(ByteSlice(hex: "4a 07 0a01 61 1202 1003 4a 04 1202 1804")))
@@ -160,7 +160,7 @@ struct WireReaderTests {
     }
 
     @Test("a truncated message is rejected, unless it ends between two fields")
-    func everyLength() {
+    func rejectsTruncationInsideField() {
         var message = Message(type: .app, to: 1, from: 2, term: 300, entries: [Entry(data: "payload"), Entry()])
         message.context = "context"
         message.responses = [Message(type: .appResp)]

@@ -88,22 +88,22 @@ struct ExampleTests {
         Example("the largest term", "08ffffffffffffffffff01 1000 1800", HardState(term: Term(rawValue: .max))),
     ]
 
-    @Test("messages are encoded and decoded", arguments: examples)
-    func example(example: Example) throws {
+    @Test("each example encodes to the expected bytes and decodes back", arguments: examples)
+    func matchesExpectedBytes(example: Example) throws {
         let bytes = try #require(ByteSlice(hex: example.hex))
         #expect(example.encode().hex == bytes.hex)
         #expect(try example.recode(bytes) == bytes)
     }
 
-    @Test("a message of 3.6 without a snapshot is decoded like one of 3.5")
-    func message36() throws {
+    @Test("an etcd 3.6 message, which omits the empty snapshot, decodes like a 3.5 message")
+    func decodesMessageWithoutSnapshotField() throws {
         let bytes = try #require(ByteSlice(hex: "0808 1002 1801 2003 2800 3000 4005 5000 5800 6800"))
         let message = try Message(decoding: bytes)
         #expect(message == Message(type: .heartbeat, to: 2, from: 1, term: 3, commit: 5))
     }
 
     @Test("a snapshot with index 0 is decoded as nil")
-    func emptySnapshot() throws {
+    func snapshotAtIndexZeroIsNil() throws {
         var message = Message(type: .snap)
         message.snapshot = Snapshot(data: "a", metadata: SnapshotMetadata(term: 5))
         #expect(try Message(decoding: message.encoded()).snapshot == nil)
@@ -112,7 +112,7 @@ struct ExampleTests {
     }
 
     @Test("packed numbers are decoded, and written unpacked as in etcd")
-    func packed() throws {
+    func readsPackedAndWritesUnpacked() throws {
         let bytes = try #require(ByteSlice(hex: "0a03 01ac02 0803 2800"))
         let state = try ConfState(decoding: bytes)
         #expect(state.voters == [1, 300, 3])
@@ -120,7 +120,7 @@ struct ExampleTests {
     }
 
     @Test("missing fields are decoded as zero")
-    func absent() throws {
+    func missingFieldsAreZero() throws {
         let nothing = ByteSlice()
         #expect(try Message(decoding: nothing) == Message())
         #expect(try HardState(decoding: nothing) == HardState())
@@ -128,7 +128,7 @@ struct ExampleTests {
     }
 
     @Test("unknown message types are kept")
-    func unknownKinds() throws {
+    func preservesUnknownTypes() throws {
         let message = try Message(decoding: try #require(ByteSlice(hex: "0863 1001")))
         #expect(message.type == .unrecognized(99))
         #expect(message.encoded().hex.hasPrefix("08631001"))
@@ -137,8 +137,8 @@ struct ExampleTests {
         #expect(MessageType.named.map(\.rawValue) == Array(0...23))
     }
 
-    @Test("the local message types")
-    func local() {
+    @Test("only the message types that never leave a member are local")
+    func identifiesLocalTypes() {
         let local: Set<MessageType> = Set(MessageType.named.filter { Message(type: $0).isLocal })
         #expect(local.map(\.rawValue).sorted() == [0, 1, 10, 11, 12, 19, 20, 21, 22, 23])
     }

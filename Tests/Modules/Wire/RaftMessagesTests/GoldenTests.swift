@@ -71,7 +71,7 @@ private func text(_ message: Message) -> String {
 @Suite("Recorded messages of real members")
 struct GoldenTests {
     @Test("884 messages of a running cluster are decoded correctly and encoded to the same bytes")
-    func frames() throws {
+    func recordedMessagesRoundTrip() throws {
         let frames = try Golden.frames()
         #expect(frames.count == 884)
         for (bytes, expected) in frames {
@@ -83,8 +83,8 @@ struct GoldenTests {
         }
     }
 
-    @Test("log records are decoded correctly")
-    func records() throws {
+    @Test("recorded WAL records decode and re-encode to the same bytes")
+    func walRecordsRoundTrip() throws {
         var countsByType: [RecordType: Int] = [:]
         for line in try Golden.lines("wal-records.txt") {
             let bytes = try #require(ByteSlice(hex: line))
@@ -114,7 +114,7 @@ struct GoldenTests {
     }
 
     @Test("a snapshot file is decoded correctly")
-    func snapshotFile() throws {
+    func snapshotFileRoundTrips() throws {
         let bytes = try Golden.bytes("state.snap")
         let file = try SnapshotFile(decoding: bytes)
         #expect(file.encoded() == bytes)
@@ -126,7 +126,7 @@ struct GoldenTests {
     }
 
     @Test("decoded bytes share the memory of the input")
-    func sharing() throws {
+    func decodingDoesNotCopy() throws {
         // Skip the frame's 8-byte length prefix.
         let bytes = try Golden.bytes("snapshot.bin").dropFirst(8)
         let data = try #require(try Message(decoding: bytes).snapshot?.data)

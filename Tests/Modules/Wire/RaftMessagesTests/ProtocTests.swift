@@ -78,7 +78,7 @@ struct ProtocTests {
     }
 
     @Test("40 random messages of each kind are encoded in the same way as by protoc")
-    func roundTrip() throws {
+    func encodingMatchesProtoc() throws {
         let directory = try TemporaryDirectory()
         // Build one message with a repeated field per type, so two runs of protoc cover everything.
         var proto = "syntax = \"proto2\";\npackage batch;\n"
