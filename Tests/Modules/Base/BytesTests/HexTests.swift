@@ -1,4 +1,4 @@
-// HexTests.swift: the formats in which bytes are shown to people.
+// HexTests.swift: human-readable formats for bytes: hex strings, quoted keys and hex dumps.
 
 import Bytes
 import Testing

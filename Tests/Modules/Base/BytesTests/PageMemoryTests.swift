@@ -1,4 +1,4 @@
-// PageMemoryTests.swift: finding, freezing, reusing and freeing the memory of changed pages.
+// PageMemoryTests.swift: looking up, freezing, reusing and freeing the memory blocks that hold dirty pages.
 
 import Bytes
 import Testing

@@ -117,7 +117,7 @@ struct RecordCursorTests {
             #expect(written.number(at: &offset) == UInt64(count))
             #expect(written.dropFirst(offset) == text.view.prefix(count))
             #expect(memory.view.dropFirst(8 + 2 + count + RecordCursor.slackBytes).array.allSatisfy { $0 == 0 })
-            // With one byte less, the record does not fit.
+            // With one byte less, only the empty view fits, since its length takes a single byte.
             var narrow = memory.cursor(8..<(8 + 1 + count + RecordCursor.slackBytes))
             narrow.append(text.view[0..<count])
             #expect(narrow.isFull == (count > 0))

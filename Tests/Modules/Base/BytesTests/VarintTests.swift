@@ -21,7 +21,7 @@ struct VarintTests {
         var cursor = ByteCursor(buffer.view)
         #expect(try cursor.readVarint() == number)
         #expect(cursor.isAtEnd)
-        // Each shorter part of the encoding is incomplete, and the error names the position of the first byte.
+        // Every proper prefix of the encoding is truncated, and the error points at the varint's first byte.
         for length in 0..<buffer.count {
             var short = ByteCursor(buffer.view.prefix(length))
             #expect(throws: ByteError(.truncated, at: 0)) { try short.readVarint() }

@@ -68,7 +68,7 @@ struct SlabTests {
             }
         }
         for (handle, bytes) in keys { #expect(arena.view(handle) == bytes.view) }
-        // Adding and removing the same few thousand keys again and again needs no additional memory.
+        // Repeatedly adding and removing 10,000 keys needs no more memory than adding them once.
         for (handle, _) in keys { arena.remove(handle) }
         let small: ByteSlice = "12345678"
         let first = (0..<10_000).map { _ in arena.insert(small.view) }

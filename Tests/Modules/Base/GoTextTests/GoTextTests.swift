@@ -1,4 +1,4 @@
-// GoTextTests.swift: the expected texts were printed by Go programs.
+// GoTextTests.swift: values are formatted and parsed as in Go. The expected strings were printed by Go programs.
 
 import Bytes
 import GoText

@@ -1,4 +1,4 @@
-// IdentifiersTests.swift: the size, order and text of the number types.
+// IdentifiersTests.swift: the size, formatting and arithmetic of the identifier types.
 
 import Identifiers
 import Testing

@@ -25,7 +25,7 @@ struct JSONConformanceTests {
         #""\u12"#, "-", "1.", "1e", "1e+",
     ]
 
-    /// A text, the position of the first byte that is not allowed, and the end of the message of Go's library.
+    /// Each row has an input, the offset of its first invalid byte, and the end of Go's error message.
     static let invalid: [(String, Int, String)] = [
         ("01", 1, "after top-level value"), ("-01", 2, "after top-level value"), ("00", 1, "after top-level value"),
         ("[01]", 2, "after array element"), ("1.x", 2, "after decimal point in numeric literal"),
@@ -69,7 +69,7 @@ struct JSONConformanceTests {
     @Test("valid JSON is accepted", arguments: valid)
     func acceptsValidJSON(text: String) throws {
         let tree = try JSONValue(parsing: text)
-        // What JSONWriter writes can be read again and is equal.
+        // The value must also survive a round trip through JSONWriter.
         var writer = JSONWriter()
         writer.value(tree)
         let text = writer.finish()

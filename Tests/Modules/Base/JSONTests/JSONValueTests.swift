@@ -288,7 +288,7 @@ struct JSONValueTests {
             offset = inner.offset(in: text.view)
             tokens += reader.tokenCount
         }
-        // Without the extents, the total would be quadratic in the depth: 50 million tokens.
+        // Without the extents, the total would be quadratic in the depth: tens of millions of tokens.
         #expect(tokens < 200 * depth)
     }
 }

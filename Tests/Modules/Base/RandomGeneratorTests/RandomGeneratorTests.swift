@@ -1,4 +1,4 @@
-// RandomGeneratorTests.swift: the sequences never change, because seeds in pages and diagrams depend on them.
+// RandomGeneratorTests.swift: the sequences must never change, since the book's examples and diagrams use fixed seeds.
 
 import RandomGenerator
 import Testing

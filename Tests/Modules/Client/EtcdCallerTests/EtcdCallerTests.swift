@@ -1,4 +1,4 @@
-// EtcdCallerTests.swift: the client with members that start late, fail, return, or ask for certificates and passwords.
+// EtcdCallerTests.swift: the client against real servers: failover, restarts, TLS and authentication.
 
 import Bytes
 import EtcdAPI
@@ -91,8 +91,8 @@ extension RealProcesses {
                 }
             }
             #expect(watchClient.loop.run { created == 1 })
-            // The watcher misses events at each restart, because its client's loop does not run during the writes. The
-            // first restart follows its creation, and the second one follows events.
+            // The watching client's loop doesn't run during the writes, so it has to catch up after each restart. It
+            // has seen no events before the first restart, and three before the second.
             for round in 0..<2 {
                 try cluster.restart(0, by: signal)
                 for number in 0..<3 {
@@ -151,7 +151,7 @@ extension RealProcesses {
             try anonymous.call(AuthUserGrantRoleRequest(user: "root", role: "root"))
             let root = try cluster.client { $0.user = ("root", "secret") }
             defer { root.close() }
-            // A user can be given before the cluster requires one.
+            // Credentials are harmless while authentication is still disabled.
             try root.call(PutRequest(key: "a"))
             try anonymous.call(AuthEnableRequest())
             for _ in 0..<2 {

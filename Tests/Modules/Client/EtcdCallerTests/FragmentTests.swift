@@ -11,7 +11,7 @@ import Protobuf
 import RawClient
 import Testing
 
-/// Sends the changes of a, b and c at revision 5, each in a fragment of its own. The first stream ends before c.
+/// Sends the events for a, b and c at revision 5, one per fragment. The first stream fails before c.
 private final class FragmentingService: GRPCCallHandler {
     /// The start revision of each stream.
     private(set) var startRevisions: [Revision] = []
@@ -52,7 +52,7 @@ private final class FragmentingService: GRPCCallHandler {
             reports.append(response.events.compactMap { $0.kv?.key.lossyText }.joined())
         }
         #expect(loop.run(forAtMost: 60) { reports.count >= 3 })
-        // Each of the two streams begins with a response without events.
+        // The empty reports are the two streams' "created" responses.
         #expect(reports == ["", "", "abc"])
         #expect(service.startRevisions == [3, 3] && watcher.next == 6)
     }

@@ -1,4 +1,4 @@
-// SessionTests.swift: watches and leases of a user, with a server that rejects tokens or does not reply.
+// SessionTests.swift: authenticated watches and lease renewals, against a server that rejects tokens or goes silent.
 
 import Bytes
 import EtcdAPI
@@ -19,7 +19,7 @@ private final class SessionServer: GRPCCallHandler {
     let client: EtcdCaller
     private(set) var logins = 0
     private(set) var watches = 0
-    /// The latest request of a watch.
+    /// The latest request received on a watch stream.
     private(set) var watchRequest: WatchRequest?
     /// What to do with a login, given its number.
     var logIn: (GRPCServerCall, Int) -> Void = { call, number in call.reply(AuthenticateResponse(token: "\(number)")) }
@@ -28,9 +28,9 @@ private final class SessionServer: GRPCCallHandler {
     /// The TTL in replies to renewals, in seconds. Zero means the lease has expired.
     var ttl: Int64 = 1
     private(set) var renewals = 0
-    /// The number of a renewal that gets no reply, like all later ones in the same call.
+    /// The first renewal that gets no reply. Later ones on the same stream get none either.
     var silentRenewal: Int?
-    /// Whether later calls get no reply either.
+    /// Whether renewals on other streams also go unanswered from then on.
     var staysSilent = false
     /// How long a reply to a renewal takes, in nanoseconds.
     var delay: UInt64 = 0
@@ -92,7 +92,7 @@ private final class SessionServer: GRPCCallHandler {
         #expect(server.loop.run { pendingLogin != nil })
         watcher.cancel()
         pendingLogin?.reply(AuthenticateResponse(token: "1"))
-        // Another call shows that the client has its token.
+        // Once a second watch has been created, we know that the client has a token.
         var hasToken = false
         server.client.watch(WatchCreateRequest(key: "b")) { _ in hasToken = true }
         #expect(server.loop.run { hasToken })
@@ -164,6 +164,7 @@ private final class SessionServer: GRPCCallHandler {
         #expect(EventLoop.preciseNow - startTime >= 990_000_000)
         server.ttl = 0
         #expect(server.loop.run { results.last == .failure(GRPCStatus(.notFound, APIError.leaseNotFound.text)) })
+        // Four successful renewals, followed by the failure.
         #expect(results.count == 5)
     }
 

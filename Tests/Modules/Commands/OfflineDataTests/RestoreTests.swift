@@ -1,5 +1,5 @@
-// RestoreTests.swift: databases of etcd are checked and restored. test_backup_and_restore.py compares the results
-// with those of etcd's tools, and starts servers with them.
+// RestoreTests.swift: verifying and restoring databases written by Go etcd. test_backup_and_restore.py also compares
+// the results with those of etcd's tools, and starts servers from them.
 
 import Bytes
 import CommandTree

@@ -1,4 +1,4 @@
-// OptionReaderTests.swift: the syntax of the command lines of our own tools.
+// OptionReaderTests.swift: command-line parsing for this project's own tools.
 
 import OptionReader
 import Testing

@@ -7,9 +7,9 @@
 //
 // LOAD     Entries of 128 bytes, 1 or 64 per proposal. The next proposal follows when every member has applied the
 //          entries.
-// DIGEST   The sum of all indexes that the three state machines receive. A version that does less work changes it.
+// DIGEST   The sum of the first and last index of every applied batch. A version that does less work changes it.
 //
-// This is the last file of the tests. SourceTests.swift checks the comments of the module.
+// This file ends the tests' reading order. SourceTests.swift checks the module's own reading order and rule names.
 
 import Bytes
 import Foundation

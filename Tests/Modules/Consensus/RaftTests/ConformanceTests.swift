@@ -24,7 +24,7 @@ struct ConformanceTests {
         var outcomes: [Outcome] = []
         var comparedLines = 0
         for kind in ["quorum", "confchange", "interaction"] {
-            // A checkout of etcd-io/raft has them in other directories.
+            // Accept both layouts: a checkout of etcd-io/raft, or one directory per kind of script.
             let original = directory.appending(path: kind == "interaction" ? "testdata" : "\(kind)/testdata")
             let scripts =
                 FileManager.default.fileExists(atPath: original.path) ? original : directory.appending(path: kind)

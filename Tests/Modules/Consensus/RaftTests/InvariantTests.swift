@@ -1,4 +1,4 @@
-// InvariantTests.swift: each rule of RaftInvariants.swift is broken once, and must be reported.
+// InvariantTests.swift: violations of the rules in RaftInvariants.swift are detected, and bad input is handled safely.
 //
 // READ NEXT  BenchmarkTests.swift
 
@@ -264,7 +264,7 @@ struct InvariantTests {
         #expect(raft.log.last.index == 3 && raft.log[3].type == .confChange, "\(output.effects)")
     }
 
-    // MARK: - Errors of the caller stop the process
+    // MARK: - Mistakes by the caller trap
 
     @Test("reporting an unknown write as durable traps")
     func unknownTicketTraps() async {
@@ -305,7 +305,7 @@ struct InvariantTests {
         #expect(options.problem?.contains("maxInflightMessages") == true, "the leader could never send an entry")
     }
 
-    // MARK: - Errors of other members do not
+    // MARK: - Bad messages from other members never trap
 
     @Test("a heartbeat with a commit index beyond the end of the log raises an alarm")
     func lostLogRaisesAlarm() {

@@ -1,4 +1,4 @@
-// PartsTests.swift: the data structures of Raft, each compared with a simple model.
+// PartsTests.swift: Raft's data structures, mostly tested by comparing them with simple models.
 //
 // READ NEXT  InvariantTests.swift
 
@@ -197,7 +197,7 @@ struct PartsTests {
             return Raft.Log(
                 base: Raft.Position(index: 0, term: 0), entries: entries, committed: 0, applied: 0)
         }
-        // The diagram in Log.swift.
+        // These are the logs from the diagram in Log.swift.
         let leader = log([1, 3, 3, 3, 5, 5, 5, 5, 5])
         let follower = log([1, 1, 1, 1, 2, 2])
         let hint = follower.agreement(notAfter: 6, termAtMost: 5)
@@ -240,6 +240,7 @@ struct PartsTests {
         let second = writes.issue(last: 9)
         writes.truncate(from: 4)
         let third = writes.issue(last: 6)
+        // The entries from index 4 on were replaced, so the first two writes only count up to index 3.
         #expect(writes.finish(through: first) == 3)
         #expect(writes.finish(through: second) == 3)
         #expect(writes.finish(through: third) == 6)

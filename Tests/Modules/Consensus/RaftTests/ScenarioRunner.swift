@@ -75,7 +75,7 @@ final class ScenarioRunner {
     /// Whether only the outcome is printed.
     private var isBrief = false
     private var checker = Raft.ClusterChecker()
-    /// The mistakes that every member makes.
+    /// The deliberate bugs that are enabled in every member.
     private let flaws: Raft.Flaws
 
     init(flaws: Raft.Flaws = []) { self.flaws = flaws }

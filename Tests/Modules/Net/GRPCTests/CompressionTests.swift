@@ -1,4 +1,4 @@
-// CompressionTests.swift: gzip must not turn a few bytes from a client into a long turn.
+// CompressionTests.swift: a small gzip request must not be able to stall the event loop.
 
 internal import Bytes
 internal import EventLoop

@@ -251,7 +251,7 @@ final class SilentServer: SocketHandler {
         #expect(caller.status?.code == .cancelled && caller.reachedServer == true)
         #expect(test.loop.run { test.recorder.ended != nil })
         #expect(test.recorder.ended == GRPCStatus(.cancelled, "context canceled"))
-        // The handler's calls have no effect any more.
+        // Sending or finishing after the cancellation must be harmless.
         test.recorder.calls[0].send { $0.append(literal: "late") }
         test.recorder.calls[0].finish(.ok)
     }
@@ -308,7 +308,7 @@ final class SilentServer: SocketHandler {
                 polls += 1
                 return polls > 100
             })
-        // One flow-control window of the client (1 MiB) and the service's own limit, out of ten million bytes.
+        // Of the 10 MB, the service only produces the client's flow-control window (1 MiB) plus its own queue.
         #expect(sent < 150, "\(sent)")
         #expect(test.server.counters.sentBytes < 1_200_000)
 

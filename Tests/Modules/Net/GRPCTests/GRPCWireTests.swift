@@ -29,6 +29,7 @@ internal import Zlib
     func statusesMatchGo() {
         #expect(
             "\(GRPCStatus(.notFound, "no lease"))" == "rpc error: code = NotFound desc = no lease")
+        // gRPC defines the codes 0 to 16.
         #expect(GRPCCode.allCases.count == 17)
         #expect(GRPCStatus.ofHTTP(503).code == .unavailable)
         #expect(GRPCStatus.ofHTTP(404).code == .unimplemented)

@@ -8,7 +8,7 @@ internal import HTTP2Session
 internal import RawClient
 internal import Testing
 
-/// A page that makes a local call and shows the response. The query of its URL is the path of the method.
+/// An HTTP service that calls the gRPC method named in the URL's query, and returns the message sizes and the status.
 private final class Page: HTTPService {
     unowned let grpc: GRPCServer
     var ended = 0

@@ -1,4 +1,4 @@
-// ClientMemoryTests.swift: each rule of the budget for clients, and that every byte is released.
+// ClientMemoryTests.swift: how the server shares its memory budget among connections, and enforces it.
 
 internal import Bytes
 internal import EventLoop
@@ -8,7 +8,7 @@ internal import RawClient
 internal import Testing
 
 extension TestServer {
-    /// Opens a connection that reads no body. Returns it, and its requests at the server.
+    /// Opens a connection that never reads response bodies. Returns the client and the server's side of each request.
     fileprivate func open(streams: Int) throws -> (client: RawClient, exchanges: [HTTPExchange]) {
         let client = RawClient(to: address, on: loop)
 

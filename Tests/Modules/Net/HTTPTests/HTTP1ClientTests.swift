@@ -75,7 +75,7 @@ private final class ResponseRecorder: HTTP1ResponseHandler {
         #expect(fetch(client, test, "GET", "/now").status == 200)
         #expect(client.connectionsMade == 2)
 
-        // Some requests must not be executed twice.
+        // A request that isn't safe to repeat fails instead of being retried.
         second.closeAll()
         var failure = ""
         client.fetch("GET", "/now", mayRepeat: false) { if case .failed(let reason, _) = $0 { failure = reason } }

@@ -1,7 +1,7 @@
-// HTTP2LimitTests.swift: attacks with individual frames on a server that also has a normal client.
+// HTTP2LimitTests.swift: the server withstands floods, stalls and protocol violations, sent as hand-built frames.
 //
-// Each attack must end with a GOAWAY that has the right code, a counted limit and a line for the log. The normal
-// client, on a connection of its own, must not be affected.
+// Each flood must end in a GOAWAY with the right error code, and be counted and logged. A healthy client on another
+// connection must not be affected.
 //
 // Frame.swift explains the flags and the HPACK bytes in the hand-written frames.
 
@@ -139,7 +139,7 @@ struct ReceivedFrame: CustomStringConvertible {
             test.loop.run {
                 healthy.text.components("HTTP/1.1 ").count == healthyRequests && healthy.text.hasSuffix("now\n")
             })
-        // Nothing of the attacker is left.
+        // Only the healthy connection remains, and the service saw at most one burst of the attacker's streams.
         #expect(test.loop.run { test.server.counters.open == 1 })
         #expect(test.service.ended.count <= 1500)
     }
@@ -152,7 +152,7 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.loop.run { test.service.open.count == 1 })
         client.send(Frame.ping + Frame.ping + Frame.ping)
         #expect(test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == FrameType.ping } == 3 })
-        // The server has sent a response in between, so the strikes are reset.
+        // The first PING was free and the other two were strikes. Getting a response resets the count.
         client.send(Frame.request(3))
         #expect(
             test.loop.run {
@@ -402,7 +402,7 @@ struct ReceivedFrame: CustomStringConvertible {
             maxPerTurn = max(maxPerTurn, test.server.counters.requests - requestsSoFar)
             requestsSoFar = test.server.counters.requests
         }
-        // The first head adds its path and authority to the table of HPACK, and the others repeat them.
+        // The first request adds its path and authority to the HPACK table, and the others refer to those entries.
         let first = Frame.frame(
             FrameType.headers, 5, 1, [0x82, 0x86, 0x44, 5] + Array("/held".utf8) + [0x41, 1, 0x78])
         let others = (1..<15_000).flatMap { Frame.frame(FrameType.headers, 5, 2 * $0 + 1, [0x82, 0x86, 0xBF, 0xBE]) }

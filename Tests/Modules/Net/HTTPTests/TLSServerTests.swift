@@ -84,6 +84,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
         tlsClient.ended = false
         try tlsClient.request("/echo", body: ByteSlice([UInt8](repeating: 5, count: 2_000_000)))
         #expect(test.loop.run { tlsClient.ended })
+        // The total includes the 4 bytes of the first response.
         #expect(tlsClient.bodyBytes == 2_000_004)
         tlsClient.connection.close()
         #expect(test.loop.run { test.server.counters.open == 0 })

@@ -1,4 +1,4 @@
-// WebSocketTests.swift: the frames of RFC 6455, whole and in parts, and what a server must reject.
+// WebSocketTests.swift: reading and writing WebSocket frames (RFC 6455), and rejecting invalid ones.
 
 import Bytes
 import HTTP
@@ -42,7 +42,7 @@ private func frame(_ opcode: UInt8, _ text: String, isLast: Bool = true) -> [UIn
     frame(opcode, Array(text.utf8), isLast: isLast)
 }
 
-/// Everything that a reader returns for these bytes, if they arrive in parts of this size, and its error.
+/// Feeds the bytes to a reader, `size` at a time. Returns the events it produced, and its error if it failed.
 private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000) -> (
     [WebSocketEvent], WebSocketCloseReason?
 ) {

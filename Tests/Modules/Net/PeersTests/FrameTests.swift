@@ -9,7 +9,7 @@ import RandomGenerator
 import TestSupport
 import Testing
 
-/// Recorded files of these tests, and of those of the module RaftMessages.
+/// The recordings for these tests, and those shared with RaftMessagesTests.
 enum Golden {
     static let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
     static let messages = checkout.appending(path: "Tests/Modules/Wire/RaftMessagesTests/Golden")
@@ -167,7 +167,7 @@ struct FrameTests {
         var writer = FrameWriter(.appends)
         var bytes = ByteBuffer()
         writer.write(append(term: 3, after: LogIndex(rawValue: .max), of: 3), into: &bytes)
-        // One entry without fields, and the commit index.
+        // A compact frame with one empty entry and commit index 0. The entry takes the index past its maximum.
         bytes.append(try #require(ByteSlice(hex: "01 0000000000000001 0000000000000000 0000000000000000")))
         var reader = FrameReader(.appends, from: 1, to: 2)
         var counts: [Int] = []

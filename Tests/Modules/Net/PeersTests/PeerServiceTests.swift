@@ -43,7 +43,7 @@ struct Check: Sendable {
         vote.append(bigEndian: UInt64(2))
         vote.append([8, 5])
         return [
-            // In the order of the checks: each request also violates some of the later ones.
+            // These follow the order of validation. Many also fail a later check, which must not be the one reported.
             Check(request: "GET /raft/stream/x/y", status: 412, text: "incompatible version"),
             Check(
                 request: "GET /raft/stream/x/y", fields: with("X-Server-Version", "2.3.0", in: validFields),

@@ -181,7 +181,7 @@ struct PeersTests {
         }
         cluster[1].peers.add(7, at: ["http://\(listener.address)"])
         #expect(cluster.loop.run { cluster[1].reports.contains(.connected(7)) })
-        // This peer has never made a request, but what it sends on the stream is interpreted by its version.
+        // This peer has never sent us a request, so its version must come from its response to our stream request.
         #expect(cluster[1].peers.implementation(of: 7) == .etcd("3.5.1"))
         #expect(cluster[1].peers.implementation(of: 2) == .thisServer)
         #expect(cluster.loop.run { cluster[1].reports.contains(.disconnected(7)) })

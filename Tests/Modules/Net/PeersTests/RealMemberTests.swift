@@ -124,7 +124,7 @@ struct RealMemberTests {
         let stored = real.directory["data/member/snap/00000000000002bc.snap.db"]
         #expect(FileManager.default.contents(atPath: stored) == Data(parts.flatMap(\.array)))
 
-        // Its responses to invalid requests are the ones that our members give.
+        // Go etcd must reject invalid requests with the same responses that we expect from our own members.
         Check.run(Check.all(own: realID, peer: own, cluster: id), at: ports.real.peer, on: loop)
         #expect(member.isConnected(to: realID))
     }

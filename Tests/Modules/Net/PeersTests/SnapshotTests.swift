@@ -1,4 +1,4 @@
-// SnapshotTests.swift: databases that are sent to other members, complete or not.
+// SnapshotTests.swift: sending snapshots between members, including transfers that fail partway.
 
 import Bytes
 import EventLoop
@@ -13,7 +13,7 @@ import Testing
 import Trace
 import Zlib
 
-/// A database whose parts are all different, and are created when they are needed.
+/// A fake database that generates each part on demand. No two parts are the same.
 private final class Source: SnapshotSource {
     static let partBytes = 256 * 1024
     private let loop: EventLoop
@@ -54,7 +54,7 @@ private final class Source: SnapshotSource {
     }
 }
 
-/// Compares the image with the source, and keeps nothing.
+/// Checks the received bytes against `Source` without storing them.
 private final class Sink: SnapshotSink {
     private let loop: EventLoop
     /// The number of bytes received.
@@ -167,7 +167,7 @@ struct SnapshotTests {
         #expect(cluster.loop.run { sink.isAbandoned })
         #expect(sink.count > 0 && !sink.isFinished && cluster[2].received.isEmpty)
 
-        // The sender is removed while the receiver is writing.
+        // The sender removes the receiver from its peers, which aborts the transfer in the middle of a write.
         let second = Sink(on: cluster.loop)
         cluster[2].sink = second
         second.isStalled = true

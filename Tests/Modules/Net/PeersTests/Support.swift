@@ -109,7 +109,7 @@ final class Cluster {
 }
 
 extension TestMember {
-    /// Whether the member has reported a failure of a peer with these words.
+    /// Whether the member has reported a peer failure whose reason contains `words`.
     func hasLogged(_ words: String) -> Bool {
         reports.contains { report in
             if case .failing(_, because: let reason) = report { reason.contains(words) } else { false }
@@ -134,7 +134,7 @@ final class UnresponsivePeer: SocketHandler {
         hold(socket)
     }
 
-    /// Reads requests and never responds.
+    /// Keeps a connection open and reads from it. Nothing is sent back unless `accept` has prepared a response.
     func hold(_ socket: Socket) {
         accepted += 1
         socket.handler = self

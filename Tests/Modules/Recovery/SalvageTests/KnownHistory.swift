@@ -23,15 +23,15 @@ typealias MemberFiles = [String: [UInt8]]
 final class KnownHistory {
     /// The keys after each revision. The first element is for revision 1.
     private(set) var states: [[ByteSlice: KeyValue]] = [[:]]
-    /// Each value that a client has sent, also in a request that failed.
+    /// Every value that a client has sent, including in requests that failed.
     private(set) var values: Set<ByteSlice> = [ByteSlice()]
     private(set) var leases: Set<LeaseID> = []
     private(set) var roles: Set<ByteSlice> = []
-    /// At the moment when all members were killed.
+    /// Each member's files, copied from the running cluster right after the last write.
     private(set) var members: [MemberFiles] = []
     /// Earlier versions of each member's database, oldest first.
     private(set) var oldDatabases: [[[UInt8]]] = []
-    /// No compaction was later than this.
+    /// The highest revision that a client has asked to compact.
     private(set) var compacted: Int64 = 1
     /// A revision that every member had reached when its files were copied.
     private(set) var settled: Int64 = 1

@@ -171,29 +171,29 @@ struct SalvageTests {
     @Test(
         "trials that once failed in longer campaigns now pass",
         arguments: [
-            // A key was deleted after the last anchor, and rows may be missing after that.
+            // A key was deleted after the last anchor (LogAlignment.swift), where rows may be missing.
             13_000,
-            // The key of a borrowed row is written again only after the chosen revision.
+            // A row is copied in to fill a gap, and its key is only rewritten after the chosen revision.
             320_024,
-            // A leaf has taken the place of an old tree, and must not pass for the whole store.
+            // A leaf sits where an old tree's root was, and must not be mistaken for the whole store.
             597_016,
-            // One page of a value on free pages is zeros.
+            // A multi-page value is found on free pages, but one of its pages is zeroed.
             601_023,
             // An old root leads to a newer version of its last leaf.
             1_235_015,
-            // Rewinding leads to a borrowed row of a key that was deleted and created again.
+            // Rewinding exposes a row that was copied in to fill a gap, for a key that was deleted and recreated.
             1_353_026,
-            // The first grant of a lease in the log is a second one, which has failed.
+            // A lease's earliest grant in the WAL is a duplicate, which failed.
             2_198_038,
             // The tree of an old root has gaps, and ends too early.
             3_012_018, 3_168_011,
-            // A stale page has a key whose deletion might have been forbidden.
+            // A stale page holds a key whose deletion might have been denied by permissions.
             4_765_028,
-            // A put repeats a key-value pair: in a gap, and in the place of an anchor.
+            // A put repeats an earlier key-value pair: once inside a gap, and once where it looks like an anchor.
             5_185_041, 5_260_019,
-            // A put with a lease has failed, so the end of this lease has not deleted the key.
+            // A put with a lease failed, so revoking that lease didn't delete the key.
             5_190_009,
-            // A hole hides the end of a lease.
+            // A lease's revocation is lost in a hole in the WAL.
             6_098_046,
         ] as [UInt64])
     func regressionSeedsPass(number: UInt64) throws {

@@ -1,4 +1,4 @@
-// TrapTests.swift: small directories, each built around one way in which a salvage could go wrong without noticing.
+// TrapTests.swift: hand-built data directories, each with an edge case that salvage could silently get wrong.
 
 import Backend
 import Bytes
@@ -16,7 +16,8 @@ import TestSupport
 import Testing
 import WriteAheadLog
 
-/// A log file, written record by record. Without members, only its commit index says what is committed.
+/// Builds a WAL segment record by record. Unless it has membership changes, only its commit index tells salvage what's
+/// committed.
 private struct WALBuilder {
     private(set) var bytes: [UInt8] = []
     private var checksum: UInt32 = 0
@@ -81,7 +82,8 @@ private func alarm(_ action: AlarmRequest.AlarmAction) -> InternalRaftRequest.Co
 /// Twenty keys that are long enough to fill several leaf pages.
 private var longKeys: [ByteSlice] { (1...20).map { ByteSlice([UInt8](repeating: $0, count: 500)) } }
 
-/// A database after an entry of term 2. Its rows begin with revision 2, and each creates a key with the value "1".
+/// Builds a database that has applied entry `index` of term 2. Each key gets one row with the value "1", at consecutive
+/// revisions starting from 2.
 private func database(
     at index: LogIndex, _ keys: [ByteSlice], compacted: Int64? = nil, members: [ByteSlice: ByteSlice] = [:]
 ) throws -> [UInt8] {
@@ -366,6 +368,7 @@ struct TrapTests {
         var log = WALBuilder()
         for index in 1...UInt64(5) { log.entry(index, put("a", "1")) }
         log.commit(5)
+        // Five puts take the store from revision 1 to 6, and `Outcome` asks for a bump of one million.
         #expect(try Outcome(of: [log.files], until: 2).bumpedRevision == 1_000_006)
     }
 

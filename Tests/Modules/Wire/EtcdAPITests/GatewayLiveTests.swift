@@ -145,7 +145,7 @@ struct GatewayLiveTests {
         #expect(rejected > requests.count / 4 && rejected < requests.count * 9 / 10)
     }
 
-    /// Escapes some characters, as etcd's own gateway does. That of Debian's package writes them as they are.
+    /// Escapes the characters that upstream etcd's gateway escapes, but Debian's build leaves as they are.
     private func escaped(_ text: ByteSlice) -> String {
         ["<": "003c", ">": "003e", "&": "0026", "\u{2028}": "2028", "\u{2029}": "2029"].reduce(text.lossyText) {
             $0.replacingOccurrences(of: $1.key, with: "\\u" + $1.value)

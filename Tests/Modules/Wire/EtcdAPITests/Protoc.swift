@@ -15,8 +15,8 @@ enum Protoc {
         return lines.hasSuffix("\n") ? String(lines.dropLast()) : lines
     }
 
-    /// Decodes and encodes many messages with one run of protoc. They are fields of `message Batch { repeated <name>
-    /// all = 1; }`. The result must be the same as the input.
+    /// Has protoc decode the messages to text and encode them again, and checks that the bytes are unchanged. They're
+    /// wrapped in one batch message, so this takes only two runs of protoc.
     static func roundTrip(_ messages: [ByteSlice], as name: String) throws -> [UInt8] {
         var batch: [UInt8] = []
         for message in messages {

@@ -91,7 +91,7 @@ struct RandomMessages {
         return ByteSlice(utf8: text)
     }
 
-    /// Random bits for a number: small, large and negative ones, and the limits of its range.
+    /// A random value for a numeric field, as the bits to encode in its varint.
     private mutating func number(_ kind: FieldSchema.Kind, mayBeZero: Bool) -> UInt64 {
         if mayBeZero, random.roll(4) == 0 { return 0 }
         // The random shift produces varints of every length. Signed kinds are negated a quarter of the time.

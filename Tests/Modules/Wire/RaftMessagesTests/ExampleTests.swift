@@ -140,6 +140,8 @@ struct ExampleTests {
     @Test("only the message types that never leave a member are local")
     func identifiesLocalTypes() {
         let local: Set<MessageType> = Set(MessageType.named.filter { Message(type: $0).isLocal })
+        // These are `hup`, `beat`, `unreachable`, `snapStatus`, `checkQuorum`, the four storage types and
+        // `forgetLeader`.
         #expect(local.map(\.rawValue).sorted() == [0, 1, 10, 11, 12, 19, 20, 21, 22, 23])
     }
 }
