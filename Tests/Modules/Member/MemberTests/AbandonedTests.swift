@@ -17,8 +17,8 @@ import Work
 
 @Suite("Rejected proposals, cancelled calls and full queues")
 struct AbandonedTests {
-    @Test("a put that Raft rejects during a leadership transfer is logged once afterwards")
-    func rejectedOnce() throws {
+    @Test("a put that Raft rejects during a leadership transfer is appended exactly once afterward")
+    func putDuringTransferIsAppendedOnce() throws {
         let (group, leader, follower) = try ReadTests.three()
         group.isolated = [follower.member.id.rawValue]
         var transfer = Message()
@@ -48,8 +48,8 @@ struct AbandonedTests {
 
     private static let tooManyRequests = "rejected: etcdserver: too many requests"
 
-    @Test("without a leader, 100,000 writes wait, and a cancelled one makes space for another")
-    func entryLimit() throws {
+    @Test("without a leader, at most 100,000 writes are queued, and cancelling one makes room for another")
+    func limitsQueuedWrites() throws {
         let (_, shell) = try leaderless()
         for _ in 0..<100_000 { shell.put("a", "") }
         #expect(shell.responses() == [])
@@ -61,8 +61,8 @@ struct AbandonedTests {
         #expect(shell.responses() == ["#100003 \(Self.tooManyRequests)"])
     }
 
-    @Test("without a leader, 100,000 reads wait, and a cancelled one makes space for another")
-    func readLimit() throws {
+    @Test("without a leader, at most 100,000 reads are queued, and cancelling one makes room for another")
+    func limitsQueuedReads() throws {
         let (_, shell) = try leaderless()
         for _ in 0..<100_000 { shell.get("a") }
         #expect(shell.responses() == [])
@@ -74,16 +74,16 @@ struct AbandonedTests {
         #expect(shell.responses() == ["#100003 \(Self.tooManyRequests)"])
     }
 
-    @Test("without a leader, at most 64 MiB of reads wait")
-    func readByteLimit() throws {
+    @Test("without a leader, at most 64 MiB of read requests are queued")
+    func limitsQueuedReadBytes() throws {
         let (_, shell) = try leaderless()
         let read = RangeRequest(key: ByteSlice([UInt8](repeating: 1, count: 1 << 20)))
         for _ in 0..<65 { shell.send(.range, read) }
         #expect(shell.responses() == ["#65 \(Self.tooManyRequests)"])
     }
 
-    @Test("without a leader, writes of 128 MiB wait, and after their timeout there is space again")
-    func byteLimit() throws {
+    @Test("without a leader, at most 128 MiB of writes are queued, and timing out frees that space")
+    func limitsQueuedWriteBytes() throws {
         let (_, shell) = try leaderless()
         let put = PutRequest(key: "a", value: ByteSlice(utf8: String(repeating: "v", count: 1 << 20)))
         for _ in 0..<128 { shell.send(.put, put) }
@@ -127,7 +127,7 @@ struct AbandonedTests {
     }
 
     @Test("a cancelled backup releases its pages, so the file does not grow")
-    func abandonedBackup() throws {
+    func cancelledBackupReleasesPages() throws {
         let shell = try FirstStepsTests.ready()
         shell.put("a", "1")
         #expect(growthInPages(shell) < 15)
@@ -152,7 +152,7 @@ struct AbandonedTests {
     }
 
     @Test("a cancelled hash of the whole file releases its pages")
-    func abandonedHash() throws {
+    func cancelledHashReleasesPages() throws {
         var options = TestShell.options
         options.work.turn = 4
         options.work.slice = 1
@@ -171,7 +171,7 @@ struct AbandonedTests {
         #expect(growthInPages(shell) < 15)
     }
 
-    @Test("a backup of a replaced database does not release a version of the new one")
+    @Test("finishing a backup of a replaced database doesn't unpin a version of the new database")
     func backupOfReplacedDatabase() throws {
         let shell = try FirstStepsTests.ready()
         shell.wait(milliseconds: 100)
@@ -196,7 +196,7 @@ struct AbandonedTests {
         #expect(growthInPages(shell) < 15)
     }
 
-    @Test("a backup that waits for a page batch while a leader's database arrives copies the new one")
+    @Test("a backup that's still waiting when the leader's snapshot arrives copies the new database")
     func backupDuringReplacement() throws {
         let (group, leader, follower) = try ReadTests.three()
         leader.put("a", "1")

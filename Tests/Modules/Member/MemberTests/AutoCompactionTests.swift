@@ -40,8 +40,8 @@ struct AutoCompactionTests {
         return observed
     }
 
-    @Test("by time: after the whole period, then every hour")
-    func periodic() throws {
+    @Test("periodic mode first compacts after a full period, then once per period or hour, whichever is shorter")
+    func periodicModeSchedule() throws {
         // The member samples its revision once per interval and we write after each sample, so sample n is revision n.
         let long = try compactions(.period(8 * 60 * Self.minute), minutes: 11 * 60, interval: 6)
         #expect(long.map(\.minute) == [480, 540, 600, 660])
@@ -51,8 +51,8 @@ struct AutoCompactionTests {
         #expect(short.map(\.revision) == [1, 9, 19])
     }
 
-    @Test("by number: every five minutes, if there are more revisions than that")
-    func revisions() throws {
+    @Test("revision mode compacts every five minutes, once there are more revisions than it should keep")
+    func revisionModeSchedule() throws {
         let observed = try compactions(.revisions(12), minutes: 30, interval: 1)
         #expect(observed.map(\.minute) == [15, 20, 25, 30])
         #expect(observed.map(\.revision) == [3, 8, 13, 18])
@@ -60,7 +60,7 @@ struct AutoCompactionTests {
     }
 
     @Test("a compaction that hasn't taken effect is retried at the next check, not a whole period later")
-    func retry() throws {
+    func retriesAtNextCheck() throws {
         var options = TestShell.options
         options.retention = .period(1000)
         let shell = try FirstStepsTests.ready(options)
@@ -71,8 +71,8 @@ struct AutoCompactionTests {
         #expect(shell.member.lastEntry == last.next.next)
     }
 
-    @Test("only the leader compacts, and a new leader continues")
-    func leaders() throws {
+    @Test("only the leader proposes compactions, and a new leader takes over the schedule")
+    func onlyLeaderCompacts() throws {
         var options = TestShell.options
         options.retention = .period(10_000)
         let group = try Group(3, options: options)

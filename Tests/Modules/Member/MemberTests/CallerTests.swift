@@ -13,7 +13,7 @@ import Testing
 import Watch
 import Work
 
-@Suite("Callers")
+@Suite("Authentication and authorization")
 struct CallerTests {
     /// A member with auth. Alice may read and write the key "b", and carol has no permissions.
     static func guarded() throws -> TestShell {
@@ -81,8 +81,8 @@ struct CallerTests {
 
     private static let authErrors = [APIError.userEmpty, .permissionDenied, .invalidAuthToken].map { "\($0.text)" }
 
-    @Test("CVE-2026-33413: every call of the table has a rule, and follows it for each user and without one")
-    func table() throws {
+    @Test("CVE-2026-33413: every API call has a permission rule, and unary calls enforce it for every caller")
+    func everyCallEnforcesPermissions() throws {
         let alice = Credentials.certificate("alice")
         let carol = Credentials.certificate("carol")
         let denied = "\(APIError.permissionDenied.text)"
@@ -124,8 +124,8 @@ struct CallerTests {
         #expect(count > 30)
     }
 
-    @Test("no call with a malformed message stops a member, even if it would have to ask the others first")
-    func malformedMessages() throws {
+    @Test("every call rejects a malformed message instead of stopping the member")
+    func rejectsMalformedMessages() throws {
         let (group, leader, _) = try ReadTests.three()
         let bytes: ByteSlice = [0xFF]
         for (number, call) in EtcdAPISchema.calls.enumerated() where call.served != .planned {
@@ -174,7 +174,7 @@ struct CallerTests {
     }
 
     @Test("CVE-2026-44283: `prev_kv` needs READ permission, also in transactions")
-    func previousValues() throws {
+    func previousValuesNeedReadPermission() throws {
         let shell = try Self.guarded()
         let permission = AuthPermission(permType: .write, key: "w")
         let grant = AuthRoleGrantPermissionRequest(name: "web", perm: permission)
@@ -192,8 +192,8 @@ struct CallerTests {
         }
     }
 
-    @Test("GHSA-xg4h-6gfc-h4m8: a watcher of all keys from one on needs permission for all of them")
-    func watches() throws {
+    @Test("GHSA-xg4h-6gfc-h4m8: a watch needs permission for its whole range, even an open-ended one")
+    func watchNeedsPermissionForWholeRange() throws {
         let shell = try Self.guarded()
         shell.member.openWatch(WatchStreamID(rawValue: 1))
         func create(_ key: ByteSlice, _ end: ByteSlice, _ credentials: Credentials) -> String {
@@ -211,8 +211,8 @@ struct CallerTests {
         #expect(create("", "\0", .certificate("root")) == "watch 1/1 created")
     }
 
-    @Test("the name of a new user or role must fit into a key of the database, or every member would stop")
-    func longNames() throws {
+    @Test("a user or role name too long for a database key is rejected, since it would stop every member")
+    func rejectsOversizedNames() throws {
         let shell = try Self.guarded()
         for (length, error) in [(32768, ""), (32769, "\(APIError.requestTooLarge.text)")] {
             let name = String(repeating: "n", count: length)
@@ -225,7 +225,7 @@ struct CallerTests {
     // MARK: The auth revision
 
     @Test("a write that was sent before a permission was revoked, and is applied after it, is rejected")
-    func oldRevision() throws {
+    func rejectsOutdatedAuthRevision() throws {
         let shell = try Self.guarded()
         let role = AuthUserRevokeRoleRequest(name: "alice", role: "web")
         shell.send(.command(.authUserRevokeRole), role, from: .certificate("root"))
@@ -246,8 +246,8 @@ struct CallerTests {
 
     // MARK: Logging in
 
-    @Test("a client logs in with its password, and its token is valid on every member that has applied the login")
-    func logIn() throws {
+    @Test("only the right password gets a token, and only a token that was issued is accepted")
+    func loginIssuesToken() throws {
         let shell = try Self.guarded()
         func logIn(_ name: String, _ password: String) -> String {
             // A client may still send its old token, which is not valid any more.
@@ -274,7 +274,8 @@ struct CallerTests {
         #expect(shell.errors[early] == .invalidAuthToken)
     }
 
-    @Test("a token ends with a snapshot that contains a new password, but with no other one", arguments: [false, true])
+    @Test(
+        "installing a snapshot invalidates a token only if the user's password has changed", arguments: [false, true])
     func tokenAfterSnapshot(changesPassword: Bool) throws {
         var options = TestShell.options
         options.snapshotCount = 10
@@ -304,8 +305,8 @@ struct CallerTests {
         #expect(read() == (changesPassword ? "\(APIError.invalidAuthToken.text)" : ""))
     }
 
-    @Test("a follower checks the permission for each key in the leader's long list of a lease")
-    func forwardedKeys() throws {
+    @Test("a follower checks permission for every key in a long TimeToLive response from the leader")
+    func followerChecksForwardedLeaseKeys() throws {
         let (group, leader, follower) = try ReadTests.three()
         Self.addUsers(at: leader, group.runUntilIdle)
         leader.send(.leaseGrant, LeaseGrantRequest(ttl: 100, id: 1), from: .server)
@@ -320,8 +321,8 @@ struct CallerTests {
         #expect(follower.errors[id] == .permissionDenied)
     }
 
-    @Test("only root may use the pages for debugging")
-    func pages() throws {
+    @Test("with auth enabled, only root may use the debug endpoints")
+    func debugEndpointsNeedRoot() throws {
         let shell = try Self.guarded()
         let errors = ["root", "alice"].map { shell.member.rejectionUnlessRoot(.certificate(ByteSlice(utf8: $0))) }
         #expect(errors == [nil, .permissionDenied])
@@ -331,8 +332,8 @@ struct CallerTests {
         #expect(error == nil, "without auth, an old token mustn't lock anyone out")
     }
 
-    @Test("a watcher does not overtake another one of its stream that waits for a login")
-    func orderOfWatchers() throws {
+    @Test("a stream's watchers are created in order, even if the first has to wait for its login to be applied")
+    func watchRequestsStayInOrder() throws {
         let shell = try Self.guarded()
         shell.member.openWatch(WatchStreamID(rawValue: 1))
         let token = ByteSlice(utf8: "abc.\(shell.member.applied)")
@@ -348,7 +349,7 @@ struct CallerTests {
     }
 
     @Test("requests that waited for a login resume over several turns, and a canceled write never happens")
-    func afterLogin() throws {
+    func requestsResumeAfterLogin() throws {
         var options = TestShell.options
         options.work.turn = 100
         options.work.slice = 20
@@ -371,7 +372,7 @@ struct CallerTests {
     }
 
     @Test("a password never reaches the WAL in plain text")
-    func plainPasswords() throws {
+    func keepsPlainPasswordsOutOfWAL() throws {
         let shell = try Self.guarded()
         let change = AuthUserChangePasswordRequest(name: "alice", password: "pw-new")
         #expect(Self.outcome(shell, .command(.authUserChangePassword), change, .server) == "")
@@ -380,7 +381,7 @@ struct CallerTests {
     }
 
     @Test("at most 1,000 requests, or 16 MiB, wait for a login", arguments: [(1000, 0), (16, 1 << 20)])
-    func earlyRequests(limit: Int, valueBytes: Int) throws {
+    func limitsRequestsWaitingForLogin(limit: Int, valueBytes: Int) throws {
         let shell = try Self.guarded()
         let put = PutRequest(key: "b", value: ByteSlice([UInt8](repeating: 0, count: valueBytes)))
         let puts = (0...limit).map { _ in shell.send(.put, put, from: .token("abc.1000")) }
@@ -389,10 +390,10 @@ struct CallerTests {
     }
 
     @Test(
-        "at most 1,000 passwords, or 16 MiB, are in progress, although all their logins had to wait for a ReadIndex",
+        "at most 1,000 password checks, or 16 MiB, are pending, even if the logins first waited for a ReadIndex",
         .needsOptimizer,
         arguments: [(1000, 8), (16, 1 << 20)])
-    func passwordLimit(limit: Int, length: Int) throws {
+    func limitsPendingPasswordChecks(limit: Int, length: Int) throws {
         let shell = try Self.guarded().crashed()
         // The new leader has not committed an entry of its term yet.
         while !shell.isLeader {
@@ -407,8 +408,8 @@ struct CallerTests {
         #expect(shell.passwords.count == limit && shell.errors == [logins[limit]: .tooManyRequests])
     }
 
-    @Test("if users change while a password is compared, it is compared again")
-    func changedPassword() throws {
+    @Test("a login is checked again if the password changes during the check")
+    func rechecksChangedPassword() throws {
         let shell = try Self.guarded()
         // The entry with the new password will come before that with the login.
         let change = AuthUserChangePasswordRequest(name: "alice", password: "new")

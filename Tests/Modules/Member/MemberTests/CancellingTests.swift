@@ -66,8 +66,10 @@ struct CancellingTests {
         try #require(shell.output.effects.isEmpty, "a request did not have to wait")
     }
 
-    @Test("costs the same as cancelling ten, from both ends of the queue", .needsOptimizer, arguments: Kind.allCases)
-    func cancel(_ kind: Kind) throws {
+    @Test(
+        "cancelling a request takes constant time at either end of the queue", .needsOptimizer, arguments: Kind.allCases
+    )
+    func cancellingTakesConstantTime(_ kind: Kind) throws {
         let shell = try leaderless()
         try send(kind, to: shell)
         let before = shell.member.queueSteps
@@ -84,7 +86,7 @@ struct CancellingTests {
     }
 
     @Test("at most 256 hashes or defragmentations can wait", arguments: [Member.Method.hash, .defragment])
-    func limited(_ method: Member.Method) throws {
+    func limitsQueuedMaintenanceRequests(_ method: Member.Method) throws {
         let shell = try leaderless()
         for number: UInt64 in 1...300 {
             shell.member.request(method, ByteView(), as: RequestID(rawValue: number), into: &shell.output)
@@ -113,7 +115,7 @@ struct CancellingTests {
     @Test(
         "requests time out a slice at a time, at a constant cost each", .needsOptimizer,
         arguments: [Kind.put, .promotion])
-    func expire(_ kind: Kind) throws {
+    func timeoutsTakeConstantTime(_ kind: Kind) throws {
         let shell = try leaderless()
         try send(kind, to: shell)
         let before = shell.member.queueSteps

@@ -12,7 +12,7 @@ import Raft
 import Testing
 import Work
 
-@Suite("Comparing the data of all members")
+@Suite("Corruption checks")
 struct CorruptionCheckerTests {
     struct Case: Sendable, CustomTestStringConvertible {
         var members = 3
@@ -43,7 +43,7 @@ struct CorruptionCheckerTests {
             Case(comparesCompactions: true, isLeader: true),
             Case(members: 2, isNamed: false),
         ])
-    func corrupt(at row: Case) throws {
+    func corruptMemberRaisesAlarm(at row: Case) throws {
         var options = TestShell.options
         options.corruptCheckMilliseconds = row.comparesCompactions ? 0 : 500
         options.compactionCheckMilliseconds = row.comparesCompactions ? 500 : 0
@@ -82,8 +82,8 @@ struct CorruptionCheckerTests {
         #expect(group.shells.values.allSatisfy { $0.member.alarms.isEmpty })
     }
 
-    @Test("only a leader with peers starts a check, and only one that's enabled", arguments: [1, 3], [false, true])
-    func starting(members: Int, isFullCheckOn: Bool) throws {
+    @Test("only a leader with peers starts a full check, and only if it's enabled", arguments: [1, 3], [false, true])
+    func onlyLeaderStartsEnabledChecks(members: Int, isFullCheckOn: Bool) throws {
         var options = TestShell.options
         options.compactionCheckMilliseconds = 500
         options.corruptCheckMilliseconds = isFullCheckOn ? 500 : 0
@@ -98,7 +98,7 @@ struct CorruptionCheckerTests {
     }
 
     @Test("a hash that takes longer than the check interval is finished, and only then compared")
-    func longHash() throws {
+    func comparesOnlyFinishedHashes() throws {
         var options = TestShell.options
         options.corruptCheckMilliseconds = 100
         options.work.slice = 10
@@ -117,7 +117,7 @@ struct CorruptionCheckerTests {
     }
 
     @Test("missing answers raise no alarm, and only an undecided compaction check tries the previous compaction")
-    func missingAnswers() throws {
+    func missingAnswersRaiseNoAlarm() throws {
         let (group, leader, follower) = try ReadTests.three()
         for _ in 0..<3 { leader.put("a", "1") }
         for revision: Revision in [2, 3] {
@@ -147,7 +147,7 @@ struct CorruptionCheckerTests {
     @Test(
         "followers with extra revisions or compactions are found, and the majority decides who is wrong",
         arguments: [(2, nil), (0, 2), (2, 2), (2, 5)] as [(Int, Revision?)], [1, 2])
-    func ahead(extra: (puts: Int, compaction: Revision?), followerCount: Int) throws {
+    func detectsFollowersAheadOfLeader(extra: (puts: Int, compaction: Revision?), followerCount: Int) throws {
         var options = TestShell.options
         options.corruptCheckMilliseconds = 500
         let (group, leader, _) = try ReadTests.three(options)
@@ -190,7 +190,7 @@ struct CorruptionCheckerTests {
     }
 
     @Test("followers that apply entries faster than their leader raise no alarm")
-    func slowLeader() throws {
+    func slowLeaderRaisesNoAlarm() throws {
         var options = TestShell.options
         options.work.expensive = 3
         let (group, leader, follower) = try ReadTests.three(options)
@@ -210,7 +210,7 @@ struct CorruptionCheckerTests {
     }
 
     @Test("a leader that has been replaced without knowing it proposes no alarm")
-    func staleLeader() throws {
+    func staleLeaderRaisesNoAlarm() throws {
         var options = TestShell.options
         options.raft.checkQuorum = false
         let (group, old, _) = try ReadTests.three(options)

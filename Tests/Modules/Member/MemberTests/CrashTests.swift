@@ -57,7 +57,7 @@ struct MemberCrashTests {
         #expect(second.responses() == ["#1 [a=1] at 2"])
     }
 
-    @Test("Member-M6: a response need not wait for the disk of the leader, but its database waits for its log")
+    @Test("Member-M6: a leader can respond before its own WAL fsync, but its database never gets ahead of its WAL")
     func databaseWaitsForLog() throws {
         let (group, leader, _) = try ReadTests.three()
         group.wait(milliseconds: 500)
@@ -85,7 +85,7 @@ struct MemberCrashTests {
         #expect(try leader.crashed().member.applied == applied)
     }
 
-    @Test("a snapshot soon after a restart is not above the log's commit index, or the next start would ignore it")
+    @Test("a snapshot right after a restart isn't ahead of the WAL's commit index, or startup would ignore it")
     func snapshotAfterRestart() throws {
         let (group, leader, _) = try ReadTests.three()
         leader.put("a", "1")
@@ -99,8 +99,8 @@ struct MemberCrashTests {
         #expect(saved > 3 && restarted.disks.hardState.commit >= saved)
     }
 
-    @Test("Member-M1: after a crash at any point, each entry has changed the database once", arguments: 0..<24)
-    func onceOnly(point: Int) throws {
+    @Test("Member-M1: each entry is applied to the database exactly once, wherever a crash happens", arguments: 0..<24)
+    func appliesEachEntryExactlyOnce(point: Int) throws {
         // Each page batch contains only one change, so every crash finds the database at a different entry.
         var limits = Backend.Limits()
         limits.changes = 1
@@ -136,7 +136,7 @@ struct MemberCrashTests {
     }
 
     @Test("after an orderly shutdown, no entries are applied again")
-    func orderlyEnd() throws {
+    func cleanShutdownNeedsNoReplay() throws {
         let shell = try FirstStepsTests.ready()
         shell.put("a", "1")
         shell.runUntilIdle()
@@ -156,7 +156,7 @@ struct MemberCrashTests {
     }
 
     @Test("after a disk error, the member stops without acknowledging anything")
-    func failingDisk() throws {
+    func stopsOnDiskError() throws {
         let shell = try FirstStepsTests.ready()
         shell.put("a", "1")
         shell.turn()
@@ -218,14 +218,14 @@ struct MemberCrashTests {
     }
 
     @Test("Member-M5: like etcd, a running member stops at a joint membership change")
-    func jointChange() throws {
+    func stopsAtJointChange() throws {
         let (_, _, follower) = try ReadTests.three()
         commit(ByteSlice(), as: .confChangeV2, at: follower)
         #expect(follower.stopped?.contains("the command confChangeV2") == true)
     }
 
-    @Test("a snapshot is saved after the pages and before the log is shortened, and a start uses it")
-    func snapshots() throws {
+    @Test("a member flushes its pages, saves a snapshot and then compacts its log, and can restart from it")
+    func snapshotStepsHappenInOrder() throws {
         var options = TestShell.options
         options.snapshotCount = 20
         options.keptEntries = 5
@@ -262,7 +262,7 @@ struct MemberCrashTests {
         #expect(next.member.membership.own?.name == "m1")
     }
 
-    @Test("after a restart, entries that the database contains change no keys again")
+    @Test("replay after a restart skips the writes that the database already contains")
     func replayFromSnapshot() throws {
         var options = TestShell.options
         options.snapshotCount = 10

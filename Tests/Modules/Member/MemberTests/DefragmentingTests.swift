@@ -12,7 +12,7 @@ import MemoryShell
 import RaftMessages
 import Testing
 
-@Suite("Making the database file smaller")
+@Suite("Defragmentation")
 struct DefragmentingTests {
     /// A member with about 8 MB of old revisions. A compaction has deleted most of them if `compacting`.
     private func bloatedMember(_ options: Member.Options = TestShell.options, compacting: Bool = true) throws
@@ -31,7 +31,7 @@ struct DefragmentingTests {
     }
 
     @Test("the file becomes smaller while the member serves other requests")
-    func online() throws {
+    func shrinksFileWhileServing() throws {
         let shell = try bloatedMember()
         let bytes = shell.member.backendBytes
         let length = shell.disks.length
@@ -64,8 +64,8 @@ struct DefragmentingTests {
         #expect(next.responses().last?.contains("100 keys") == true)
     }
 
-    @Test("without clients and ticks, the member itself asks for the turns that a defragmentation needs")
-    func withoutOtherEvents() throws {
+    @Test("a defragmentation finishes even if no request or tick wakes the member")
+    func finishesOnIdleMember() throws {
         // Nothing has to move in this file, so most steps write no pages, and no disk completion triggers the next
         // turn.
         let shell = try bloatedMember(compacting: false)
@@ -78,7 +78,7 @@ struct DefragmentingTests {
     }
 
     @Test("a defragmentation sleeps while it waits for the disk or a backup, and more requests don't restart it")
-    func waiting() throws {
+    func sleepsWhileBlocked() throws {
         let shell = try FirstStepsTests.ready()
         shell.send(.snapshot, SnapshotRequest())
         shell.runUntilIdle()
@@ -104,7 +104,7 @@ struct DefragmentingTests {
     }
 
     @Test("a defragmentation doesn't touch a database that has been closed")
-    func closing() throws {
+    func ignoresClosedDatabase() throws {
         let shell = try FirstStepsTests.ready()
         shell.member.stop()
         shell.runUntilIdle()
@@ -114,7 +114,7 @@ struct DefragmentingTests {
     }
 
     @Test("a defragmentation starts over if the leader's database replaces the file at any step")
-    func replaced() throws {
+    func restartsAfterSnapshot() throws {
         for steps in 1... {
             let shell = try FirstStepsTests.ready()
             // Compacting away the large first value leaves about 400 KB of free pages.
@@ -142,7 +142,7 @@ struct DefragmentingTests {
     }
 
     @Test("a compaction is followed by a defragmentation if enough space is free")
-    func background() throws {
+    func runsAfterCompaction() throws {
         for (threshold, isExpected) in [(1 << 20, true), (100 << 20, false), (0, false)] {
             var options = TestShell.options
             options.defragmentsAbove = threshold
@@ -155,8 +155,8 @@ struct DefragmentingTests {
         }
     }
 
-    @Test("a start is followed by a defragmentation if enough space is free")
-    func atStart() throws {
+    @Test("a member defragments at startup if enough space is free")
+    func runsAtStartup() throws {
         var options = TestShell.options
         options.defragmentsAtStartAbove = 1 << 20
         let shell = try bloatedMember().crashed(options: options)
@@ -165,8 +165,8 @@ struct DefragmentingTests {
         #expect(shell.member.backendBytes < 2 << 20)
     }
 
-    @Test("if only pages in use count, a compaction ends the alarm NOSPACE")
-    func alarm() throws {
+    @Test("if the quota only counts pages in use, a compaction clears the NOSPACE alarm")
+    func compactionClearsNoSpaceAlarm() throws {
         for countsInUse in [true, false] {
             var options = TestShell.options
             options.quotaBytes = 4 << 20
@@ -192,8 +192,8 @@ struct DefragmentingTests {
         }
     }
 
-    @Test("if only pages in use count, a full database is defragmented, because each page may contain few keys")
-    func fewKeys() throws {
+    @Test("if the quota only counts pages in use, a full database is defragmented to repack sparse pages")
+    func repacksSparsePagesWhenFull() throws {
         var options = TestShell.options
         options.quotaBytes = 1 << 20
         options.quotaCountsPagesInUse = true

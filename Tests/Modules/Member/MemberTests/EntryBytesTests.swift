@@ -13,10 +13,10 @@ import Raft
 import RaftMessages
 import Testing
 
-@Suite("Entries for requests")
+@Suite("Log entry encoding")
 struct EntryBytesTests {
     @Test("a put has the canonical encoding, whatever encoding the client has used")
-    func puts() throws {
+    func putsAreEncodedCanonically() throws {
         let shell = try FirstStepsTests.ready()
         var requests: [PutRequest] = [PutRequest(key: "k000", value: "v0")]
         // Each of six bits controls one choice: value (1), previous value (2), ignore value (4), lease (8), negative or

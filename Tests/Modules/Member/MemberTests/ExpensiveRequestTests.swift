@@ -497,8 +497,9 @@ struct ExpensiveRequestTests {
     ]
 
     @Test(
-        "the most expensive requests that are known make no turn too long", .needsOptimizer, arguments: [false, true])
-    func knownRequests(withUsers: Bool) throws {
+        "the most expensive known requests stay within the work limit for a turn", .needsOptimizer,
+        arguments: [false, true])
+    func knownRequestsKeepTurnsShort(withUsers: Bool) throws {
         let measured = try MeasuredMember(keys: Self.keys, withUsers: withUsers)
         for (name, numbers) in Self.known {
             var choices = Choices(numbers, seed: 1)
@@ -514,8 +515,9 @@ struct ExpensiveRequestTests {
         }
     }
 
-    @Test("no request is found that makes a turn too long", .needsOptimizer, arguments: [false, true])
-    func search(withUsers: Bool) throws {
+    @Test(
+        "a random search finds no request that exceeds the limit for a turn", .needsOptimizer, arguments: [false, true])
+    func randomSearchFindsNoLongTurn(withUsers: Bool) throws {
         let measured = try MeasuredMember(keys: Self.keys, withUsers: withUsers)
         var worst: [Candidate] = []
         // The runs with and without users get half of the time each.

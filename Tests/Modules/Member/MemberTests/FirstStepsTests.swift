@@ -25,7 +25,7 @@ struct FirstStepsTests {
         return shell
     }
 
-    @Test("at its first start, a member leads at once, publishes its name and the version, and is ready")
+    @Test("on its first start, a member elects itself, publishes its name and version, and becomes ready")
     func firstStart() throws {
         let shell = try TestShell(MemoryDisks(initialMembers: 1))
         // It has voted for itself, but the vote does not count before it is on disk.
@@ -58,15 +58,15 @@ struct FirstStepsTests {
     }
 
     @Test("a new database contains the auth revision, as in etcd")
-    func authRevision() throws {
+    func storesInitialAuthRevision() throws {
         let shell = try FirstStepsTests.ready()
         let key: ByteSlice = "authRevision"
         let one: ByteSlice = [0, 0, 0, 0, 0, 0, 0, 1]
         #expect(try shell.member.state.backend.get(key.view, in: .auth) == one.view)
     }
 
-    @Test("put, range, txn, delete and compact")
-    func keys() throws {
+    @Test("put, range, txn, delete and compact requests return the expected results and revisions")
+    func servesKeyValueRequests() throws {
         let shell = try Self.ready()
         shell.put("a", "1")
         shell.put("b", "2")
@@ -121,7 +121,7 @@ struct FirstStepsTests {
     }
 
     @Test("invalid requests get the same errors as in etcd")
-    func rejections() throws {
+    func rejectsInvalidRequests() throws {
         var options = TestShell.options
         options.requestLimitBytes = 200
         options.txnOperations = 2
@@ -177,7 +177,7 @@ struct FirstStepsTests {
     }
 
     @Test("the size limit for requests is exact")
-    func sizeLimit() throws {
+    func enforcesExactSizeLimit() throws {
         var options = TestShell.options
         options.requestLimitBytes = 1000
         let shell = try Self.ready(options)
@@ -192,8 +192,8 @@ struct FirstStepsTests {
         #expect((940..<1000).contains(accepted))
     }
 
-    @Test("a request to start a downgrade is rejected at once, unless its target is wrong already")
-    func downgrade() throws {
+    @Test("a 3.5 cluster validates downgrade requests, but enabling a downgrade is unimplemented")
+    func validatesButCannotEnableDowngrade() throws {
         let shell = try Self.ready()
         shell.send(.downgrade, DowngradeRequest(action: .validate, version: "3.4"))
         shell.send(.downgrade, DowngradeRequest(action: .enable, version: "3.4"))
@@ -207,8 +207,8 @@ struct FirstStepsTests {
             ])
     }
 
-    @Test("status, member list, hashes and alarms")
-    func maintenance() throws {
+    @Test("a member answers status, member list, hash and alarm requests")
+    func servesMaintenanceRequests() throws {
         let shell = try Self.ready()
         shell.put("a", "1")
         shell.runUntilIdle()
@@ -226,8 +226,8 @@ struct FirstStepsTests {
         #expect(replies[1].hasPrefix("#5 hashKV ") && replies[1].hasSuffix("compacted -1"))
     }
 
-    @Test("the writes of one turn share one log write, and get their responses in order")
-    func oneWrite() throws {
+    @Test("puts in the same turn share one WAL write, and get their responses in order")
+    func batchesWritesOfOneTurn() throws {
         let shell = try Self.ready()
         let before = shell.counts["persist"] ?? 0
         for number in 0..<256 { shell.put("k\(number)", "v") }
@@ -240,7 +240,7 @@ struct FirstStepsTests {
     }
 
     @Test("a cancelled call gets no response, but its proposed write is still applied")
-    func cancelled() throws {
+    func cancelledWriteIsStillApplied() throws {
         let shell = try Self.ready()
         let canceled = shell.put("a", "1")
         shell.put("b", "2")

@@ -28,8 +28,8 @@ struct ForcedClusterTests {
         return shell
     }
 
-    @Test("a member of three continues alone, with the writes that it did not yet know to be committed")
-    func alone() throws {
+    @Test("a survivor of three members continues alone, keeping writes that it didn't know were committed")
+    func survivorKeepsUncommittedWrites() throws {
         let (group, leader, follower) = try ReadTests.three()
         leader.put("a", "1")
         group.runUntilIdle()
@@ -57,7 +57,7 @@ struct ForcedClusterTests {
 
     /// A regression test: applying both removals used to leave no member that could start.
     @Test(
-        "two voters that have removed each other: the last one continues, also when it is forced",
+        "if two voters remove each other, one remains and can start, with or without forcing a new cluster",
         arguments: [false, true])
     func mutualRemoval(isForced: Bool) throws {
         let disks = MemoryDisks(initialMembers: 2)
@@ -95,7 +95,7 @@ struct ForcedClusterTests {
     }
 
     @Test("a snapshot that replaces the log keeps the vote, unless the database is from a later term")
-    func vote() throws {
+    func keepsVoteOnlyInSameTerm() throws {
         let disks = MemoryDisks(initialMembers: 3)
         disks.hardState = HardState(term: 2, vote: 3, commit: 3)
         let empty = Membership(clusterID: TestShell.cluster, ownID: 1)
@@ -109,8 +109,8 @@ struct ForcedClusterTests {
         }
     }
 
-    @Test("a learner becomes a voter first, and a removed member cannot continue")
-    func others() throws {
+    @Test("forcing a new cluster promotes a learner first, and fails on a removed member")
+    func promotesLearnerAndRefusesRemovedMember() throws {
         func entry(_ index: UInt64, _ change: ConfChange) -> Entry {
             Entry(type: .confChange, term: 1, index: LogIndex(rawValue: index), data: change.encoded())
         }

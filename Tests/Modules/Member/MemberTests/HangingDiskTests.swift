@@ -9,8 +9,8 @@ import Testing
 
 @Suite("Hanging disks")
 struct HangingDiskTests {
-    @Test("a leader whose disk hangs explains it and hands over, and later has the same data as the others")
-    func leader() throws {
+    @Test("a leader whose disk hangs logs a warning, hands over leadership, and catches up once the disk recovers")
+    func stalledLeaderHandsOver() throws {
         let (group, leader, _) = try ReadTests.three()
         leader.diskHangs = true
         leader.put("a", "1")
@@ -31,9 +31,9 @@ struct HangingDiskTests {
     }
 
     @Test(
-        "a follower whose disk hangs for an hour keeps one acknowledgement, not one for each heartbeat", .needsOptimizer
+        "a follower whose disk hangs for an hour doesn't queue an acknowledgment for every heartbeat", .needsOptimizer
     )
-    func follower() throws {
+    func stalledFollowerQueuesFewMessages() throws {
         let (group, leader, follower) = try ReadTests.three()
         follower.diskHangs = true
         leader.put("a", "1")
@@ -44,8 +44,8 @@ struct HangingDiskTests {
         #expect(follower.outbox.count < 5, "\(follower.outbox.count) messages were waiting")
     }
 
-    @Test("a leader that shuts down does not choose a member whose disk hangs")
-    func shutdown() throws {
+    @Test("a leader that shuts down doesn't hand over to a member whose disk hangs")
+    func shutdownSkipsStalledSuccessor() throws {
         let (group, leader, _) = try MemberChangeTests.connected()
         let others = group.shells.values.filter { $0 !== leader }
         // The first one has the longest connection.
@@ -59,8 +59,8 @@ struct HangingDiskTests {
         #expect(others[1].isLeader)
     }
 
-    @Test("if all disks hang, the leader stays, its log stops growing, and later everything continues")
-    func all() throws {
+    @Test("if all disks hang, the leader stays and caps its log, and writes complete once the disks recover")
+    func recoversAfterAllDisksHang() throws {
         var options = TestShell.options
         options.raft.maxUncommittedBytes = 1000
         let (group, leader, _) = try ReadTests.three(options)

@@ -15,7 +15,7 @@ import Trace
 import Watch
 import Work
 
-@Suite("Expensive work on another thread")
+@Suite("Background jobs")
 struct JobTests {
     /// Deleting ten keys is expensive.
     private static var options: Member.Options {
@@ -50,7 +50,7 @@ struct JobTests {
         let term = leader.member.term
         group.wait(milliseconds: 5_000)
         #expect(leader.isLeader && leader.member.term == term && leader.responses() == [])
-        #expect(leader.member.revision == 21, "the summary is that from before the job")
+        #expect(leader.member.revision == 21, "the member still reports the revision from before the job")
         leader.holdsJobs = false
         group.runUntilIdle()
         #expect(leader.responses() == ["#\(id.rawValue) deleted 20 at 22"])
@@ -72,8 +72,8 @@ struct JobTests {
         #expect(followers.allSatisfy { $0.member.isBusyWithJob } && followers.contains { $0.isLeader })
     }
 
-    @Test("requests wait in their order, and a cancelled one has no effect")
-    func order() throws {
+    @Test("requests that arrive during a job run in order afterward, unless they're cancelled")
+    func queuedRequestsKeepTheirOrder() throws {
         let shell = try FirstStepsTests.ready(Self.options)
         let deletion = try startDeletionJob(shell, shell.runUntilIdle)
         let read = shell.get("k10", serializable: true)
@@ -90,8 +90,8 @@ struct JobTests {
             ])
     }
 
-    @Test("the inbox has a limit")
-    func fullInbox() throws {
+    @Test("requests that arrive during a job are rejected once the inbox is full")
+    func fullInboxRejectsRequests() throws {
         var options = Self.options
         options.waitingRequests = 30
         let shell = try FirstStepsTests.ready(options)
@@ -122,7 +122,7 @@ struct JobTests {
     }
 
     @Test("a member whose disk fails during a job acknowledges nothing afterward")
-    func failingDisk() throws {
+    func diskFailureDuringJob() throws {
         let shell = try FirstStepsTests.ready(Self.options)
         try startDeletionJob(shell, shell.runUntilIdle)
         shell.member.storageFailed("I/O error", into: &shell.output)
@@ -149,7 +149,7 @@ struct JobTests {
     }
 
     @Test("after a crash during a job, the entry is applied once")
-    func crash() throws {
+    func crashDuringJobAppliesEntryOnce() throws {
         let shell = try FirstStepsTests.ready(Self.options)
         try startDeletionJob(shell, shell.runUntilIdle)
         let next = try shell.crashed(options: Self.options)
@@ -160,7 +160,7 @@ struct JobTests {
     }
 
     @Test("a snapshot that arrives during a job replaces its result")
-    func snapshot() throws {
+    func snapshotReplacesJobResult() throws {
         var options = Self.options
         options.snapshotCount = 10
         options.keptEntries = 1
@@ -185,7 +185,7 @@ struct JobTests {
         #expect(try follower.member.keyspaceHash() == leader.member.keyspaceHash())
     }
 
-    @Test("a snapshot ends a read in slices, which would otherwise mix two databases")
+    @Test("installing a snapshot aborts unfinished reads, which would otherwise mix two databases")
     func snapshotDuringRead() throws {
         var options = TestShell.options
         options.snapshotCount = 10
@@ -218,7 +218,7 @@ struct JobTests {
     @Test(
         "a transaction without writes needs no job, and compares the keys as they were at its start",
         arguments: [false, true])
-    func comparisons(isNested: Bool) throws {
+    func readOnlyTransactionNeedsNoJob(isNested: Bool) throws {
         var options = Self.options
         options.work.turn = 40
         options.work.slice = 10
@@ -251,7 +251,7 @@ struct JobTests {
     }
 
     @Test("a watcher that catches up on a large deletion needs no job, and gets its events together")
-    func catchingUp() throws {
+    func watcherCatchUpNeedsNoJob() throws {
         var options = Self.options
         options.work.turn = 40
         options.work.history = 10
@@ -278,8 +278,8 @@ struct JobTests {
                 && violation == nil)
     }
 
-    @Test("what waits for a job times out, and a write that has timed out in the inbox never happens")
-    func deadlines() throws {
+    @Test("requests can time out during a job, and a write that times out in the inbox is never applied")
+    func requestsTimeOutDuringJob() throws {
         let shell = try FirstStepsTests.ready(Self.options)
         let deletion = try startDeletionJob(shell, shell.runUntilIdle)
         // The request timeout is 7 seconds, so the deletion times out at 7 s and the early put at 10 s.
@@ -312,8 +312,8 @@ struct JobTests {
         #expect(shell.hasWork, "the third client would wait past its deadline")
     }
 
-    @Test("clients and the trace see the same, whatever is expensive (Member-J1)")
-    func sameResults() throws {
+    @Test("responses and trace events are the same whether work runs inline or in a job (Member-J1)")
+    func jobsDoNotChangeResults() throws {
         func run(expensive: Int) throws -> (responses: [String], events: [String], jobs: Int) {
             var options = TestShell.options
             options.work.expensive = expensive

@@ -31,8 +31,8 @@ struct LargeAuthTests {
         return shell
     }
 
-    @Test("a change of a role reaches its users in a job", arguments: [false, true])
-    func changeOfRole(deletes: Bool) throws {
+    @Test("changing or deleting a role with many users runs as a background job", arguments: [false, true])
+    func roleChangeRunsAsJob(deletes: Bool) throws {
         let shell = try Self.memberWithManyUsers()
         shell.counts = [:]
         let id =
@@ -42,7 +42,7 @@ struct LargeAuthTests {
     }
 
     @Test("after a crash during the deletion of a role, none of its users keeps it")
-    func crash() throws {
+    func roleDeletionSurvivesCrash() throws {
         let shell = try Self.memberWithManyUsers()
         shell.send(.command(.authRoleDelete), AuthRoleDeleteRequest(role: "web"))
         shell.holdsJobs = true
@@ -59,8 +59,8 @@ struct LargeAuthTests {
         }
     }
 
-    @Test("a long list of users makes no turn long, and does not contain later changes")
-    func list() throws {
+    @Test("listing many users keeps turns short, and doesn't include later changes")
+    func listsUsersInShortTurns() throws {
         let shell = try Self.memberWithManyUsers()
         let id = shell.send(.command(.authUserList), AuthUserListRequest())
         shell.send(.command(.authUserDelete), AuthUserDeleteRequest(name: "u1999"))
@@ -69,8 +69,8 @@ struct LargeAuthTests {
         #expect(shell.responses().first == "#\(id.rawValue) names \((1_000..<2_000).map { "u\($0)" })")
     }
 
-    @Test("a role has no limit for its size, as in etcd")
-    func largeRole() throws {
+    @Test("a role has no size limit, as in etcd")
+    func roleSizeIsUnlimited() throws {
         let shell = try FirstStepsTests.ready()
         shell.send(.command(.authRoleAdd), AuthRoleAddRequest(name: "web"))
         for number in 0..<10 as Range<UInt8> {

@@ -17,7 +17,7 @@ struct LeaderCallTests {
     // MARK: Moving the leadership
 
     @Test("a transfer to a member that cannot be reached fails after the request timeout")
-    func unreachable() throws {
+    func transferToUnreachableMemberTimesOut() throws {
         let (group, leader, follower) = try MemberChangeTests.connected()
         group.isolated = [follower.member.id.rawValue]
         _ = leader.responses()
@@ -44,7 +44,7 @@ struct LeaderCallTests {
     }
 
     @Test("a failed transfer isn't started again, which would block writes a second time")
-    func transferOnce() throws {
+    func failedTransferIsNotRetried() throws {
         let (group, leader, follower) = try ReadTests.three()
         group.isolated = [follower.member.id.rawValue]
         leader.send(.moveLeader, MoveLeaderRequest(targetID: follower.member.id))
@@ -57,7 +57,7 @@ struct LeaderCallTests {
     }
 
     @Test("a deposed leader doesn't disturb its successor with a late transfer or by shutting down")
-    func deposed() throws {
+    func deposedLeaderStartsNoTransfer() throws {
         let (group, old, new) = try ReadTests.three()
         group.connect()
         let third = try #require(group.shells.values.first { $0 !== old && $0 !== new })
@@ -81,8 +81,8 @@ struct LeaderCallTests {
         #expect(leader.isClosed)
     }
 
-    @Test("a leader that shuts down first hands over to the voter with the longest connection")
-    func shutdown() throws {
+    @Test("a leader that shuts down first hands over to the voter that has been connected longest")
+    func shutdownTransfersLeadership() throws {
         let (group, leader, _) = try MemberChangeTests.connected()
         let others = group.shells.values.filter { $0 !== leader }.map { $0.member.id }
         leader.member.peer(others[0], isConnected: false, into: &leader.output)
@@ -99,8 +99,8 @@ struct LeaderCallTests {
         #expect(follower.isClosed)
     }
 
-    @Test("a leader that cannot hand over shuts down after an election timeout, or at once if no voter is connected")
-    func failedTransfer() throws {
+    @Test("a leader that can't hand over shuts down after a timeout, or at once if no voter is connected")
+    func shutdownWithoutSuccessor() throws {
         let (group, leader, _) = try MemberChangeTests.connected()
         group.isolated = [leader.member.id.rawValue]
         leader.member.stop()
@@ -140,7 +140,7 @@ struct LeaderCallTests {
     }
 
     @Test("a learner rejects calls that it does not serve before it checks the user")
-    func users() throws {
+    func learnerRejectsBeforeCheckingAuth() throws {
         let (group, leader, _) = try MemberChangeTests.connected()
         let learner = try learner(group, leader)
         let root = AuthUserAddRequest(name: "root", options: UserAddOptions(noPassword: true))
@@ -155,8 +155,8 @@ struct LeaderCallTests {
         #expect(learner.errors == [list: .notSupportedForLearner, put: .notSupportedForLearner, status: .userEmpty])
     }
 
-    @Test("a learner that runs is promoted, also through a follower, and then votes")
-    func promotion() throws {
+    @Test("a running learner can be promoted to a voter through a follower")
+    func promotesLearnerThroughFollower() throws {
         let (group, leader, follower) = try MemberChangeTests.connected()
         let learner = try learner(group, leader)
         learner.get("a")
@@ -172,7 +172,7 @@ struct LeaderCallTests {
     }
 
     @Test("a forwarded promotion is repeated until a leader responds, and fails after the request timeout")
-    func forwarding() throws {
+    func retriesForwardedPromotion() throws {
         let (group, leader, follower) = try MemberChangeTests.connected()
         let learner = try learner(group, leader)
         _ = follower.responses()
@@ -250,7 +250,7 @@ struct LeaderCallTests {
         group.versions = [:]
         group.wait(milliseconds: 3700)
         #expect(
-            leader.member.membership.version?.description == "3.4.0", "the next question follows after four seconds")
+            leader.member.membership.version?.description == "3.4.0", "the leader only polls every four seconds")
         group.wait(milliseconds: 400)
         for shell in group.shells.values { #expect(shell.member.membership.version == .v3_5) }
         // The version cannot become higher, so the leader stops asking the members for theirs.

@@ -58,7 +58,7 @@ struct LeaseCallTests {
     }
 
     @Test("a burst of keepalives is spread over several turns, and later ones don't overtake it")
-    func burst() throws {
+    func keepaliveBurstStaysInOrder() throws {
         let shell = try FirstStepsTests.ready(shortTurns)
         var ids = (0..<30).map { _ in shell.renewLease(7) }
         shell.turn()
@@ -93,7 +93,7 @@ struct LeaseCallTests {
     // MARK: Forwarding
 
     @Test("a follower relays a TimeToLive result without catching up first, but doesn't relay a failure")
-    func statuses() throws {
+    func followerRelaysTimeToLiveResults() throws {
         let (_, _, follower) = try ReadTests.three()
         let lease = LeaseTimeToLiveResponse(header: ResponseHeader(revision: 99), id: 7, ttl: 5, grantedTTL: 60)
         let rows: [(status: Int, reply: String?)] = [
@@ -122,7 +122,9 @@ struct LeaseCallTests {
 
     enum Change: CaseIterable { case timedOut, lostLeader, elected }
 
-    @Test("a call that has waited for a connection isn't forwarded once that's pointless", arguments: Change.allCases)
+    @Test(
+        "a queued call isn't forwarded after it times out, or its member loses or becomes the leader",
+        arguments: Change.allCases)
     func waitingForConnection(change: Change) throws {
         let (group, leader, follower) = try ReadTests.three()
         // Occupy all 32 connections to the leader, so that the next call has to wait for one.
@@ -143,7 +145,7 @@ struct LeaseCallTests {
     }
 
     @Test("keepalives in flight aren't sent again if the same leader comes back")
-    func sameLeader() throws {
+    func doesNotResendToSameLeader() throws {
         let (group, leader, follower) = try ReadTests.three()
         follower.renewLease(7)
         follower.turn()

@@ -11,7 +11,7 @@ import StateMachine
 import Testing
 import Work
 
-@Suite("Leases of a member")
+@Suite("Lease lifecycle")
 struct LeaseTests {
     private func grant(_ shell: TestShell, _ id: LeaseID, ttl: Int64, key: String? = nil) {
         shell.send(.leaseGrant, LeaseGrantRequest(ttl: ttl, id: id))
@@ -28,7 +28,7 @@ struct LeaseTests {
     }
 
     @Test("a client can grant, list, renew and revoke leases")
-    func calls() throws {
+    func grantListRenewAndRevoke() throws {
         let shell = try FirstStepsTests.ready()
         grant(shell, 7, ttl: 100, key: "b")
         grant(shell, 9, ttl: 1, key: "a")
@@ -57,7 +57,7 @@ struct LeaseTests {
     }
 
     @Test("a lease isn't granted if the database is full")
-    func quota() throws {
+    func fullDatabaseRejectsGrant() throws {
         var options = TestShell.options
         options.quotaBytes = 1
         let shell = try FirstStepsTests.ready(options)
@@ -82,8 +82,8 @@ struct LeaseTests {
         #expect(lastResponse(shell) == "leases \(leases.reversed().map { "\($0)" })")
     }
 
-    @Test("Member-L1: a lease expires after its TTL, but not before, and each renewal starts it again")
-    func expiry() throws {
+    @Test("Member-L1: a lease expires after its TTL and no sooner, and each renewal resets its timer")
+    func expiresAfterTTL() throws {
         let shell = try FirstStepsTests.ready()
         grant(shell, 7, ttl: 5, key: "a")
         shell.runUntilIdle()
@@ -120,7 +120,7 @@ struct LeaseTests {
     }
 
     @Test("500 leases that expire together are gone within a second, and can be renewed until their revocation")
-    func many() throws {
+    func massExpiryIsRateLimited() throws {
         let shell = try FirstStepsTests.ready()
         for id in 1...500 { grant(shell, LeaseID(rawValue: Int64(id)), ttl: 10) }
         shell.runUntilIdle()
@@ -137,8 +137,8 @@ struct LeaseTests {
         #expect(shell.member.leaseIDs.count == 1)
     }
 
-    @Test("during the revocation, no time is left, and a renewal waits until the keys are gone")
-    func late() throws {
+    @Test("a lease that's being revoked reports a TTL of 0, and a renewal waits for the revocation to finish")
+    func renewalWaitsForRevocation() throws {
         let shell = try FirstStepsTests.ready()
         grant(shell, 7, ttl: 5, key: "a")
         shell.runUntilIdle()
@@ -156,8 +156,8 @@ struct LeaseTests {
         #expect(lastResponse(shell) == "renewed, 0 s" && shell.member.leaseIDs.count == 0)
     }
 
-    @Test("during the alarm CORRUPT, the leader tries to revoke an expired lease every three seconds")
-    func corrupt() throws {
+    @Test("during a CORRUPT alarm, the leader retries revoking an expired lease every three seconds")
+    func retriesRevocationDuringCorruptAlarm() throws {
         let shell = try FirstStepsTests.ready()
         grant(shell, 7, ttl: 5, key: "a")
         shell.send(.alarm, AlarmRequest(action: .activate, memberID: 1, alarm: .corrupt))
@@ -177,8 +177,8 @@ struct LeaseTests {
         #expect(shell.member.leaseIDs.count == 0)
     }
 
-    @Test("a follower forwards requests to the leader, and waits for a new one")
-    func forwarding() throws {
+    @Test("a follower forwards lease calls to the leader, and waits for a new leader if that one fails")
+    func followerForwardsLeaseCalls() throws {
         let (group, leader, follower) = try ReadTests.three()
         grant(follower, 7, ttl: 60, key: "a")
         group.runUntilIdle()
@@ -212,7 +212,7 @@ struct LeaseTests {
     }
 
     @Test("a burst of renewals at a follower neither delays nor displaces those of another connection")
-    func flood() throws {
+    func renewalBurstDoesNotStarveOthers() throws {
         var options = TestShell.options
         options.waitingRequests = 1_000
         let (group, leader, follower) = try ReadTests.three(options)
@@ -226,8 +226,8 @@ struct LeaseTests {
         #expect(follower.errors.count == 500)
     }
 
-    @Test("the keys of a lease are those of one moment, although they are listed in slices")
-    func keysOfOneMoment() throws {
+    @Test("a lease's keys are listed as of a single revision, even if that takes several slices")
+    func listsKeysAtOneRevision() throws {
         var options = TestShell.options
         options.work.turn = 40
         options.work.slice = 4
@@ -249,8 +249,8 @@ struct LeaseTests {
         #expect(responses.contains { $0.hasSuffix("compacted, at 306") })
     }
 
-    @Test("a new leader starts each lease again, with an election timeout in addition")
-    func newLeader() throws {
+    @Test("a new leader resets each lease to its full TTL plus an election timeout")
+    func newLeaderExtendsLeases() throws {
         let (group, leader, _) = try ReadTests.three()
         grant(leader, 7, ttl: 10, key: "a")
         group.wait(milliseconds: 9000)
@@ -263,8 +263,8 @@ struct LeaseTests {
         #expect(next.member.leaseIDs.count == 0)
     }
 
-    @Test("a lease that expires during a transfer of the leadership is revoked when the transfer has failed")
-    func failedTransfer() throws {
+    @Test("a lease that expires during a leadership transfer is revoked once the transfer fails")
+    func revokesAfterFailedTransfer() throws {
         let (group, leader, follower) = try ReadTests.three()
         grant(leader, 7, ttl: 5, key: "a")
         group.runUntilIdle()
@@ -280,7 +280,7 @@ struct LeaseTests {
     }
 
     @Test("Member-L2: a leader that was paused revokes no lease that its successor has renewed")
-    func paused() throws {
+    func pausedLeaderRevokesNothing() throws {
         let (group, old, _) = try ReadTests.three()
         grant(old, 7, ttl: 10, key: "a")
         group.runUntilIdle()
@@ -311,8 +311,8 @@ struct LeaseTests {
         #expect(lastResponse(old) == "renewed, 10 s")
     }
 
-    @Test("a leader that was just replaced does not deny a lease that its successor has granted")
-    func justReplaced() throws {
+    @Test("a leader that was just replaced doesn't report a lease granted by its successor as missing")
+    func staleLeaderDoesNotReportLeaseMissing() throws {
         let (group, old, _) = try ReadTests.three()
         old.get("a")
         group.runUntilIdle()
@@ -330,8 +330,8 @@ struct LeaseTests {
         #expect(lastResponse(old) == "renewed, 60 s")
     }
 
-    @Test("a new leader continues from the last checkpoint, which a renewal deletes")
-    func checkpoints() throws {
+    @Test("a new leader resumes a lease from its last checkpoint, unless a renewal has cleared it")
+    func newLeaderResumesFromCheckpoint() throws {
         var options = TestShell.options
         options.checkpointsLeases = true
         let (group, leader, _) = try ReadTests.three(options)
@@ -351,7 +351,7 @@ struct LeaseTests {
         #expect(next.responses() == ["#1 2701 of 3600 s, keys []", "#2 3600 of 3600 s, keys []"])
     }
 
-    @Test("a renewal waits for a checkpoint in progress, which contains the time before the renewal")
+    @Test("a renewal waits for an uncommitted checkpoint, which would otherwise shorten the renewed lease")
     func renewalDuringCheckpoint() throws {
         var options = TestShell.options
         options.checkpointsLeases = true

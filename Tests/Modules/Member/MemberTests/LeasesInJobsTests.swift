@@ -59,8 +59,8 @@ struct LeasesInJobsTests {
         }
     }
 
-    @Test("renewals are answered during a job of any member", arguments: [false, true], [false, true])
-    func renewals(isJobAtLeader: Bool, isClientAtLeader: Bool) throws {
+    @Test("renewals are answered while the leader or a follower runs a job", arguments: [false, true], [false, true])
+    func answersRenewalsDuringJob(isJobAtLeader: Bool, isClientAtLeader: Bool) throws {
         try beginJob(at: isJobAtLeader ? leader : follower)
         try keepAlive(at: isClientAtLeader ? leader : follower, seconds: 10)
         #expect((isJobAtLeader ? follower : leader).member.leaseIDs == [1])
@@ -76,8 +76,8 @@ struct LeasesInJobsTests {
         #expect(follower.leaseResponses[id] != nil)
     }
 
-    @Test("if one job follows the other, renewals overtake the inbox")
-    func manyJobs() throws {
+    @Test("during back-to-back jobs, renewals skip ahead of the requests in the inbox")
+    func renewalsSkipInboxBetweenJobs() throws {
         try beginJob(at: leader)
         for _ in 0..<4 { try beginJob(at: follower) }
         follower.holdsJobs = false
@@ -94,14 +94,14 @@ struct LeasesInJobsTests {
     }
 
     @Test("TimeToLive requests that the leader cannot answer do not keep a follower from forwarding renewals")
-    func manyQuestions() {
+    func timeToLiveBacklogDoesNotBlockRenewals() {
         for _ in 0..<100 { follower.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 1)) }
         follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
         follower.turn()
         #expect(follower.leaseForwards.contains { $0.isRenewal })
     }
 
-    @Test("a forwarded renewal of a lease that has expired during the job does not occupy its connection")
+    @Test("a forwarded renewal of a lease that expired during the job is rejected, freeing its connection")
     func expiredMeanwhile() throws {
         try beginJob(at: leader)
         try keepAlive(at: leader, seconds: 4)
@@ -110,8 +110,8 @@ struct LeasesInJobsTests {
         #expect(leader.errors[id] == .tooManyRequests)
     }
 
-    @Test("a leader without a majority renews nothing during a job, although it does not know its successor yet")
-    func deposed() throws {
+    @Test("a leader that has lost quorum renews nothing during a job, even before it steps down")
+    func isolatedLeaderRenewsNothing() throws {
         try beginJob(at: leader)
         try keepAlive(at: leader, seconds: 2)
         group.isolated = [leader.member.id.rawValue]
@@ -123,7 +123,7 @@ struct LeasesInJobsTests {
         #expect(leader.isLeader && leader.leaseResponses[id] == nil)
     }
 
-    @Test("a leader in a job neither renews a lease that the others have revoked, nor ends its successor")
+    @Test("a leader in a job doesn't renew a revoked lease, or expire a new lease that reuses an ID")
     func revokedMeanwhile() throws {
         try beginJob(at: leader)
         for id in [1, 2] as [LeaseID] { follower.send(.leaseRevoke, LeaseRevokeRequest(id: id)) }
@@ -186,7 +186,7 @@ struct LeasesInJobsTests {
     }
 
     @Test("a TimeToLive request waits for a job, but it can time out and doesn't keep its lease alive")
-    func timeToLive() throws {
+    func timeToLiveWaitsForJob() throws {
         try beginJob(at: leader)
         let id = leader.leaseTimeToLive(1)
         group.wait(milliseconds: 4_000)
@@ -229,7 +229,7 @@ struct LeasesInJobsTests {
     private static let keysOfAlice = ["b"] + (0..<30).flatMap { ["locks/\($0)", "services/\($0)"] }
 
     @Test("a user renews through a follower while the leader is in a job", arguments: [0, 300])
-    func user(moreKeys: Int) throws {
+    func userRenewsThroughFollower(moreKeys: Int) throws {
         let alice = try logIn()
         attach(Self.keysOfAlice + (0..<moreKeys).map { "locks/more/\($0)" })
         try beginJob(at: leader)
@@ -270,7 +270,7 @@ struct LeasesInJobsTests {
         #expect(leader.errors[id] == .invalidAuthToken)
     }
 
-    @Test("a revocation that will be rejected delays a renewal, but does not cost the lease")
+    @Test("an unauthorized revocation delays a renewal, but doesn't make the lease expire")
     func forbiddenRevocation() throws {
         let alice = try logIn()
         attach(Self.keysOfAlice)

@@ -19,8 +19,8 @@ import Work
 
 @Suite("Backpressure")
 struct LimitTests {
-    @Test("with a slow disk, applying pauses, writes are rejected, and later everything continues")
-    func congestion() throws {
+    @Test("a slow disk pauses applying and gets new writes rejected, but accepted writes complete later")
+    func slowDiskCausesBackpressure() throws {
         var options = TestShell.options
         options.backlogEntries = 10
         // With these limits, a single unfinished page batch pauses applying.
@@ -46,7 +46,9 @@ struct LimitTests {
         #expect(shell.member.committed == shell.member.applied)
     }
 
-    @Test("while applying lags, two gates decide whether leases are revoked and renewed", arguments: [false, true])
+    @Test(
+        "while applying lags, renewals and revocations only get through if their feature gates are on",
+        arguments: [false, true])
     func leasesInCongestion(isOn: Bool) throws {
         var options = TestShell.options
         options.backlogEntries = 10
@@ -74,8 +76,8 @@ struct LimitTests {
         #expect(responses.first?.hasSuffix(isOn ? "renewed, 100 s" : "too many requests") == true)
     }
 
-    @Test("while 8 entries are not committed yet, a leader collects the next ones, for at most 10 ms")
-    func collecting() throws {
+    @Test("with 8 entries uncommitted, a leader holds new proposals for up to 10 ms to batch them")
+    func leaderBatchesProposals() throws {
         let (group, leader, _) = try ReadTests.three()
         /// Sends each put in its own turn, and returns how many entries the leader appended.
         func proposed(after puts: Int) -> Int {
@@ -99,7 +101,7 @@ struct LimitTests {
     }
 
     @Test("neither a follower nor the only voter delays a write to build a larger batch")
-    func notCollecting() throws {
+    func followerAndSoleVoterDoNotDelayWrites() throws {
         let (group, leader, follower) = try ReadTests.three()
         group.holding = .appResp
         for _ in 0..<8 { leader.put("a", "1") }
@@ -116,7 +118,7 @@ struct LimitTests {
     }
 
     @Test("a turn applies a limited number of entries")
-    func shareOfATurn() throws {
+    func limitsEntriesAppliedPerTurn() throws {
         var options = TestShell.options
         options.work.turn = 60
         let shell = try FirstStepsTests.ready(options)
@@ -132,7 +134,7 @@ struct LimitTests {
         #expect(responsesPerTurn.allSatisfy { $0 <= 20 } && responsesPerTurn.reduce(0, +) == 35)
     }
 
-    @Test("the first slices of many ranges that arrive together do not add up to a long turn")
+    @Test("a burst of range reads doesn't cause a long turn")
     func manyRanges() throws {
         let shell = try FirstStepsTests.ready(TestShell.options)
         for number in 0..<100 { shell.put("k\(1000 + number)", "v") }
@@ -214,8 +216,8 @@ struct LimitTests {
         #expect(others >= turns)
     }
 
-    @Test("long reads take turns, and a cancelled one ends")
-    func fairness() throws {
+    @Test("concurrent long reads aren't affected by later writes, and a cancelled one gets no response")
+    func concurrentLongReads() throws {
         var options = TestShell.options
         options.work.slice = 10
         let shell = try FirstStepsTests.ready(options)
@@ -267,10 +269,10 @@ struct LimitTests {
     }
 }
 
-@Suite("Watches, copies and snapshots for followers")
+@Suite("Watches, backups, snapshots and compaction")
 struct PlumbingTests {
     @Test("a watcher receives old and new events once and in order")
-    func watches() throws {
+    func deliversPastAndNewEvents() throws {
         let shell = try FirstStepsTests.ready()
         shell.put("a", "1")
         shell.put("b", "1")
@@ -297,7 +299,7 @@ struct PlumbingTests {
     }
 
     @Test("a closed stream loses all its watchers, even if removing them takes several slices")
-    func closing() throws {
+    func closingStreamRemovesAllWatchers() throws {
         var options = TestShell.options
         options.work.slice = 10
         let shell = try FirstStepsTests.ready(options)
@@ -326,7 +328,7 @@ struct PlumbingTests {
     }
 
     @Test("a watch request that cannot be decoded gets an error")
-    func malformed() throws {
+    func rejectsMalformedWatchRequest() throws {
         let shell = try FirstStepsTests.ready()
         shell.member.openWatch(WatchStreamID(rawValue: 1))
         // Field 1 claims five bytes, but only one follows.
@@ -335,8 +337,8 @@ struct PlumbingTests {
         #expect(shell.responses().count == 1)
     }
 
-    @Test("watchers receive events before these are compacted")
-    func beforeCompaction() throws {
+    @Test("watchers receive events before a compaction removes them")
+    func deliversEventsBeforeCompaction() throws {
         let shell = try FirstStepsTests.ready()
         shell.member.openWatch(WatchStreamID(rawValue: 1))
         shell.watch(1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "a"))))
@@ -351,8 +353,8 @@ struct PlumbingTests {
         #expect(sent.contains("a@2") && sent.contains("a@3"))
     }
 
-    @Test("a copy contains everything that was applied before the request, and nothing newer")
-    func copies() throws {
+    @Test("a backup contains everything that was applied before the request, and nothing newer")
+    func backupIsPointInTime() throws {
         let shell = try FirstStepsTests.ready()
         shell.put("a", "1")
         shell.runUntilIdle()
@@ -377,7 +379,7 @@ struct PlumbingTests {
     }
 
     @Test("only 256 backups can be in progress")
-    func manyCopies() throws {
+    func limitsConcurrentBackups() throws {
         let shell = try FirstStepsTests.ready()
         for _ in 0..<300 { shell.send(.snapshot, SnapshotRequest()) }
         shell.runUntilIdle()
@@ -390,7 +392,7 @@ struct PlumbingTests {
     }
 
     @Test("after a snapshot, the log is freed in several turns")
-    func longLog() throws {
+    func freesLogInSeveralTurns() throws {
         var options = TestShell.options
         options.snapshotCount = 1_000_000
         options.keptEntries = 0
@@ -405,7 +407,7 @@ struct PlumbingTests {
         #expect(shell.member.raft.log.entries.isEmpty)
     }
 
-    @Test("large entries leave memory before a snapshot, but a leader keeps those that a follower lacks")
+    @Test("large entries are evicted without waiting for a snapshot, but a leader keeps those a follower needs")
     func largeEntries() throws {
         var options = TestShell.options
         options.keptBytes = 10_000
@@ -426,8 +428,8 @@ struct PlumbingTests {
         #expect(log.sizeBytes <= 10_000 && log.sizeBytes == log.entries.reduce(0) { $0 + $1.data.count })
     }
 
-    @Test("while clients write, a long compaction is slow; otherwise it is fast")
-    func compactionPace() throws {
+    @Test("a long compaction is throttled while clients write, and speeds up when they stop")
+    func throttlesCompactionDuringWrites() throws {
         let shell = try FirstStepsTests.ready()
         for number in 0..<20_000 {
             shell.put("a", "\(number)")
@@ -452,7 +454,7 @@ struct PlumbingTests {
         #expect(turns > 100 && turns < 150)
     }
 
-    @Test("a follower that needs deleted entries receives the database and continues from there")
+    @Test("a follower that needs compacted entries catches up from a snapshot")
     func snapshotForFollower() throws {
         var options = TestShell.options
         options.snapshotCount = 20

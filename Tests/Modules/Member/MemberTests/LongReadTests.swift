@@ -40,8 +40,8 @@ struct LongReadTests {
         #expect(copied == 0 && held == 600 * "k1".count && requests.allSatisfy { shell.pieces[$0] == [] })
     }
 
-    @Test("a long list keeps no pairs while it is measured, so many of them need no memory")
-    func measuring() throws {
+    @Test("a long range holds no key-value pairs while its size is computed, so several fit in little memory")
+    func sizingHoldsNoKeyValues() throws {
         var options = TestShell.options
         options.readBytes = 200_000
         let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options)
@@ -54,8 +54,8 @@ struct LongReadTests {
         #expect(shell.errors.isEmpty && requests.allSatisfy { shell.pieces[$0] == [] })
     }
 
-    @Test("the ranges of a transaction count, even if they find nothing")
-    func manyRanges() throws {
+    @Test("a transaction's ranges count toward the memory limit, even if they match no keys")
+    func emptyRangesCountTowardMemory() throws {
         var options = TestShell.options
         options.readBytes = 200_000
         let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options)
@@ -76,7 +76,7 @@ struct LongReadTests {
     }
 
     @Test("a read that needs over half of the memory can't evict another client's")
-    func oversized() throws {
+    func oversizedReadEvictsNothing() throws {
         var options = TestShell.options
         options.readBytes = 100_000
         let shell = try FirstStepsTests.ready(options)
@@ -115,8 +115,8 @@ struct LongReadTests {
         #expect(shell.errors.isEmpty)
     }
 
-    @Test("a client that reads nothing loses its response: soon if a compaction waits, and otherwise after a minute")
-    func stalled() throws {
+    @Test("a client that stops reading times out after about a minute, or sooner if it blocks a compaction")
+    func stalledClientTimesOut() throws {
         let shell = try filled()
         let first = shell.send(.range, all)
         shell.runUntilIdle()
@@ -135,7 +135,7 @@ struct LongReadTests {
     }
 
     @Test("a compaction waits for a client that reads slowly")
-    func slow() throws {
+    func compactionWaitsForSlowClient() throws {
         let shell = try filled()
         let request = shell.send(.range, all)
         compact(shell)
@@ -150,7 +150,7 @@ struct LongReadTests {
         #expect((4..<10).contains(pieces) && shell.errors.isEmpty && !isCompacting)
     }
 
-    @Test("the keys that a stream sorts count as memory")
+    @Test("the keys that a stream holds for sorting count toward the memory limit")
     func sortedStreams() throws {
         var options = TestShell.options
         options.readBytes = 2_000_000
@@ -165,8 +165,8 @@ struct LongReadTests {
         #expect((1..<20).contains(unread) && (unread * 4000 * 32...options.readBytes).contains(held))
     }
 
-    @Test("the response to a write is charged to the connection of that write")
-    func ownConnection() throws {
+    @Test("a write's response is charged to the connection that sent the write")
+    func chargesResponseToWritersConnection() throws {
         var options = TestShell.options
         options.readBytes = 200_000
         let shell = try FirstStepsTests.ready(options)
@@ -183,8 +183,8 @@ struct LongReadTests {
         #expect(shell.errors[write] == nil && shell.errors.count == 1)
     }
 
-    @Test("sorted ranges that do not fit together are rejected, but a write is never told that it was not executed")
-    func sorted() throws {
+    @Test("over the memory limit, a sorted read is rejected, but a write that was applied reports a timeout")
+    func sortedRangesOverMemoryLimit() throws {
         var options = TestShell.options
         options.readBytes = 400_000
         let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options)

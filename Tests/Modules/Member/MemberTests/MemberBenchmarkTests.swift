@@ -73,7 +73,7 @@ struct MemberBenchmarkTests {
     }
 
     @Test("bench: puts of 256 bytes", arguments: [1, 16, 256])
-    func puts(batch: Int) throws {
+    func benchmarkPuts(batch: Int) throws {
         let shell = try FirstStepsTests.ready()
         let rounds = Self.isFull ? 200_000 : 500
         var digest = 0
@@ -85,7 +85,7 @@ struct MemberBenchmarkTests {
     }
 
     @Test("bench: reads of one key", arguments: [true, false])
-    func reads(serializable: Bool) throws {
+    func benchmarkReads(serializable: Bool) throws {
         let shell = try FirstStepsTests.ready()
         let keys = Self.isFull ? 100_000 : 100
         _ = put(shell, count: keys, batch: 256, keys: keys)

@@ -47,7 +47,7 @@ struct MemberChangeTests {
     }
 
     @Test("three members respond to each request as a real cluster does (member_changes.txt)")
-    func sameResponses() throws {
+    func responsesMatchEtcd() throws {
         let file = checkout.appending(path: "Tests/Processes/Cluster/member_changes.txt")
         let (group, leader, follower) = try Self.connected()
         let other = try #require(group.shells.values.first { $0 !== leader && $0 !== follower })
@@ -86,8 +86,8 @@ struct MemberChangeTests {
 
     // MARK: Entries
 
-    @Test("the entries have the bytes that etcd 3.5 writes")
-    func entries() throws {
+    @Test("membership changes are encoded as in etcd 3.5")
+    func entriesMatchEtcd() throws {
         let (group, leader, _) = try Self.connected()
         func last() throws -> ConfChange {
             group.runUntilIdle()
@@ -113,8 +113,8 @@ struct MemberChangeTests {
 
     // MARK: Checks
 
-    @Test("members are added only after this member was connected to a quorum for five seconds")
-    func health() throws {
+    @Test("adding a member needs five seconds of connection to a quorum, and a removal must keep quorum")
+    func changesNeedHealthyCluster() throws {
         let (group, leader, _) = try ReadTests.three()
         func add(learner: Bool = false) -> String {
             let id = leader.send(.memberAdd, MemberAddRequest(peerURLs: [Self.url(9)], isLearner: learner))
@@ -171,8 +171,8 @@ struct MemberChangeTests {
         #expect(error(.memberRemove, MemberRemoveRequest(id: missing)) == nil)
     }
 
-    @Test("without the strict check, only the rules for applying remain")
-    func unchecked() throws {
+    @Test("without the strict check, risky changes are accepted, but the last voter still can't be removed")
+    func withoutStrictCheck() throws {
         var options = TestShell.options
         options.checksReconfiguration = false
         let (group, leader, _) = try ReadTests.three(options)
@@ -189,8 +189,8 @@ struct MemberChangeTests {
         #expect(alone.errors[request] == .notEnoughStartedMembers, "the last voter's removal is never proposed")
     }
 
-    @Test("a second voter that does not run blocks all writes, and the log says what to do")
-    func secondVoter() throws {
+    @Test("adding a second voter that isn't running blocks all writes and logs a warning")
+    func unstartedSecondVoterBlocksWrites() throws {
         let shell = try FirstStepsTests.ready()
         shell.send(.memberRemove, MemberRemoveRequest(id: 1))
         #expect(
@@ -215,8 +215,8 @@ struct MemberChangeTests {
         #expect(shell.responses() == ["#5 rejected: context deadline exceeded"])
     }
 
-    @Test("the second of two changes at once has no effect, and the put between them is applied once")
-    func twoAtOnce() throws {
+    @Test("the second of two concurrent changes is dropped, and a put between them is applied once")
+    func dropsConcurrentChange() throws {
         let (group, leader, _) = try Self.connected()
         _ = leader.responses()
         leader.send(.memberUpdate, MemberUpdateRequest(id: 1, peerURLs: [Self.url(11)]))
@@ -247,8 +247,8 @@ struct MemberChangeTests {
 
     // MARK: Removal
 
-    @Test("a member that is removed through itself responds first, and reports its removal once")
-    func removal() throws {
+    @Test("a member that's asked to remove itself still responds, and reports its removal once")
+    func memberRemovesItself() throws {
         let (group, leader, follower) = try Self.connected()
         for shell in [leader, follower] { _ = shell.responses() }
         follower.send(.memberRemove, MemberRemoveRequest(id: follower.member.id))

@@ -21,7 +21,7 @@ struct PageBatchTests {
     }
 
     @Test("backups and defragmentations don't pile up pages in front of a slow disk")
-    func inFlight() throws {
+    func limitsBatchesInFlight() throws {
         let shell = try FirstStepsTests.ready()
         for _ in 0..<5 {
             shell.send(.snapshot, SnapshotRequest())
@@ -34,7 +34,7 @@ struct PageBatchTests {
     }
 
     @Test("a compaction pauses while the disk is congested, and reports its end once")
-    func compaction() throws {
+    func compactionPausesForSlowDisk() throws {
         var options = TestShell.options
         options.work.slice = 10
         var limits = Backend.Limits()
@@ -53,7 +53,7 @@ struct PageBatchTests {
     }
 
     @Test("a member saves one snapshot at a time, and none that's behind its database")
-    func snapshots() throws {
+    func savesOneSnapshotAtATime() throws {
         let first = try FirstStepsTests.ready()
         for _ in 0..<10 { put(at: first) }
         first.member.stop()
@@ -70,7 +70,7 @@ struct PageBatchTests {
     }
 
     @Test("a leader that shuts down during replay doesn't send its database with a snapshot from an earlier index")
-    func offer() throws {
+    func offersNoStaleSnapshotDuringReplay() throws {
         var options = TestShell.options
         options.snapshotCount = 20
         let first = try FirstStepsTests.ready(options)

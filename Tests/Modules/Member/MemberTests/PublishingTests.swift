@@ -11,7 +11,7 @@ import Testing
 @Suite("Becoming ready for clients")
 struct PublishingTests {
     @Test("a member isn't ready until the cluster has a version and knows its client URLs")
-    func ready() throws {
+    func readyNeedsVersionAndClientURLs() throws {
         let group = try Group(3)
         group.answersVersionRequests = false
         group.holding = .prop
@@ -45,7 +45,7 @@ struct PublishingTests {
     }
 
     @Test("a joining member publishes nothing and adopts no version until it has applied the entry that adds it")
-    func joining() throws {
+    func joiningMemberWaitsToPublish() throws {
         let leader = try FirstStepsTests.ready()
         let shell = try TestShell(MemoryDisks(), id: 9)
         var append = Message(type: .app, to: 9, from: 1, term: leader.member.term)
@@ -77,8 +77,8 @@ struct PublishingTests {
         #expect(!proposesAfterPoll(), "its own decision is still in flight")
     }
 
-    @Test("the status of a member without a leader says so")
-    func status() throws {
+    @Test("a member without a leader reports that as an error in its status")
+    func statusReportsNoLeader() throws {
         let (_, leader, follower) = try ReadTests.three()
         follower.member.peer(leader.member.id, isConnected: false, into: &follower.output)
         follower.send(.status, StatusRequest())

@@ -19,8 +19,8 @@ struct QuotaTests {
 
     private static let noSpace = "rejected: etcdserver: mvcc: database space exceeded"
 
-    @Test("a put that does not fit raises the alarm, and puts are rejected until it is cleared")
-    func full() throws {
+    @Test("a put over the quota raises the NOSPACE alarm, and puts are rejected until it's cleared")
+    func putOverQuotaRaisesAlarm() throws {
         let shell = try FirstStepsTests.ready(Self.tinyQuota)
         let delete = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: "a")))
         let put = RequestOp(request: .requestPut(PutRequest(key: "a")))
@@ -58,16 +58,16 @@ struct QuotaTests {
             ])
     }
 
-    @Test("a transaction that does not fit is rejected before there is an alarm")
-    func transaction() throws {
+    @Test("a transaction over the quota is rejected even if no alarm is active yet")
+    func rejectsTransactionOverQuota() throws {
         let shell = try FirstStepsTests.ready(Self.tinyQuota)
         let id = shell.send(.txn, TxnRequest(success: [RequestOp(request: .requestPut(PutRequest(key: "a")))]))
         shell.runUntilIdle()
         #expect(shell.errors[id] == .noSpace)
     }
 
-    @Test("if free pages count as space, the leader clears the alarm of a member that has left")
-    func left() throws {
+    @Test("if the quota only counts pages in use, the leader clears the alarm of a member that has left")
+    func clearsAlarmOfRemovedMember() throws {
         var options = TestShell.options
         options.quotaCountsPagesInUse = true
         let group = try Group(3, options: options)
@@ -79,8 +79,8 @@ struct QuotaTests {
         #expect(group.shells.values.allSatisfy { $0.member.alarms.isEmpty })
     }
 
-    @Test("a member whose own database is full raises the alarm after it has applied a put of another member")
-    func follower() throws {
+    @Test("a member whose own database is full raises the alarm when it applies another member's put")
+    func replicatedPutRaisesAlarm() throws {
         let group = try Group(3)
         group.shells[2] = try TestShell(MemoryDisks(initialMembers: 3), id: 2, options: Self.tinyQuota)
         _ = try group.elect()
@@ -136,7 +136,7 @@ struct QuotaTests {
     }
 
     @Test("attempts to clear an alarm don't pile up while they get no answer or there's no leader")
-    func clearing() throws {
+    func clearAttemptsDoNotPileUp() throws {
         var options = TestShell.options
         options.quotaCountsPagesInUse = true
         let (group, leader, follower) = try ReadTests.three(options)
@@ -148,8 +148,8 @@ struct QuotaTests {
         #expect(group.held.map(\.entries.count) == [1, 1], "one before losing the leader, and one after")
     }
 
-    @Test("a member defragments unasked only if that could clear its alarm, and only once")
-    func defragmenting() throws {
+    @Test("a member only defragments automatically if that could clear its alarm, and only once")
+    func defragmentsOnlyToClearOwnAlarm() throws {
         let rows: [(countsPagesInUse: Bool, quota: Int, alarmOf: MemberID, runs: Int, alarmsLeft: Int)] = [
             (true, 1, 1, 1, 1), (false, 1, 1, 0, 1), (true, 1, 9, 0, 1), (true, 1_000_000, 1, 0, 0),
         ]

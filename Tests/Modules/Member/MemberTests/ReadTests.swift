@@ -28,7 +28,7 @@ struct ReadTests {
     }
 
     @Test("a hundred reads need one round of heartbeats, on the leader and on a follower")
-    func batched() throws {
+    func readsShareOneHeartbeatRound() throws {
         let (group, leader, follower) = try Self.three()
         leader.put("a", "1")
         group.runUntilIdle()
@@ -96,7 +96,7 @@ struct ReadTests {
     }
 
     @Test("Member-R1: a leader that is isolated serves no linearizable reads")
-    func deposed() throws {
+    func isolatedLeaderServesNoLinearizableReads() throws {
         let (group, old, _) = try Self.three()
         old.put("a", "1")
         group.runUntilIdle()
@@ -135,7 +135,7 @@ struct ReadTests {
     }
 
     @Test("a lost ReadIndex request is repeated after half a second")
-    func askedAgain() throws {
+    func retriesLostReadIndex() throws {
         let (group, _, follower) = try Self.three()
         follower.get("a")
         follower.turn()
@@ -206,7 +206,7 @@ struct ReadTests {
     }
 
     @Test("a read doesn't fail if its member loses the leader and finds the same one again")
-    func sameLeader() throws {
+    func readSurvivesReconnectToLeader() throws {
         let (group, leader, follower) = try Self.three()
         follower.get("a")
         follower.turn()
@@ -217,7 +217,7 @@ struct ReadTests {
     }
 
     @Test("a cancelled read gets no response")
-    func cancelled() throws {
+    func cancelledReadGetsNoResponse() throws {
         let (group, _, follower) = try Self.three()
         let canceled = follower.get("a")
         follower.get("b")
@@ -227,7 +227,7 @@ struct ReadTests {
     }
 
     @Test("read-only transactions and linearizable member lists wait like other reads")
-    func others() throws {
+    func transactionsAndMemberListsWait() throws {
         let (group, _, follower) = try Self.three()
         let get = RequestOp(request: .requestRange(RangeRequest(key: "a")))
         let serializableGet = RequestOp(request: .requestRange(RangeRequest(key: "a", serializable: true)))
@@ -242,7 +242,7 @@ struct ReadTests {
     }
 
     @Test("a follower forwards writes to the leader, and responds to its own clients")
-    func forwarded() throws {
+    func followerForwardsWrites() throws {
         let (group, leader, follower) = try Self.three()
         follower.put("a", "1")
         leader.put("b", "2")
@@ -308,7 +308,7 @@ struct DeadlineTests {
     }
 
     @Test("thousands of writes time out in order, except for the cancelled ones")
-    func manyGiveUp() throws {
+    func manyWritesTimeOutInOrder() throws {
         let (group, leader, _) = try ReadTests.three()
         group.isolated = [1, 2, 3]
         group.wait(milliseconds: 3000)
@@ -352,7 +352,7 @@ struct DeadlineTests {
         #expect(leader.responses() == ["#1 rejected: etcdserver: request timed out"])
     }
 
-    @Test("the error names a lost connection to the leader")
+    @Test("a write's timeout error mentions a lost connection to the leader")
     func connectionLost() throws {
         let (group, leader, follower) = try ReadTests.three()
         follower.member.peer(leader.member.id, isConnected: true, into: &follower.output)
@@ -393,7 +393,7 @@ struct DeadlineTests {
         #expect(follower.member.leader == (electsEarly ? MemberID.none : id))
     }
 
-    @Test("only the new leader names the failure of the previous one, as in a real cluster")
+    @Test("only the new leader blames a timeout on the previous leader's failure, as in etcd")
     func leaderFailure() throws {
         let (group, leader, _) = try ReadTests.three()
         group.connect()

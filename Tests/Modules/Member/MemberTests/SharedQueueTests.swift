@@ -23,8 +23,8 @@ import Testing
         #expect(shell.errors[greedy] == .tooManyRequests && shell.errors[other] == nil)
     }
 
-    @Test("logins, and requests with a token that is not known yet")
-    func logins() throws {
+    @Test("a light client gets into full queues of logins and of requests waiting for a login")
+    func loginQueuesAdmitLightClient() throws {
         let login = AuthenticateRequest(name: "alice", password: "wrong")
         let first = try CallerTests.guarded()
         fill(first) { first.send(.command(.authenticate), login, over: $0) }
@@ -32,8 +32,10 @@ import Testing
         fill(second) { second.send(.put, PutRequest(key: "b"), from: .token("abc.1000"), over: $0) }
     }
 
-    @Test("writes, linearizable reads and backups", arguments: [Member.Method.put, .range, .snapshot])
-    func others(method: Member.Method) throws {
+    @Test(
+        "a light client gets into full queues of writes, linearizable reads and backups",
+        arguments: [Member.Method.put, .range, .snapshot])
+    func requestQueuesAdmitLightClient(method: Member.Method) throws {
         var options = TestShell.options
         options.waitingRequests = 10
         let shell = try FirstStepsTests.ready(options).crashed(options: options)

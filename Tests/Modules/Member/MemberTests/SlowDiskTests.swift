@@ -33,7 +33,7 @@ struct SlowDiskTests {
     }
 
     @Test("a list and a hash read a few keys in each turn")
-    func reads() {
+    func readsKeepTurnsShort() {
         shell.get("k", end: "l")
         shell.send(.hashKV, HashKVRequest())
         #expect(shell.longestTurn() < 100)
@@ -42,15 +42,15 @@ struct SlowDiskTests {
     }
 
     @Test("applying entries and compacting touch a few keys in each turn")
-    func writes() {
+    func writesKeepTurnsShort() {
         for number in 1_000..<1_400 { shell.put("k\(number)", "w") }
         shell.send(.compact, CompactionRequest(revision: 801))
         #expect(shell.longestTurn() < 100)
         #expect(shell.responses().last == "#801 compacted, at 801")
     }
 
-    @Test("a write that compares many values is a job")
-    func comparisons() {
+    @Test("a write transaction that compares many values runs as a background job")
+    func largeComparisonRunsAsJob() {
         let compare = Compare(result: .equal, target: .value, key: "k", targetUnion: .value("v"), rangeEnd: "l")
         shell.send(
             .txn, TxnRequest(compare: [compare], success: [RequestOp(request: .requestPut(PutRequest(key: "a")))]))
@@ -71,7 +71,7 @@ struct SlowDiskTests {
     }
 
     @Test("a watcher gets old events a few at a time, and a job reads the previous values of a deletion")
-    func watchers() {
+    func watchersKeepTurnsShort() {
         shell.member.openWatch(WatchStreamID(rawValue: 1))
         let create = WatchCreateRequest(key: "k", rangeEnd: "l", startRevision: 2, prevKV: true)
         shell.watch(1, WatchRequest(requestUnion: .createRequest(create)))

@@ -25,7 +25,9 @@ extension TestShell {
 
 @Suite("Slow networks")
 struct SlowNetworkTests {
-    @Test("Member-R2: a response releases its own batch and earlier ones, but no later one", arguments: [true, false])
+    @Test(
+        "Member-R2: a heartbeat response releases its batch of reads and earlier ones, but no later one",
+        arguments: [true, false])
     func pipelinedReads(atLeader: Bool) throws {
         let (group, leader, follower) = try ReadTests.three()
         let reader = atLeader ? leader : follower
@@ -86,7 +88,7 @@ struct SlowNetworkTests {
     }
 
     @Test("a follower doesn't repeat its old acknowledgments after every fsync")
-    func acknowledgments() throws {
+    func doesNotRepeatAcknowledgments() throws {
         let (group, leader, _) = try ReadTests.three()
         group.holding = .appResp
         leader.put("a", "1")
@@ -105,8 +107,8 @@ struct SlowNetworkTests {
         #expect(follower.outbox.count == 1)
     }
 
-    @Test("a probe stays small, and the heartbeats of reads don't repeat it")
-    func probes() throws {
+    @Test("a probe omits a large entry, and ReadIndex heartbeats don't trigger extra probes")
+    func probesStaySmallAndRare() throws {
         let (group, leader, follower) = try ReadTests.three()
         group.holding = .app
         leader.member.unreachable(follower.member.id, into: &leader.output)
@@ -121,7 +123,7 @@ struct SlowNetworkTests {
     }
 
     @Test("a follower holds its proposals while the connection is congested, then forwards them in small batches")
-    func congestion() throws {
+    func holdsProposalsWhileCongested() throws {
         let (group, leader, follower) = try ReadTests.three()
         follower.member.leaderConnection(isCongested: true)
         let puts = (0..<9).map { follower.put("k\($0)", String(repeating: "x", count: 200_000)) }
@@ -158,7 +160,7 @@ struct SlowNetworkTests {
     }
 
     @Test("a leader keeps the entries after a snapshot for its follower, up to a bound", arguments: [false, true])
-    func catchingUp(exceedsBound: Bool) throws {
+    func keepsEntriesDuringSnapshotTransfer(exceedsBound: Bool) throws {
         var options = TestShell.options
         options.snapshotCount = 10
         options.keptEntries = 2
@@ -212,7 +214,7 @@ struct SlowNetworkTests {
     }
 
     @Test("a leader also keeps a follower's backlog of entries, unless the follower dies", arguments: [false, true])
-    func backlog(dies: Bool) throws {
+    func keepsBacklogForLiveFollower(dies: Bool) throws {
         var options = TestShell.options
         options.snapshotCount = 10
         options.keptEntries = 20
@@ -260,7 +262,7 @@ struct SlowNetworkTests {
     }
 
     @Test("the renewals in flight grow with the round-trip time, but not without limit or on a saturated link")
-    func renewals() throws {
+    func renewalsInFlightScaleWithLatency() throws {
         // Latencies are in milliseconds. The number in flight starts at 32 and is capped at 512. In the last case,
         // latency grows with load, as on a saturated link.
         #expect(try renewalsInFlight(backlog: 1_000) { _ in 10 } == 32)

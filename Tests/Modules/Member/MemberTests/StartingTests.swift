@@ -36,8 +36,8 @@ struct StartingTests {
         return disks
     }
 
-    @Test("a log with commands that are not supported yet")
-    func commands() {
+    @Test("a member refuses to start if its log has an unsupported command")
+    func refusesUnsupportedCommand() {
         let rows: [(InternalRaftRequest.Command, String)] = [
             (.downgradeVersionTest(DowngradeVersionTestRequest()), "unrecognized")
         ]
@@ -50,8 +50,8 @@ struct StartingTests {
         #expect(rejection(disks(endingIn: .put(PutRequest(key: "a", value: "b")))) == nil)
     }
 
-    @Test("an entry that cannot be decoded, and a change of several members at once")
-    func unreadable() {
+    @Test("a member refuses to start if its log has an undecodable entry or a joint membership change")
+    func refusesUndecodableEntryOrJointChange() {
         let garbled = MemoryDisks(initialMembers: 1)
         garbled.entries.append(Entry(term: 1, index: 2, data: [0xff, 0xff]))
         #expect(rejection(garbled)?.contains("entry 2 of the log cannot be decoded") == true)
@@ -61,14 +61,14 @@ struct StartingTests {
     }
 
     @Test(
-        "a database that contains a corrupt lease, alarm, user or role",
+        "a member refuses to start if its database has a corrupt lease, alarm, user or role",
         arguments: [
             (BackendBucket.lease, "the bucket \"lease\" of the database contains something else"),
             (.alarm, "the bucket \"alarm\" of the database contains something else"),
             (.authUsers, "the users and roles in the database cannot be decoded"),
             (.authRoles, "the users and roles in the database cannot be decoded"),
         ])
-    func buckets(bucket: BackendBucket, expectedError: String) throws {
+    func refusesCorruptBucket(bucket: BackendBucket, expectedError: String) throws {
         let disks = MemoryDisks(initialMembers: 1)
         try disks.change { backend in
             let key: ByteSlice = "12345678"
@@ -102,8 +102,8 @@ struct StartingTests {
         #expect(next.counts["job"] == 1 && longest <= 2 * options.work.turn, "\(longest)")
     }
 
-    @Test("a log and a database that do not fit together")
-    func mismatch() throws {
+    @Test("a member refuses to start if its database is ahead of its log or behind its snapshot")
+    func refusesMismatchedLogAndDatabase() throws {
         let ahead = MemoryDisks(initialMembers: 1)
         try ahead.change { backend in backend.setApplied(9, term: 1) }
         #expect(rejection(ahead)?.contains("the database contains entry 9, but the log ends at entry 1") == true)
@@ -198,7 +198,7 @@ struct StartingTests {
     }
 
     @Test("a running member stops at an entry with a command that is not supported")
-    func running() throws {
+    func stopsAtUnsupportedCommand() throws {
         let shell = try FirstStepsTests.ready()
         let data = InternalRaftRequest(
             command: .downgradeVersionTest(DowngradeVersionTestRequest()), header: RequestHeader(id: 7)
@@ -218,7 +218,7 @@ struct StartingTests {
     // had a log.
 
     @Test("a restarted member knows who has published client URLs, before it knows that they are committed")
-    func announced() throws {
+    func knowsUncommittedClientURLs() throws {
         let group = try Group(3)
         _ = try group.elect()
         let disks = group[2].disks
@@ -230,7 +230,7 @@ struct StartingTests {
     }
 
     @Test("a new leader whose disk is slow publishes its client URLs only when an entry of its term is on disk")
-    func publishing() throws {
+    func publishesOnlyAfterFsync() throws {
         let group = try Group(3)
         group.holding = .voteResp
         for _ in 0..<50 where group.held.isEmpty { group.wait(milliseconds: 100) }

@@ -19,8 +19,8 @@ struct StreamTests {
         return (shell, shell.send(.rangeStream, RangeRequest(key: "k", rangeEnd: "l")))
     }
 
-    @Test("each message follows when the client has read the one before")
-    func messages() throws {
+    @Test("a stream sends its next message only once the client has read the previous one")
+    func sendsMessagesAsClientReads() throws {
         let (shell, request) = try streaming()
         shell.runUntilIdle()
         // Later changes are not visible to the stream.
@@ -40,7 +40,7 @@ struct StreamTests {
     }
 
     @Test("a client that does not read cannot prevent a compaction forever")
-    func slowClient() throws {
+    func stalledClientCannotBlockCompaction() throws {
         let (shell, request) = try streaming()
         shell.runUntilIdle()
         for number in 0..<3000 { shell.put("k\(number)", "new") }
@@ -57,7 +57,7 @@ struct StreamTests {
     }
 
     @Test("a client that reads slowly cannot prevent a compaction for longer than one that does not read")
-    func slowReader() throws {
+    func slowClientCannotBlockCompaction() throws {
         let (shell, request) = try streaming()
         shell.runUntilIdle()
         shell.put("k1", "new")
@@ -75,7 +75,7 @@ struct StreamTests {
     }
 
     @Test(
-        "a compaction that waits for one stream does not end another one, which reads at a later revision",
+        "a compaction aborts the stream that blocks it, but not a stream at a later revision",
         arguments: [false, true])
     func laterStream(isAnotherCompactionQueued: Bool) throws {
         let (shell, earlier) = try streaming()
@@ -127,7 +127,7 @@ struct StreamTests {
     }
 
     @Test("a cancelled stream releases its revision, and sorted or filtered results are rejected")
-    func endings() throws {
+    func cancellationAndUnsupportedOptions() throws {
         let (shell, request) = try streaming()
         shell.runUntilIdle()
         shell.member.cancel(request)

@@ -39,8 +39,8 @@ struct TracingTests {
         return (shell, newEvents)
     }
 
-    @Test("each step of a write is an event, caused by the step before")
-    func write() throws {
+    @Test("a write's steps are traced in order, each linked to its cause")
+    func tracesEachStepOfWrite() throws {
         let (shell, newEvents) = try tracedMember()
         shell.put("a", "1")
         shell.runUntilIdle()
@@ -63,8 +63,8 @@ struct TracingTests {
         #expect(positions == positions.sorted() && !positions.contains(-1), "\(positions) in \(lines)")
     }
 
-    @Test("events for page batches, rejected requests, cancelled requests and the end")
-    func others() throws {
+    @Test("page batches, rejected requests, cancelled requests and shutdown are traced")
+    func tracesBatchesRejectionsAndShutdown() throws {
         let (shell, newEvents) = try tracedMember()
         shell.put("", "1")
         let canceled = shell.put("a", "1")

@@ -45,8 +45,8 @@ struct VersionTests {
         disks.entries.append(Entry(type: type, term: last.term, index: last.index.next, data: data))
     }
 
-    @Test("only the setting raises the version, one step at a time, and the old announcements leave the log")
-    func upgrade() throws {
+    @Test("a cluster upgrades only when configured to, one version at a time, and compacts away its v2 entries")
+    func upgradesOneVersionAtATime() throws {
         let disks = MemoryDisks(initialMembers: 1)
         _ = try start(disks, .v3_5)
         let lastOld = try #require(disks.entries.last { (try? Command($0).kind) == .v2 }).index
@@ -65,8 +65,8 @@ struct VersionTests {
         #expect(steps == ["3.6.0", "3.7.0"])
     }
 
-    @Test("a downgrade ends after a restart, unless the check is switched off")
-    func downgrade() throws {
+    @Test("a downgrade completes after a restart, unless the downgrade check is disabled")
+    func downgradeCompletesAfterRestart() throws {
         let disks = MemoryDisks(initialMembers: 1)
         let first = try start(disks, nil)
         first.send(.downgrade, DowngradeRequest(action: .enable, version: "3.6"))
@@ -139,8 +139,8 @@ struct VersionTests {
         #expect(group[2].member.versions.announced.version == .v3_5)
     }
 
-    @Test("from 3.6 on, a checkpoint is stored without a flag", arguments: [ClusterVersion.v3_5, .v3_6, .v3_7])
-    func checkpoint(version: ClusterVersion) throws {
+    @Test("from 3.6 on, lease checkpoints are persisted by default", arguments: [ClusterVersion.v3_5, .v3_6, .v3_7])
+    func persistsLeaseCheckpoints(version: ClusterVersion) throws {
         let disks = MemoryDisks(initialMembers: 1)
         let lease = LeaseID(rawValue: 1)
         func stored() throws -> [UInt8]? {
@@ -160,8 +160,8 @@ struct VersionTests {
         #expect(try (stored() != before) == (version > .v3_5))
     }
 
-    @Test("a write that reads a missing revision gets no entry, unless its comparisons choose another branch")
-    func disputed() throws {
+    @Test("a write transaction isn't proposed if its selected branch reads a future revision")
+    func rejectsFutureReadBeforeProposing() throws {
         let group = try Group(3)
         let leader = try group.elect()
         let follower = try #require(group.shells.values.first { $0 !== leader })
@@ -177,8 +177,8 @@ struct VersionTests {
         #expect(leader.member.revision == Revision(rawValue: 2))
     }
 
-    @Test("a write that reads a missing revision only gets an entry if all members would reject it alike")
-    func undisputed() throws {
+    @Test("a write transaction that reads a future revision is only proposed if all members would reject it alike")
+    func proposesFutureReadIfAllMembersAgree() throws {
         let put = RequestOp(request: .requestPut(PutRequest(key: "a")))
         let nestedPut = RequestOp(request: .requestTxn(TxnRequest(success: [put])))
         let get = RequestOp(request: .requestRange(RangeRequest(key: "a", revision: Revision(rawValue: 99))))

@@ -60,8 +60,10 @@ struct WaitingReadTests {
         return options
     }
 
-    @Test("a transaction in slices compares the state at which it was checked", arguments: Loss.allCases)
-    func transactions(_ loss: Loss) throws {
+    @Test(
+        "a sliced transaction compares keys at the revision where its permissions were checked",
+        arguments: Loss.allCases)
+    func transactionSeesNoLaterWrites(_ loss: Loss) throws {
         var options = TestShell.options
         options.work.turn = 20
         options.work.slice = 2
@@ -77,8 +79,8 @@ struct WaitingReadTests {
         #expect(responses.suffix(ids.count).allSatisfy { $0.hasSuffix("txn no, 0 at 1") }, "\(responses)")
     }
 
-    @Test("reads that wait for a ReadIndex", arguments: Loss.allCases)
-    func linearizable(_ loss: Loss) throws {
+    @Test("permissions are checked again after a read has waited for a ReadIndex", arguments: Loss.allCases)
+    func rechecksAfterReadIndex(_ loss: Loss) throws {
         let (group, leader, follower) = try ReadTests.three()
         let alice = try Self.logIn(at: leader, group.runUntilIdle)
         group.holding = .readIndexResp
@@ -101,8 +103,10 @@ struct WaitingReadTests {
         #expect(follower.errors[members] == (loss == .role ? nil : loss.error))
     }
 
-    @Test("a backup and a hash that wait for the database file", arguments: [Member.Method.snapshot, .hash])
-    func file(_ method: Member.Method) throws {
+    @Test(
+        "permissions are checked again after a backup or hash has waited for the database file",
+        arguments: [Member.Method.snapshot, .hash])
+    func rechecksAfterPageBatch(_ method: Member.Method) throws {
         let shell = try FirstStepsTests.ready()
         let alice = try Self.logIn(at: shell, shell.runUntilIdle)
         shell.send(.command(.authUserGrantRole), AuthUserGrantRoleRequest(user: "alice", role: "root"), from: .server)
@@ -113,8 +117,10 @@ struct WaitingReadTests {
         #expect(shell.errors[id] == .permissionDenied && shell.pinned.isEmpty)
     }
 
-    @Test("requests and watchers that wait in the inbox", arguments: Loss.allCases)
-    func inbox(_ loss: Loss) throws {
+    @Test(
+        "reads and watchers are rejected if their user loses access while they wait in the inbox",
+        arguments: Loss.allCases)
+    func checksWhenLeavingInbox(_ loss: Loss) throws {
         let shell = try FirstStepsTests.ready(Self.expensive)
         let alice = try Self.logIn(at: shell, shell.runUntilIdle)
         shell.holdsJobs = true
@@ -130,8 +136,9 @@ struct WaitingReadTests {
     }
 
     @Test(
-        "a range in slices keeps the revision at which it was checked", arguments: [Member.Method.range, .rangeStream])
-    func slices(_ method: Member.Method) throws {
+        "a sliced range reads at the revision where its permissions were checked",
+        arguments: [Member.Method.range, .rangeStream])
+    func rangeSeesNoLaterWrites(_ method: Member.Method) throws {
         var options = TestShell.options
         options.work.turn = 20
         options.work.slice = 2
@@ -152,7 +159,7 @@ struct WaitingReadTests {
         #expect(last.hasPrefix("#\(id.rawValue) ") && last.contains("500 keys at 501"), "\(last)")
     }
 
-    @Test("the keys of a lease, which a follower that lags gets from the leader")
+    @Test("a lagging follower doesn't relay a lease's keys to a user who has been deleted")
     func forwardedKeys() throws {
         let (group, leader, follower) = try ReadTests.three()
         let alice = try Self.logIn(at: leader, group.runUntilIdle)
@@ -181,7 +188,7 @@ struct WaitingReadTests {
         #expect(follower.errors[followerRequest] == .invalidAuthToken)
     }
 
-    @Test("the keys of a lease, at a follower that doesn't know yet that auth is enabled")
+    @Test("a follower that hasn't learned that auth is enabled doesn't relay a lease's keys to an anonymous client")
     func forwardedKeysBeforeAuth() throws {
         let (group, leader, follower) = try ReadTests.three()
         group.isolated = [follower.member.id.rawValue]

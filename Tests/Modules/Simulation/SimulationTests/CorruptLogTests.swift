@@ -3,10 +3,10 @@
 import Simulation
 import Testing
 
-@Suite("Damaged logs")
+@Suite("Corrupt WALs")
 struct CorruptLogTests {
-    @Test("a member with a corrupt log has forgotten nothing, or refuses to start and changes no file")
-    func rules() async {
+    @Test("a member with a corrupt WAL either recovers everything, or refuses to start and changes no file")
+    func corruptionNeverLosesDataSilently() async {
         let first = RandomFaultTests.firstSeed
         let runs = max(1, RandomFaultTests.seeds / 8)
         let (totals, violations) = await RandomFaultTests.run(first..<(first + runs)) {

@@ -81,20 +81,20 @@ struct RandomFaultTests {
     }
 
     @Test(
-        "a deliberate bug in the shell is found, with the rule that it violates", .needsOptimizer,
+        "each bug planted in the shell is caught by the expected rule", .needsOptimizer,
         // Random runs rarely hit these two. ReopenedDatabaseTests and SnapshotStallTests find them.
         arguments: SimulatedMember.Flaws.all.indices.filter {
             SimulatedMember.Flaws.all[$0].flaw.isDisjoint(with: [.reopensDatabaseUnsynced, .commitsSnapshotLast])
         })
-    func shellFlaws(index: Int) async {
+    func catchesPlantedShellBugs(index: Int) async {
         let (flaw, name, rule) = SimulatedMember.Flaws.all[index]
         await expectCaught(name, by: rule) { RandomRun(seed: $0, flaws: flaw) }
     }
 
     @Test(
-        "a deliberate bug in Raft is found, with the rule that it violates", .needsOptimizer,
+        "each bug planted in Raft causes a rule violation", .needsOptimizer,
         arguments: Raft.Flaws.all.indices)
-    func raftFlaws(index: Int) async {
+    func catchesPlantedRaftBugs(index: Int) async {
         let (flaw, name) = Raft.Flaws.all[index]
         await expectCaught(name) { RandomRun(seed: $0, raftFlaws: flaw) }
     }
@@ -115,8 +115,8 @@ struct RandomFaultTests {
         #expect(totals[.downgrades] > 2 * Int(runs) && totals[.cancelledDowngrades] > 0)
     }
 
-    @Test("a deliberate bug with versions is found by the rule that it violates", .needsOptimizer)
-    func versionFlaws() {
+    @Test("each bug planted in version handling is caught by the expected rule", .needsOptimizer)
+    func catchesPlantedVersionBugs() {
         let bugs: [(Member.Flaws, RuleViolation.Rule)] = [
             (.upgradesUnasked, .versionsRiseOnRequest), (.reportsStorageEarly, .storageVersionsAreTrue),
         ]
@@ -145,8 +145,8 @@ struct RandomFaultTests {
         print("planted: \(name), caught at seed \(first.seed) by \(first.violation)")
     }
 
-    @Test("equal seeds lead to equal runs", .needsOptimizer)
-    func repeats() {
+    @Test("two runs with the same seed have the same event counts", .needsOptimizer)
+    func runsAreDeterministic() {
         let runs = (1...2).map { _ in
             let randomRun = RandomRun(seed: 7)
             _ = randomRun.run()

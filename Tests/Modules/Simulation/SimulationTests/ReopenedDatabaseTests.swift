@@ -48,8 +48,8 @@ struct ReopenedDatabaseTests {
     }
 
     @Test("no combination of a kill and a power failure loses the database")
-    func synced() { #expect(violations(flaws: []).isEmpty) }
+    func survivesKillThenPowerFailure() { #expect(violations(flaws: []).isEmpty) }
 
-    @Test("without the sync at the start, some combination does")
-    func unsynced() { #expect(!violations(flaws: .reopensDatabaseUnsynced).isEmpty) }
+    @Test("without the fsync at startup, a kill followed by a power failure can lose the database")
+    func failsWithoutStartupFsync() { #expect(!violations(flaws: .reopensDatabaseUnsynced).isEmpty) }
 }

@@ -54,12 +54,12 @@ struct ScenarioParserTests {
     ]
 
     @Test("all commands are parsed", arguments: commands)
-    func reading(text: String, action: Action) throws {
+    func parsesEveryCommand(text: String, action: Action) throws {
         #expect(try ScenarioCommand.parse(text) == [ScenarioCommand(action: action, text: text, line: 1)])
     }
 
     @Test("commands are separated by lines or semicolons; comments and spaces are ignored")
-    func layout() throws {
+    func splitsCommandsAndSkipsComments() throws {
         let commands = try ScenarioCommand.parse("# a comment\n\n  heal ; tick 3 # pause\n;show")
         #expect(commands.map(\.text) == ["heal", "tick 3", "show"])
         #expect(commands.map(\.line) == [3, 3, 4])
@@ -78,7 +78,7 @@ struct ScenarioParserTests {
             ("change n1", "names no member"), ("change n1 +n2 soon", "implicit"),
             ("expect rain", "not an expectation"), ("expect x=1 n1", "`on`"), ("lose 1 app n1", "is incomplete"),
         ])
-    func rejecting(text: String, part: String) {
+    func errorsGiveLineAndReason(text: String, part: String) {
         do {
             _ = try ScenarioCommand.parse("heal\n" + text)
             Issue.record("`\(text)` was accepted")

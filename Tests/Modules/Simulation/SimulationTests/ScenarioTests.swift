@@ -19,11 +19,11 @@ struct ScenarioTests {
         ((try? FileManager.default.contentsOfDirectory(atPath: directory.path)) ?? [])
         .filter { $0.hasSuffix(".txt") }.map { String($0.dropLast(4)) }.sorted()
 
-    @Test("all scenarios are found")
-    func present() { #expect(Self.names.count >= 13) }
+    @Test("the scenario files are found, so the transcript test has something to check")
+    func findsScenarioFiles() { #expect(Self.names.count >= 13) }
 
     @Test("the transcript of a scenario has not changed", arguments: names)
-    func transcript(name: String) throws {
+    func transcriptMatchesGoldenFile(name: String) throws {
         let script = try String(contentsOf: Self.directory.appendingPathComponent(name + ".txt"), encoding: .utf8)
         let scenario = Scenario()
         scenario.describe = { $0.sentence(naming: $1) }
@@ -36,7 +36,7 @@ struct ScenarioTests {
     }
 
     @Test("a scenario can also record a trace")
-    func traced() throws {
+    func recordsTrace() throws {
         let memory = MemoryTraceSink()
         _ = try Scenario(tracingTo: memory).run("members n1 n2 n3; elect n1; run 20")
         let leads = memory.events.contains { event in
@@ -59,7 +59,7 @@ struct ScenarioTests {
             ("members n1; restart n1", "is already running"),
             ("members n1; elect n1; expect commit 9 on n1", "has committed"),
         ])
-    func untrue(script: String, part: String) {
+    func failuresAreExplained(script: String, part: String) {
         do {
             _ = try Scenario().run(script)
             Issue.record("`\(script)` was accepted")

@@ -59,8 +59,8 @@ struct SimulatedDiskTests {
         #expect(disk.unsyncedBytes == 0)
     }
 
-    @Test("after a kill everything can be read, and the next power failure may still take what was not synced")
-    func kill() throws {
+    @Test("unsynced data survives a process kill, but can still be lost in a later power failure")
+    func killKeepsPageCache() throws {
         let (disk, file) = try makeDisk()
         var random = RandomGenerator(seed: 2)
         try write(file, "s", 1024, at: 0)
@@ -127,7 +127,7 @@ struct SimulatedDiskTests {
     }
 
     @Test("a crash can keep exactly the first n unsynced bytes of all files")
-    func firstBytes() throws {
+    func keepsFirstBytes() throws {
         let (disk, file) = try makeDisk()
         let other = try disk.open("b", .creatingNew)
         try disk.syncDirectory("/")
@@ -143,8 +143,8 @@ struct SimulatedDiskTests {
         #expect(states == ["|", "a|", "aa|", "aaa|", "aaa|b", "aaa|bb", "aaac|bb", "aaacc|bb", "aaacc|bb"])
     }
 
-    @Test("a crash that keeps the order keeps the first operations, including new names")
-    func inOrder() throws {
+    @Test("an in-order crash keeps a prefix of the operations, including file creations")
+    func keepsPrefixOfOperations() throws {
         let disk = SimulatedDisk(random: RandomGenerator(seed: 1))
         for (number, name) in ["a", "b", "c"].enumerated() {
             try write(try disk.open(name, .creatingNew), "x", 512 * (number + 1), at: 0)
@@ -162,7 +162,7 @@ struct SimulatedDiskTests {
     }
 
     @Test("a crash can undo a truncation, and lose writes after it")
-    func cuts() throws {
+    func crashCanUndoTruncation() throws {
         let (disk, file) = try makeDisk()
         try write(file, "x", 2048, at: 0)
         try file.syncData()
@@ -184,7 +184,7 @@ struct SimulatedDiskTests {
     // MARK: Names
 
     @Test("a file name is durable only after its directory was synced")
-    func names() throws {
+    func namesNeedDirectorySync() throws {
         let disk = SimulatedDisk(random: RandomGenerator(seed: 1))
         var random = RandomGenerator(seed: 1)
         try disk.createDirectory("d", permissions: .privateDirectory)
@@ -236,7 +236,7 @@ struct SimulatedDiskTests {
     // MARK: Errors
 
     @Test("writing to a full disk fails, and deleting files frees space")
-    func fills() throws {
+    func fullDiskRejectsWrites() throws {
         var settings = SimulatedDisk.Settings()
         settings.capacityBytes = 10_000
         var (disk, file): (SimulatedDisk, SimulatedFile?) = try makeDisk(seed: 1, settings)
@@ -260,8 +260,8 @@ struct SimulatedDiskTests {
         disk = SimulatedDisk(random: RandomGenerator(seed: 0))
     }
 
-    @Test("a requested error occurs once, at the requested operation", arguments: DiskOperation.allCases)
-    func errors(operation: DiskOperation) throws {
+    @Test("an injected error occurs once, at the chosen operation", arguments: DiskOperation.allCases)
+    func injectedErrorOccursOnce(operation: DiskOperation) throws {
         let (disk, file) = try makeDisk()
         try write(file, "x", 1, at: 0)
         func attempt(_ number: Int) throws {
@@ -305,7 +305,7 @@ struct SimulatedDiskTests {
         try file.syncData()
     }
 
-    @Test("after a failed sync, the next sync succeeds, although data were lost")
+    @Test("after a failed fsync, the next one succeeds even though data may have been lost")
     func failedSync() throws {
         var lost = 0
         for seed in 0..<50 {
@@ -341,7 +341,7 @@ struct SimulatedDiskTests {
     // MARK: The crash itself
 
     @Test("after the crash, all operations fail")
-    func stops() throws {
+    func operationsFailAfterCrash() throws {
         let (disk, file) = try makeDisk()
         let before = disk.crashPoints.total
         disk.crashAt(point: before + 3)
@@ -427,7 +427,7 @@ struct SimulatedDiskTests {
         return (disk, contents)
     }
 
-    @Test("data that were not changed after a sync survive every crash", arguments: 0..<100)
+    @Test("data that hasn't changed since its last fsync survives every crash", arguments: 0..<100)
     func keepsSyncedData(seed: UInt64) throws {
         let (disk, contents) = try randomRun(seed: seed)
         for mode in CrashMode.all + [.firstBytes(Int(seed) * 37)] {
@@ -447,7 +447,7 @@ struct SimulatedDiskTests {
     }
 
     @Test("the same seed always has the same result, and another seed a different one", arguments: 0..<20)
-    func deterministic(seed: UInt64) throws {
+    func sameSeedGivesSameResult(seed: UInt64) throws {
         let runs = try (0..<2).map { _ in try randomRun(seed: seed).disk }
         #expect(runs[0].journal == runs[1].journal)
         for mode in CrashMode.all {
@@ -464,7 +464,7 @@ struct SimulatedDiskTests {
     // MARK: Speed
 
     @Test("bench: the simulated disk")
-    func bench() throws {
+    func benchmarkWritesAndCrashes() throws {
         let full = benchmarksAreFull
         let rounds = full ? 400_000 : 4_000
         var settings = SimulatedDisk.Settings()

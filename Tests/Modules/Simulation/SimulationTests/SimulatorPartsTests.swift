@@ -8,7 +8,7 @@ import Testing
 @Suite("Parts of the simulator")
 struct SimulatorPartsTests {
     @Test("the same seed gives the same numbers, and forks of a generator are independent")
-    func random() {
+    func generatorIsDeterministic() {
         var one = RandomGenerator(seed: 5)
         var two = RandomGenerator(seed: 5)
         #expect((0..<100).map { _ in one.roll(6) } == (0..<100).map { _ in two.roll(6) })
@@ -18,7 +18,7 @@ struct SimulatorPartsTests {
     }
 
     @Test("random numbers are evenly distributed")
-    func fairness() {
+    func generatorIsUniform() {
         var random = RandomGenerator(seed: 1)
         var counts = [Int](repeating: 0, count: 10)
         for _ in 0..<100_000 { counts[random.roll(10)] += 1 }
@@ -26,7 +26,7 @@ struct SimulatorPartsTests {
     }
 
     @Test("the event queue returns the earliest event first, and events at the same time in order", arguments: 0..<20)
-    func eventQueue(seed: UInt64) {
+    func eventQueueOrdersByTime(seed: UInt64) {
         var random = RandomGenerator(seed: seed)
         var eventQueue = EventQueue<Int>()
 
@@ -49,7 +49,7 @@ struct SimulatorPartsTests {
     }
 
     @Test("a partition blocks all messages between its groups, until it is healed")
-    func partition() {
+    func partitionBlocksMessages() {
         var network = Network(conditions: .reliable, random: RandomGenerator(seed: 2))
         network.partition([[1, 2], [3]])
         let cut: [(MemberID, MemberID, Bool)] = [(1, 2, false), (1, 3, true), (3, 2, true), (2, 1, false)]
@@ -63,7 +63,7 @@ struct SimulatorPartsTests {
     }
 
     @Test("messages are lost, duplicated, delayed and reordered as configured")
-    func conditions() {
+    func networkFaultsMatchConfiguration() {
         let rough = NetworkConditions(
             dropPerMille: 100, doublePerMille: 100, delay: 1...10, latePerMille: 100, lateDelay: 100...200)
         var network = Network(conditions: rough, random: RandomGenerator(seed: 3))

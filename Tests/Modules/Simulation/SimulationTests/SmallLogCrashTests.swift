@@ -111,7 +111,9 @@ struct SmallLogCrashTests {
         #expect(report.crashPoints[.write] < 12, "the log continued after a failed sync")
     }
 
-    @Test("if any step is left out, the test finds an error", .needsOptimizer, arguments: OmittedStep.allCases)
+    @Test(
+        "omitting any safety step makes some crash lose or corrupt a record", .needsOptimizer,
+        arguments: OmittedStep.allCases)
     func leavingOutIsCaught(step: OmittedStep) {
         // A single seed may not show the bug, but one of six must.
         let losses = (0..<6).flatMap { seed in

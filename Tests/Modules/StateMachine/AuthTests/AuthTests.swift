@@ -79,8 +79,8 @@ struct AuthTests {
             }
     }
 
-    @Test("Auth-P1, Auth-P2: each change increases the revision and is in the database")
-    func changes() throws {
+    @Test("Auth-P1, Auth-P2: each change increments the auth revision and is persisted")
+    func changesBumpRevisionAndPersist() throws {
         let rig = try AuthRig()
         let range = AuthPermission(permType: .readwrite, key: "a", rangeEnd: "c")
         let changes: [(inout Auth) throws -> Void] = [
@@ -118,8 +118,8 @@ struct AuthTests {
         #expect(try !rig.restored().isEnabled)
     }
 
-    @Test("Auth-P3: an impossible change has etcd's error, and no effect")
-    func rejections() throws {
+    @Test("Auth-P3: an invalid change fails with etcd's error and has no effect")
+    func rejectsInvalidChanges() throws {
         let rig = try AuthRig()
         try rig.add(user: "alice")
         try rig.add(role: "web")
@@ -158,8 +158,8 @@ struct AuthTests {
         #expect(try rig.change { try $0.enable() } == "\(APIError.rootRoleNotGranted.text)")
     }
 
-    @Test("Auth-P4: while auth is enabled, an administrator cannot be removed")
-    func administrator() throws {
+    @Test("Auth-P4: while auth is enabled, the root user and its root role can't be removed")
+    func protectsRootWhileEnabled() throws {
         let rig = try AuthRig()
         try rig.add(role: "root")
         try rig.add(user: "root", roles: ["root"])
@@ -238,7 +238,7 @@ struct AuthTests {
     }
 
     @Test("a name that is not valid UTF-8 is stored and found as the same bytes")
-    func names() throws {
+    func preservesInvalidUTF8Names() throws {
         let rig = try AuthRig()
         let bytes: ByteSlice = [0x61, 0xff]
         try rig.add(user: String(wire: bytes.view))
@@ -258,8 +258,8 @@ struct AuthTests {
         #expect(try Self.text(rig.restored()) == Self.text(rig.auth))
     }
 
-    @Test("a change of a role reaches all of its users, and increases the revision once")
-    func changeOfRole() throws {
+    @Test("changing a role affects all of its users, and increments the revision once")
+    func roleChangeAffectsAllUsers() throws {
         let rig = try AuthRig()
         let names: [ByteSlice] = ["alice", "bob", "carol"]
         try rig.add(role: "web", (10..<60).map { AuthPermission(key: ByteSlice(utf8: "k\($0)")) })
@@ -274,7 +274,7 @@ struct AuthTests {
     }
 
     @Test("a deleted role that is added again does not get its old permissions back")
-    func roleAgain() throws {
+    func recreatedRoleHasNoPermissions() throws {
         let rig = try AuthRig()
         try rig.add(role: "web", [AuthPermission(key: "a")])
         try rig.add(user: "alice", roles: ["web"])
@@ -340,8 +340,8 @@ struct AuthTests {
         return ByteSlice(utf8: token)
     }
 
-    @Test("a token is valid until it was not used for a while, the password changes or auth is disabled")
-    func tokens() throws {
+    @Test("a token is invalidated when it goes unused for its TTL, the password changes or auth is disabled")
+    func tokenLifetime() throws {
         let rig = try AuthRig()
         try rig.add(user: "root", roles: ["root"])
         try rig.add(user: "alice")

@@ -31,7 +31,7 @@ struct PermissionTests {
     }
 
     @Test("a range is allowed if the permissions of all roles together cover it without a gap")
-    func ranges() throws {
+    func rangeCheckMatchesBruteForce() throws {
         var generator = SystemRandomNumberGenerator()
 
         // How many requests were denied, and how many allowed.
@@ -76,7 +76,7 @@ struct PermissionTests {
     }
 
     @Test("a caller from an older auth revision must try again, and root may access every key")
-    func callers() throws {
+    func checksCallerAndAuthRevision() throws {
         let rig = try AuthRig()
         try rig.add(user: "root", roles: ["root"])
         try rig.add(role: "web", [AuthPermission(permType: .write, key: "a", rangeEnd: "c")])

@@ -23,8 +23,8 @@ struct CompactionTests {
         return list
     }
 
-    @Test("the newest change of each key up to C is kept; a deletion only if it is exactly at C")
-    func keeps() throws {
+    @Test("compacting at revision C keeps each key's newest change up to C, but a tombstone only if it's at C")
+    func keepsNewestChangePerKey() throws {
         let fixture = try Fixture()
 
         // The trailing comments give each write's revision.
@@ -43,8 +43,8 @@ struct CompactionTests {
         #expect(fixture.store.keyCount == 1 && fixture.store.olderChangeCount == 0)
     }
 
-    @Test("a key that is written all the time keeps the right revisions, also if the next compaction is queued")
-    func busy() throws {
+    @Test("a constantly written key keeps the right revisions, even with another compaction queued")
+    func hotKeyKeepsCorrectRevisions() throws {
         let fixture = try Fixture()
         for number in 0..<500 { try fixture.put("busy", "\(number)") }  // 2 to 501
         try fixture.put("other", "1")  // 502
@@ -65,7 +65,7 @@ struct CompactionTests {
     }
 
     @Test("compactions finish even if they're requested faster than the keys can be scanned")
-    func overlapping() throws {
+    func overlappingCompactionsFinish() throws {
         let fixture = try Fixture()
 
         // The reference store finishes each compaction at once, while `fixture` only gets one small step per request.
@@ -93,7 +93,7 @@ struct CompactionTests {
     }
 
     @Test("if a compaction deletes the last keys, the revision is still known after a restart")
-    func everything() throws {
+    func revisionSurvivesCompactingAllKeys() throws {
         let fixture = try Fixture()
         try fixture.put("a", "1")
         try fixture.delete("a")
@@ -111,7 +111,7 @@ struct CompactionTests {
     }
 
     @Test("after a crash at any step, the restarted store finishes the compaction and rejects older reads")
-    func crashes() throws {
+    func resumesAfterCrash() throws {
         for crashAfter in 0..<40 {
             let fixture = try Fixture()
             for number in 0..<60 { try fixture.put("k\(number % 9)", "\(number)") }
@@ -140,8 +140,8 @@ struct CompactionTests {
         }
     }
 
-    @Test("the hashes that the last ten compactions have computed are still available, and equal to those before them")
-    func olderHashes() throws {
+    @Test("the hashes at the last ten compacted revisions stay available and unchanged")
+    func keepsLastTenHashes() throws {
         let fixture = try Fixture()
         for number in 0..<60 { try fixture.put("k\(number % 9)", "\(number)") }
         var hashes: [Int64: UInt32] = [:]
@@ -205,7 +205,7 @@ struct CompactionTests {
     }
 
     @Test("a compaction waits for reads at older revisions, and only for those")
-    func readers() throws {
+    func waitsForOlderReads() throws {
         let fixture = try Fixture()
         for number in 0..<30 { try fixture.put("k\(number % 10)", "\(number)") }
         let request = RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), revision: 20)
@@ -248,7 +248,7 @@ struct CompactionTests {
     }
 
     @Test("no key goes missing when a three-level index shrinks and then grows into its freed nodes")
-    func regrowth() throws {
+    func indexReusesFreedNodes() throws {
         let first = try Fixture()
         for number in 1_000..<4_700 { try first.put("k\(number)", "") }
         try first.commit()
@@ -267,7 +267,7 @@ struct CompactionTests {
     }
 
     @Test("after many insertions and deletions, order and history are still correct")
-    func many() throws {
+    func indexSurvivesRandomChurn() throws {
         let fixture = try Fixture(MemoryFile(capacity: 512 << 20))
         var random = RandomGenerator(seed: 11)
         var liveKeys = Set<String>()

@@ -23,7 +23,7 @@ struct CorruptHistoryTests {
     }
 
     @Test("a store doesn't open if a record is malformed, since it could lose a key or bring a deleted one back")
-    func records() throws {
+    func refusesMalformedRecords() throws {
         let put = KeyValue(key: "a", createRevision: 2, modRevision: 2, version: 1).encoded()
         let tombstone = KeyValue(key: "a").encoded()
         let records: [(key: ByteSlice, value: ByteSlice, problem: String)] = [

@@ -32,8 +32,10 @@ struct GoldenStoreTests {
         return (try? Base64.decode(ByteSlice(utf8: text))) ?? ByteSlice()
     }
 
-    @Test("hashes and ranges are the same as the server's", arguments: ["3.5.1", "3.4.23", "3.6.14"])
-    func server(version: String) throws {
+    @Test(
+        "a database written by etcd gives the same hashes and ranges as it did in etcd",
+        arguments: ["3.5.1", "3.4.23", "3.6.14"])
+    func hashesAndRangesMatchEtcd(version: String) throws {
         let fixture = try Fixture(MemoryFile(try bytes("../../Storage/Golden/Bolt/etcd-\(version).db")))
         let expect = try json("Golden/history-\(version).json")
         #expect(fixture.store.revision.rawValue == expect["current_revision"]?.integer())
@@ -72,8 +74,8 @@ struct GoldenStoreTests {
         }
     }
 
-    @Test("the hash of a small history at every revision")
-    func worked() throws {
+    @Test("a small history has the same hash as in etcd at every revision")
+    func smallHistoryHashesMatchEtcd() throws {
         let expect = try json("Golden/hashkv-worked.json")
         let file = MemoryFile()
         var backend = try file.open()
@@ -96,8 +98,8 @@ struct GoldenStoreTests {
         }
     }
 
-    @Test("after a compaction, the hash at the compacted revision is still the one from before it")
-    func remembered() throws {
+    @Test("a compaction doesn't change the hash at the compacted revision")
+    func compactionPreservesItsHash() throws {
         let fixture = try Fixture()
         for number in 0..<40 { try fixture.put("k\(number % 7)", "\(number)") }
         try fixture.delete("k3")

@@ -23,8 +23,10 @@ struct LongResponseTests {
     }
 
     /// With a small budget, a response is long from 8 KB on. With a large one, all of these are short.
-    @Test("the pieces are right while all keys are overwritten and compacted", arguments: 1...20)
-    func pieces(seed: UInt64) throws {
+    @Test(
+        "a sliced response equals an unsliced one, even while its keys are overwritten and compacted", arguments: 1...20
+    )
+    func slicedResponseIgnoresLaterWrites(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
         let reference = try Fixture()
         let sliced = try Fixture()
@@ -85,7 +87,7 @@ struct LongResponseTests {
     }
 
     @Test("a long response holds no values between slices, and its budget limits each piece")
-    func memory() throws {
+    func holdsNoValuesBetweenSlices() throws {
         let fixture = try largeValues()
         try fixture.put("k", String(repeating: "v", count: 5_000))
         let receiver = try fixture.begin(RangeRequest(key: "k", rangeEnd: "l"))
@@ -95,7 +97,7 @@ struct LongResponseTests {
     }
 
     @Test("a streamed range fills each message before sending it")
-    func streamed() throws {
+    func streamFillsEachMessage() throws {
         let fixture = try largeValues()
         let request = RangeRequest(key: "k", rangeEnd: key(3)).encoded()
         let response = try fixture.store.stream(RangeRequest.View(decoding: request.view), fixture.header)
@@ -110,7 +112,7 @@ struct LongResponseTests {
     }
 
     @Test("a long buffered message announces its size and then arrives in pieces, however short the last one is")
-    func parts() {
+    func bufferedMessageArrivesInPieces() {
         let message = ByteSlice([UInt8](repeating: 1, count: 300_000))
         let parts = ReplyParts(copying: message.view)
         var buffer = ByteBuffer()
@@ -122,8 +124,9 @@ struct LongResponseTests {
         #expect(received == message)
     }
 
-    @Test("a sort is right across many runs, and no slice does much more than its budget", arguments: [0, 7, 100])
-    func sorting(limit: Int) throws {
+    @Test(
+        "a sort that spans many slices gives the right order, and each slice does bounded work", arguments: [0, 7, 100])
+    func sortsWithinBudget(limit: Int) throws {
         let fixture = try Fixture()
         var random = RandomGenerator(seed: 1)
         // The values differ only at their end, and some are equal.

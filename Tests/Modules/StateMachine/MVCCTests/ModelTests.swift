@@ -235,8 +235,8 @@ private final class Trial {
 
 @Suite("Comparison with a simple model")
 struct ModelTests {
-    @Test("random requests, compactions, cursors, restarts and crashes")
-    func random() throws {
+    @Test("the store matches the model under random requests, compactions and crashes")
+    func storeMatchesModel() throws {
         for seed in Settings.seeds(30) {
             let trial = try Trial(seed: seed)
             for _ in 0..<400 { try trial.step() }

@@ -8,7 +8,7 @@ import Protobuf
 import RandomGenerator
 import Testing
 
-@Suite("Lists in pages")
+@Suite("Paginated lists")
 struct PageCountTests {
     private func key(_ number: Int) -> String { "k\(100_000 + number)" }
 
@@ -27,8 +27,8 @@ struct PageCountTests {
         return try RangeResponse(decoding: receiver.bytes.slice())
     }
 
-    @Test("each key is visited a few times, also if members take turns and others write", arguments: [1, 3])
-    func linear(members: Int) throws {
+    @Test("paging through a list takes linear work, even across members and during writes", arguments: [1, 3])
+    func paginationTakesLinearWork(members: Int) throws {
         let keys = 1_000
         let stores = try (0..<members).map { _ in try makeStore(1_000) }
         var request = RangeRequest(key: "k", rangeEnd: "l", limit: 10, revision: stores[0].store.revision)
@@ -50,7 +50,7 @@ struct PageCountTests {
         #expect(work < 5 * members * keys)
     }
 
-    @Test("a page read in the middle of a transaction doesn't lend its count to later reads of that revision")
+    @Test("a count taken in the middle of a transaction isn't reused by later reads of that revision")
     func insideTransaction() throws {
         let fixture = try makeStore(10)
         let page = RangeRequest(key: "k", rangeEnd: "l", limit: 1)
@@ -69,7 +69,7 @@ struct PageCountTests {
     }
 
     @Test("abandoned lists can't grow the cache without bound, so the oldest has to be counted again")
-    func evicted() throws {
+    func evictsOldestCachedCount() throws {
         let fixture = try makeStore(20)
         for number in 0..<300 {
             _ = try fixture.range(RangeRequest(key: "k", rangeEnd: ByteSlice(utf8: "l\(number)"), limit: 1))
@@ -79,8 +79,8 @@ struct PageCountTests {
         #expect(work >= 20)
     }
 
-    @Test("the count of any page is that of its whole range, whatever pages came before")
-    func exact() throws {
+    @Test("every page reports the exact count of its range, whatever pages were read before")
+    func countsAreExact() throws {
         let fixture = try makeStore(60)
         var random = RandomGenerator(seed: 1)
         for _ in 0..<1_500 {

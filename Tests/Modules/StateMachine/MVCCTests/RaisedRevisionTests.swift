@@ -10,8 +10,8 @@ import MVCC
 import Testing
 
 @Suite struct RaisedRevisionTests {
-    @Test("older revisions are compacted, and the raise is kept and hashed like a key")
-    func raise() throws {
+    @Test("bumping the revision compacts older ones, and leaves a record that's persisted and hashed like a key")
+    func bumpSurvivesCompactionAndRestart() throws {
         let fixture = try Fixture()
         try fixture.put("a", "1")
         try fixture.put("b", "2")

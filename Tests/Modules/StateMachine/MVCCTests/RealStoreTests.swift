@@ -128,7 +128,7 @@ struct RealStoreTests {
     }
 
     @Test("random requests and compactions give the same responses and hashes")
-    func sameResponses() throws {
+    func responsesAndHashesMatchEtcd() throws {
         for seed in Settings.seeds(1) {
             let real = try ServerProcess(InstalledEtcd.reference.server, flags: ["--unsafe-no-fsync"])
             let fixture = try Fixture()

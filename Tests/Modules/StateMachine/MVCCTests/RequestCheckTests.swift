@@ -31,8 +31,8 @@ private func check(_ then: [RequestOp], else otherwise: [RequestOp] = [], limit:
 
 @Suite("Requests rejected before they are proposed")
 struct RequestCheckTests {
-    @Test("invalid keys, values, leases and sort orders")
-    func simple() throws {
+    @Test("empty keys, conflicting put options and unknown sort options are rejected")
+    func rejectsInvalidFields() throws {
         func check(_ request: PutRequest) throws -> APIError? {
             let bytes = request.encoded()
             return RequestCheck.check(try PutRequest.View(decoding: bytes.view))
@@ -66,7 +66,7 @@ struct RequestCheckTests {
     }
 
     @Test("a streamed range can't be sorted or filtered")
-    func streams() throws {
+    func rejectsSortedOrFilteredStreams() throws {
         let cases: [(RangeRequest, APIError?)] = [
             (RangeRequest(key: "k", sortOrder: .ascend), nil),
             (RangeRequest(key: "k", sortOrder: .descend), .sortedStream),
@@ -79,7 +79,7 @@ struct RequestCheckTests {
     }
 
     @Test("a transaction must not write a key twice, with etcd's special cases")
-    func duplicates() throws {
+    func rejectsDuplicateKeys() throws {
         let openEnd = ByteSlice([0])
         let rejected: [[RequestOp]] = [
             [put("a"), put("a")],
@@ -123,7 +123,7 @@ struct RequestCheckTests {
     }
 
     @Test("the limit on operations includes nested transactions")
-    func limits() throws {
+    func limitsNestedOperations() throws {
         func puts(_ count: Int) -> [RequestOp] { (0..<count).map { put("key \($0)") } }
         #expect(try check(puts(128)) == nil)
         #expect(try check(puts(129)) == .tooManyOperations)
@@ -147,8 +147,8 @@ struct RequestCheckTests {
         #expect(try check([], else: [txn([put("")])]) == .emptyKey)
     }
 
-    @Test("many nested ranges and puts are checked quickly")
-    func large() throws {
+    @Test("duplicate keys are found among thousands of nested puts and deletions")
+    func findsDuplicatesInLargeTransaction() throws {
         // 64 nested transactions with 63 deletions or puts each: 4,032 operations without overlaps.
         let inner = (0..<64).map { number in
             txn(
@@ -164,7 +164,7 @@ struct RequestCheckTests {
     }
 
     @Test("read-only and serializable transactions are recognized")
-    func reading() throws {
+    func classifiesReadOnlyTransactions() throws {
         /// Returns whether the transaction is read-only, and whether it's serializable.
         func classify(_ then: [RequestOp], _ otherwise: [RequestOp] = []) throws -> [Bool] {
             let bytes = TxnRequest(success: then, failure: otherwise).encoded()
@@ -182,8 +182,8 @@ struct RequestCheckTests {
 
 @Suite("API errors")
 struct APIErrorTests {
-    @Test("every error has its own text, in etcd's form")
-    func texts() {
+    @Test("every error has a unique message with one of etcd's prefixes")
+    func messagesAreUnique() {
         let texts = APIError.allCases.map { "\($0)" }
         #expect(Set(texts).count == texts.count)
         for (error, text) in zip(APIError.allCases, texts) {

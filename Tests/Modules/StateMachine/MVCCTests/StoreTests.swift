@@ -11,7 +11,7 @@ import Work
 @Suite("Put, get and delete")
 struct StoreTests {
     @Test("a put creates a revision and a version, and the old version can still be read")
-    func puts() throws {
+    func putKeepsOldVersions() throws {
         let fixture = try Fixture()
         #expect(fixture.store.revision == 1)
         #expect(try fixture.put("a", "1").header?.revision == 2)
@@ -30,7 +30,7 @@ struct StoreTests {
     }
 
     @Test("a deletion ends a generation, and the next put starts a new one")
-    func generations() throws {
+    func deletionEndsGeneration() throws {
         let fixture = try Fixture()
         try fixture.put("a", "1")
         try fixture.put("a", "2")
@@ -75,8 +75,8 @@ struct StoreTests {
         #expect(try fixture.txn(TxnRequest(compare: [allAreNew, isNew])).succeeded == false)
     }
 
-    @Test("limit, count, keys only and filters")
-    func options() throws {
+    @Test("a range honors its limit, count-only, keys-only and revision filter options")
+    func rangeHonorsOptions() throws {
         let fixture = try Fixture()
         for key in ["a", "b", "c", "d"] { try fixture.put(key, "v" + key) }
         try fixture.put("b", "again")
@@ -96,8 +96,8 @@ struct StoreTests {
         #expect(try fixture.range(RangeRequest(key: "c", rangeEnd: "a")).count == 0)
     }
 
-    @Test("all sort orders, and sorting by a target without an order")
-    func sorting() throws {
+    @Test("a range sorts by each target as etcd does, even if no sort order is given")
+    func rangeSortsLikeEtcd() throws {
         let fixture = try Fixture()
         try fixture.put("c", "1")
         try fixture.put("a", "3")
@@ -128,7 +128,7 @@ struct StoreTests {
     }
 
     @Test("reads at future and compacted revisions are rejected")
-    func revisions() throws {
+    func rejectsUnavailableRevisions() throws {
         let fixture = try Fixture()
         for number in 0..<5 { try fixture.put("a", "\(number)") }
         #expect(try rejection { _ = try fixture.range(RangeRequest(key: "a", revision: 7)) } == .futureRevision)
@@ -141,7 +141,7 @@ struct StoreTests {
     }
 
     @Test("a put is rejected if its lease does not exist, or if it keeps the value of a missing key")
-    func rejections() throws {
+    func putNeedsExistingLeaseAndKey() throws {
         let fixture = try Fixture()
         #expect(try rejection { try fixture.put("a", "1", lease: 5) } == .leaseNotFound)
         #expect(try rejection { try fixture.put(PutRequest(key: "a", ignoreValue: true)) } == .keyNotFound)
@@ -161,7 +161,7 @@ struct StoreTests {
     }
 
     @Test("when a lease ends, its keys are deleted in one revision, in key order")
-    func revocation() throws {
+    func revocationDeletesKeysInOneRevision() throws {
         let fixture = try Fixture()
         for key in ["b", "a", "c"] { try fixture.put(key, "") }
         // The rows of b and a in the index.
@@ -193,7 +193,7 @@ struct StoreTests {
     }
 
     @Test("the metrics count range requests, transactions and keys the way etcd does")
-    func metrics() throws {
+    func metricsMatchEtcd() throws {
         let compare = Compare(result: .greater, target: .version, key: "a")
         let get = RequestOp(request: .requestRange(RangeRequest(key: "a")))
         let put = RequestOp(request: .requestPut(PutRequest(key: "a")))
@@ -226,7 +226,7 @@ struct StoreTests {
     }
 
     @Test("a restart restores the whole history")
-    func restart() throws {
+    func restartRestoresHistory() throws {
         let fixture = try Fixture()
         try fixture.put("a", "1")
         try fixture.put("b", "1")

@@ -13,7 +13,7 @@ struct TraceStoreTests {
     private func bytes(_ text: String) -> TraceBytes { TraceBytes(ByteSlice(utf8: text)) }
 
     @Test("each change, range, transaction and compaction step is one event, in order, with its cause")
-    func events() throws {
+    func tracesEachOperation() throws {
         let fixture = try Fixture()
         let memory = MemoryTraceSink()
         fixture.store.trace = Tracer(
@@ -60,8 +60,8 @@ struct TraceStoreTests {
         for record in records[7...9] { #expect(record.causes == [records[6].sequence]) }
     }
 
-    @Test("a transaction is reported once, in however many steps it is answered", arguments: [1, 3, 1000])
-    func steps(budget: Int) throws {
+    @Test("a transaction is traced once, however many slices its response takes", arguments: [1, 3, 1000])
+    func tracesTransactionOnce(budget: Int) throws {
         let fixture = try Fixture()
         for key in ["a", "b", "c"] { try fixture.put(key, "1") }
         fixture.budget = budget
@@ -100,7 +100,7 @@ struct TraceStoreTests {
     @Test(
         "the generation of a change is reported if its key has a short history", arguments: Settings.seeds(40)
     )
-    func generations(seed: UInt64) throws {
+    func reportsGenerationForShortHistories(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
         let fixture = try Fixture()
         let memory = MemoryTraceSink()
@@ -137,7 +137,7 @@ struct TraceStoreTests {
     }
 
     @Test("a compaction counts neither deleted keys nor newer ones as kept")
-    func kept() throws {
+    func countsKeptKeys() throws {
         let fixture = try Fixture()
         let memory = MemoryTraceSink()
         fixture.store.trace = Tracer(
@@ -152,7 +152,7 @@ struct TraceStoreTests {
     }
 
     @Test("a restart reports what was restored, and the compaction that is resumed")
-    func start() throws {
+    func tracesRestoreAndResumedCompaction() throws {
         let fixture = try Fixture()
         for number in 0..<5 { try fixture.put("k", "\(number)") }
         try fixture.beginCompaction(4)

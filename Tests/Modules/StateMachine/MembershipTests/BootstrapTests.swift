@@ -13,8 +13,8 @@ private func sha1(_ bytes: ByteView) -> ByteSlice { Digest.sha1.of(bytes) }
 
 @Suite("Starting a new cluster")
 struct BootstrapTests {
-    @Test("one member: the IDs and the first entry are the same as in a real cluster")
-    func alone() throws {
+    @Test("a one-member cluster gets the same IDs and first entry as in etcd")
+    func singleMemberMatchesEtcd() throws {
         let bootstrap = try #require(
             Bootstrap(
                 own: "m1", cluster: [.init(name: "m1", peerURLs: ["http://127.0.0.1:27180"])], token: "tok-golden",
@@ -35,8 +35,8 @@ struct BootstrapTests {
         #expect(bootstrap.hardState == HardState(term: 1, vote: .none, commit: 1))
     }
 
-    @Test("three members: each computes the same entries, sorted by ID")
-    func three() throws {
+    @Test("all three initial members compute the same entries, sorted by ID")
+    func membersComputeSameEntries() throws {
         let initialMembers = [
             Bootstrap.InitialMember(name: "gp1", peerURLs: ["http://127.0.0.1:26013"]),
             Bootstrap.InitialMember(name: "gp2", peerURLs: ["http://127.0.0.1:26023"]),
@@ -83,7 +83,7 @@ struct BootstrapTests {
     }
 
     @Test("the order of a member's URLs does not change its ID")
-    func sorted() {
+    func memberIDIgnoresURLOrder() {
         let one = Bootstrap.memberID(peerURLs: ["http://b:1", "http://a:1"], token: "t", sha1: sha1)
         let other = Bootstrap.memberID(peerURLs: ["http://a:1", "http://b:1"], token: "t", sha1: sha1)
         #expect(one == other)
@@ -105,7 +105,7 @@ struct AnnouncementTests {
     }
 
     @Test("in a new cluster, the entries are the same as a real etcd's")
-    func golden() throws {
+    func announcementsMatchEtcd() throws {
         var membership = try bootstrappedMembership()
 
         // The request IDs are part of the encoding, so they have to match those in etcd's entries.
@@ -145,8 +145,8 @@ struct AnnouncementTests {
         #expect(forms == [nil, nil, .v3])
     }
 
-    @Test("each version reads what it and its neighbors write")
-    func neighbors() throws {
+    @Test("each release can read announcements from itself and the adjacent releases")
+    func adjacentReleasesAreCompatible() throws {
         for (older, newer) in zip(Release.all, Release.all.dropFirst()) {
             #expect(newer.version == older.version.next && ClusterVersion(newer.text) == newer.version)
             for (reader, writer) in [(older, newer), (newer, older), (newer, newer)] {
@@ -178,7 +178,7 @@ struct AnnouncementTests {
     ]
 
     @Test("the cluster version is the lowest of all members, and only a downgrade lowers it", arguments: decisions)
-    func decision(current: String, target: String, servers: [String], step: ClusterVersion.Step?) {
+    func decidesClusterVersion(current: String, target: String, servers: [String], step: ClusterVersion.Step?) {
         let servers = servers.map { ClusterVersion($0) }
         #expect(
             ClusterVersion.decide(from: ClusterVersion(current), downgrade: ClusterVersion(target), servers: servers)

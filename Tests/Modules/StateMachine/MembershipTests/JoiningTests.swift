@@ -40,13 +40,13 @@ struct JoiningTests {
 
     // MARK: The state "new"
 
-    @Test("a first member starts although others were faster")
-    func slower() throws {
+    @Test("an initial member can bootstrap after the others have started")
+    func lateInitialMemberCanStart() throws {
         #expect(try cluster(started: [0, 1]).objection(toStarting: bootstrap(2), as: Self.initialMembers[2]) == nil)
     }
 
-    @Test("a first member that has run before does not start again")
-    func again() throws {
+    @Test("an initial member that has run before can't bootstrap again")
+    func refusesSecondBootstrap() throws {
         let own = try bootstrap(1).membership.ownID
         let text = try #require(
             try cluster(started: [0, 1, 2]).objection(toStarting: bootstrap(1), as: Self.initialMembers[1]))
@@ -55,8 +55,8 @@ struct JoiningTests {
             text.contains("etcdctl member remove \(own), then etcdctl member add m2 --peer-urls=http://10.0.0.2:2380"))
     }
 
-    @Test("a member that has reached no other before its start stops when it learns that it has run before")
-    func later() throws {
+    @Test("a member that started without reaching a peer is refused once a peer shows that it has run before")
+    func detectsSecondBootstrapLater() throws {
         let own = try #require(try cluster(started: []).members.first { $0.name == "m2" })
         #expect(try cluster(started: [0]).objection(toReturnOf: own) == nil)
         #expect(
@@ -64,8 +64,8 @@ struct JoiningTests {
                 "member \(own.id) has already been bootstrapped") == true)
     }
 
-    @Test("if the others have no quorum, they cannot remove a member that has lost its data")
-    func withoutQuorum() throws {
+    @Test("if losing a member's data costs quorum, the error suggests --force-new-cluster instead of a removal")
+    func suggestsForcingWithoutQuorum() throws {
         let twoMembers = try running(cluster(started: [0, 1]).members.filter { $0.name != "m3" }, 7)
         let text = try #require(try twoMembers.objection(toStarting: bootstrap(1), as: Self.initialMembers[1]))
         #expect(!text.contains("member remove") && text.contains("once with --force-new-cluster"))
@@ -73,7 +73,7 @@ struct JoiningTests {
     }
 
     @Test("the error for a member that would start a second cluster says how to join the first")
-    func second() throws {
+    func refusesToStartSecondCluster() throws {
         let own = Bootstrap.InitialMember(name: "m4", peerURLs: ["http://10.0.0.4:2380"])
         let bootstrap = try #require(
             Bootstrap(own: "m4", cluster: Self.initialMembers + [own], token: "t") { Digest.sha1.of($0) })
@@ -92,8 +92,8 @@ struct JoiningTests {
         #expect(!alreadyAdded.contains("member add") && alreadyAdded.contains("--initial-cluster-state=existing"))
     }
 
-    @Test("the token of a running cluster shows whether a member belongs to it, or to a new one on the same machines")
-    func token() throws {
+    @Test("a running cluster's member IDs reveal whether it was created with a given token")
+    func recognizesClusterToken() throws {
         let old = try cluster(started: [0, 1, 2])
         #expect(old.wasCreated(with: "t") { Digest.sha1.of($0) })
         #expect(!old.wasCreated(with: "another") { Digest.sha1.of($0) })
@@ -114,8 +114,8 @@ struct JoiningTests {
         } catch { return error.description }
     }
 
-    @Test("a member that was added joins; any other list of members is rejected with the right one")
-    func lists() throws {
+    @Test("an added member can only join with the right --initial-cluster, and errors say how to fix it")
+    func joiningNeedsMatchingMemberList() throws {
         let new = Bootstrap.InitialMember(name: "m4", peerURLs: ["http://10.0.0.4:2380"])
         let old = try cluster(started: [0, 1, 2])
         let cluster = try running(old.members + [ClusterPeer(id: 0xabc, peerURLs: new.peerURLs)], old.id)
@@ -136,26 +136,27 @@ struct JoiningTests {
     }
 
     @Test("a member that has run before cannot join with an empty directory")
-    func lost() throws {
+    func refusesMemberThatLostItsData() throws {
         #expect(
             try join(cluster(started: [0, 1, 2]), "m2", Self.initialMembers).contains("has already been bootstrapped"))
         #expect(try join(cluster(started: [0, 2]), "m2", Self.initialMembers) == "\(bootstrap(1).membership.ownID)")
     }
 
     @Test(
-        "the cluster version must be one that this program and its setting support",
+        "a member only joins if its binary and configuration support the cluster version",
         arguments: [
             (["3.5.0"], "", true), (["not_decided", "3.4.0"], "", true), ([], "", false), (["not_decided"], "", false),
             (["3.7.0"], "", true), (["3.8.0"], "", false), (["3.5.0"], "3.7", true), (["3.6.0"], "3.6", true),
             (["3.5.0", "3.6.0"], "3.5", false),
         ])
-    func versions(versions: [String], setting: String, isAllowed: Bool) {
+    func checksClusterVersion(versions: [String], setting: String, isAllowed: Bool) {
         let passes = (try? RunningCluster.check(versions: versions, setting: ClusterVersion(setting))) != nil
         #expect(passes == isAllowed)
     }
 
-    @Test("a reply that describes no cluster counts as none", arguments: ["[]", "{}", "", #"[{"id":"x"}]"#])
-    func nonsense(text: String) {
+    @Test(
+        "a reply with an invalid member list or cluster ID is ignored", arguments: ["[]", "{}", "", #"[{"id":"x"}]"#])
+    func ignoresInvalidMemberList(text: String) {
         let body = ByteSlice(utf8: text)
         #expect(RunningCluster(members: body.view, clusterID: "1") == nil)
         let good: ByteSlice = #"[{"id":1}]"#
@@ -177,8 +178,8 @@ struct ReconfigurationTests {
         return membership
     }
 
-    @Test("enough of the future voters must have been started")
-    func started() {
+    @Test("a change is only safe if a quorum of the resulting voters has started")
+    func changesNeedStartedQuorum() {
         // One voter is an exception, because it could never get a second one otherwise.
         #expect(membership(started: 1).hasStartedQuorum(after: .adding))
         #expect(!membership(started: 1, unstarted: 1).hasStartedQuorum(after: .adding))
@@ -191,7 +192,7 @@ struct ReconfigurationTests {
         #expect(membership(started: 1, unstarted: 1).hasStartedQuorum(after: .removing(2)))
     }
 
-    @Test("a member that was added but runs another cluster gets the flags that it needs")
+    @Test("if an added member has started its own cluster, the advice lists the flags it needs to join")
     func otherCluster() {
         let membership = membership(started: 1, unstarted: 1)
         let flags = "--initial-cluster-state=existing --initial-cluster="
@@ -201,8 +202,8 @@ struct ReconfigurationTests {
         #expect(membership.advice(aboutOtherClusterOf: 9).contains("If this member has just been added"))
     }
 
-    @Test("a cluster that needs a member which was never started has a warning with the command that starts it")
-    func warning() throws {
+    @Test("if quorum depends on a member that never started, the warning says how to start it")
+    func warnsAboutUnstartedVoter() throws {
         #expect(membership(started: 2, unstarted: 1).quorumWarning == nil)
         let text = try #require(membership(started: 1, unstarted: 1).quorumWarning)
         #expect(text.contains("needs 2 of its 2 voting members") && text.contains("only 1 of them"))

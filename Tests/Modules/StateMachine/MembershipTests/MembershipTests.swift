@@ -57,10 +57,10 @@ private func emptyBackend() throws -> Backend {
     try Backend(try BoltFile(mapping: largeFile.view, fileLength: emptyFile.count))
 }
 
-@Suite("Changes of the membership")
+@Suite("Applying membership changes")
 struct ChangeTests {
     @Test("members are sorted by ID, whatever the order of the entries")
-    func order() {
+    func sortsMembersByID() {
         let membership = sampleMembership()
         #expect(membership.peers.map(\.id) == [10, 20, 30])
         #expect(membership.voters == [10, 20])
@@ -86,7 +86,7 @@ struct ChangeTests {
     ]
 
     @Test("an invalid change has no effect", arguments: rejections.indices)
-    func rejected(row: Int) {
+    func rejectsInvalidChange(row: Int) {
         let (change, reason) = Self.rejections[row]
         var membership = sampleMembership()
         membership.forgetUnsaved()
@@ -109,8 +109,8 @@ struct ChangeTests {
         #expect(!membership.hasUnsaved)
     }
 
-    @Test("two voters that remove each other at the same time: the second removal is rejected")
-    func lastVoter() throws {
+    @Test("if two voters remove each other at the same time, the second removal is rejected")
+    func keepsLastVoter() throws {
         var membership = sampleMembership()
         #expect(try membership.apply(change(.removeNode, bob)).get() == .removed(20))
         #expect(membership.apply(change(.removeNode, alice)) == .failure(.lastVoter))
@@ -118,7 +118,7 @@ struct ChangeTests {
     }
 
     @Test("a removed member cannot be added again with the same ID")
-    func removal() throws {
+    func removedIDCannotBeReused() throws {
         var membership = sampleMembership()
         #expect(try membership.apply(change(.removeNode, bob)).get() == .removed(20))
         #expect(membership.removed == [20])
@@ -132,8 +132,8 @@ struct ChangeTests {
         #expect(try membership.apply(change(.addNode, ClusterPeer(id: 21, peerURLs: bob.peerURLs))).get() == .added(21))
     }
 
-    @Test("a promoted learner keeps its addresses, and another learner can be added")
-    func promoted() throws {
+    @Test("a promoted learner keeps its peer URLs, and another learner can be added")
+    func promotionKeepsPeerURLs() throws {
         var membership = sampleMembership()
         #expect(try membership.apply(promotion(of: 30)).get() == .promoted(30))
         #expect(membership[30]?.peerURLs == carol.peerURLs)
@@ -143,7 +143,7 @@ struct ChangeTests {
     }
 
     @Test("an update changes only the peer URLs")
-    func updated() throws {
+    func updateChangesOnlyPeerURLs() throws {
         var membership = sampleMembership()
         let moved = ClusterPeer(id: 30, peerURLs: ["http://10.0.9.9:1"])
         #expect(try membership.apply(change(.updateNode, moved)).get() == .updated(30))
@@ -152,7 +152,7 @@ struct ChangeTests {
     }
 
     @Test("attributes and the version can be set by v2 requests and by internal requests")
-    func announcements() throws {
+    func appliesBothAnnouncementFormats() throws {
         var old = sampleMembership()
         try old.apply(put("/0/members/a/attributes", #"{"name":"a\u003c1","clientURLs":["http://c:1"]}"#))
         try old.apply(put("/0/version", "3.5.0"))
@@ -202,7 +202,7 @@ struct ChangeTests {
     }
 
     @Test("attributes of an unknown member, an invalid version and invalid JSON are errors")
-    func nonsense() {
+    func rejectsInvalidAnnouncements() {
         var membership = sampleMembership()
         #expect(throws: MembershipError.self) { try membership.apply(put("/0/members/63/attributes", "{}")) }
         #expect(throws: MembershipError.self) { try membership.apply(put("/0/version", "new")) }
@@ -212,7 +212,7 @@ struct ChangeTests {
     }
 
     @Test("a member's JSON is the same as Go's, and its ID keeps all 64 bits")
-    func text() throws {
+    func memberJSONMatchesGo() throws {
         let peer = ClusterPeer(
             id: MemberID(rawValue: .max), name: "<&>", peerURLs: ["http://a:1", "http://b:2"],
             clientURLs: ["http://c:3"],
@@ -227,7 +227,7 @@ struct ChangeTests {
     }
 
     @Test("versions can have two or three parts and are compared by number")
-    func versions() {
+    func parsesAndComparesVersions() {
         #expect(ClusterVersion("3.5.1-rc.0") == .v3_5)
         #expect(ClusterVersion("3.5") == .v3_5)
         #expect(ClusterVersion("3.10.0")! > ClusterVersion("3.9.0")!)
@@ -249,7 +249,7 @@ struct SavingTests {
     }
 
     @Test("the buckets have the same content as etcd's after each change")
-    func buckets() throws {
+    func bucketsMatchEtcd() throws {
         var backend = try emptyBackend()
         var membership = sampleMembership()
         try membership.apply(put("/0/members/a/attributes", #"{"name":"alice","clientURLs":["http://c:1"]}"#))
@@ -275,7 +275,7 @@ struct SavingTests {
     }
 
     @Test("`save` writes nothing if there are no unsaved changes")
-    func replay() throws {
+    func saveSkipsUnchangedMembership() throws {
         var backend = try emptyBackend()
         var membership = sampleMembership()
         membership.forgetUnsaved()
@@ -285,7 +285,7 @@ struct SavingTests {
     }
 
     @Test("`repair` corrects the buckets that 3.5.1 did not update, and writes only the differences")
-    func repaired() throws {
+    func repairWritesOnlyDifferences() throws {
         var backend = try emptyBackend()
         var membership = sampleMembership()
         try membership.save(to: &backend)
@@ -369,7 +369,7 @@ struct SavingTests {
     }
 
     @Test("a downgrade ends when it's canceled, or when the database is restored as a new cluster")
-    func downgrade() throws {
+    func cancelOrRestoreEndsDowngrade() throws {
         var backend = try emptyBackend()
         var membership = sampleMembership()
         for isEnabled in [false, true] {

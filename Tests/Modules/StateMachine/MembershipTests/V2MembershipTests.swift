@@ -27,7 +27,7 @@ struct V2MembershipTests {
             ("single-3.4.json", 0xc478_7015_3de1_71d6, "old1", 27980, 27979, 4),
             ("single-3.6.json", 0x1bd0_2206_d9c0_8ed0, "new1", 30680, 30679, 6),
         ])
-    func real(file: String, id: UInt64, name: String, peerPort: Int, clientPort: Int, minor: Int) throws {
+    func readsEtcdSnapshots(file: String, id: UInt64, name: String, peerPort: Int, clientPort: Int, minor: Int) throws {
         let data = try golden(file)
         let membership = try Membership(clusterID: 1, ownID: 1, snapshot: data.view)
         #expect(
@@ -46,8 +46,8 @@ struct V2MembershipTests {
         #expect(reloaded.version == membership.version)
     }
 
-    @Test("learners, removed members and members that never started are written and read")
-    func everything() throws {
+    @Test("learners, removed members and members that never started survive a round trip")
+    func membershipRoundTrips() throws {
         var membership = Membership(clusterID: 1, ownID: 3)
         for peer in [
             ClusterPeer(id: 3, name: "a \"quoted\" one", peerURLs: ["http://a:1", "http://a:2"]),
@@ -67,7 +67,7 @@ struct V2MembershipTests {
     }
 
     @Test("the smallest JSON that a real etcd started from can be read")
-    func smallest() throws {
+    func readsMinimalSnapshot() throws {
         let data: ByteSlice =
             #"{"Root":{"Path":"/","Children":{"0":{"Path":"/0","Children":{"members":{"Path":"/0/members","Children":{"a":{"Path":"/0/members/a","Children":{"raftAttributes":{"Path":"/0/members/a/raftAttributes","Value":"{\"peerURLs\":[\"http://h:1\"]}"}}}}}}},"1":{"Path":"/1","Children":{}}}}}"#
         let membership = try Membership(clusterID: 1, ownID: 10, snapshot: data.view)
@@ -75,7 +75,7 @@ struct V2MembershipTests {
     }
 
     @Test("a snapshot with keys of the v2 API is rejected with an error that names the path")
-    func oldKeys() throws {
+    func rejectsV2Keys() throws {
         let data: ByteSlice =
             #"{"Root":{"Path":"/","Children":{"0":{"Path":"/0","Children":{}},"1":{"Path":"/1","Children":{"foo":{"Path":"/1/foo","Value":"x"}}}}}}"#
         do {
@@ -94,13 +94,13 @@ struct V2MembershipTests {
             #"{"Root":{"Children":{"0":{"Children":{"version":{"Value":"?"}}}}}}"#,
             #"{"Root":{"Children":{"0":{"Children":{"members":{"Children":{"a":{"Children":{"attributes":{"Value":"{"}}}}}}}}}}"#,
         ])
-    func corruption(text: String) {
+    func rejectsInvalidSnapshots(text: String) {
         let data = ByteSlice(utf8: text)
         #expect(throws: MembershipError.self) { try Membership(clusterID: 1, ownID: 1, snapshot: data.view) }
     }
 
-    @Test("the list of members that is served to peers over HTTP")
-    func peers() throws {
+    @Test("the member list for peers is encoded as a JSON array followed by a newline")
+    func encodesMemberListForPeers() throws {
         var membership = Membership(clusterID: 1, ownID: 3)
         let peer = ClusterPeer(id: 3, name: "a", peerURLs: ["http://a:1"], clientURLs: ["http://a:2"])
         _ = try membership.apply(ConfChange(type: .addNode, nodeID: 3, context: peer.json)).get()

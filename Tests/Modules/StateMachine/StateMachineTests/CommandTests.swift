@@ -16,8 +16,8 @@ struct CommandTests {
         var version, kind, hex: String
     }
 
-    @Test("entries of 3.4.23, 3.5.1 and 3.6.14 have the same kind and number as the decoded messages")
-    func recorded() throws {
+    @Test("entries from etcd 3.4.23, 3.5.1 and 3.6.14 give the same kind and request ID as a full decode")
+    func readsEntriesFromEtcd() throws {
         let golden = checkout.appending(path: "Tests/Modules/Wire/EtcdAPITests/Golden/entries.json")
         let entries = try JSONDecoder().decode([GoldenEntry].self, from: Data(contentsOf: golden))
         #expect(entries.count == 126)
@@ -35,8 +35,8 @@ struct CommandTests {
         }
     }
 
-    @Test("the raw value of each kind is the number of its field")
-    func kinds() throws {
+    @Test("each kind's raw value is its protobuf field number")
+    func kindsMatchFieldNumbers() throws {
         var fields = 0
         for kind in Command.Kind.allCases where kind.rawValue > 1 {
             guard let data = try? Command.data(kind, ByteView(), number: 9) else { continue }
@@ -78,8 +78,8 @@ struct CommandTests {
         }
     }
 
-    @Test("request number, user and auth revision are read in any order, also from before 3.1")
-    func header() throws {
+    @Test("the request header is read before or after the command, and pre-3.1 request IDs are recognized")
+    func readsRequestHeader() throws {
         var request = InternalRaftRequest(command: .put(PutRequest(key: "k", value: "v")))
         request.header = RequestHeader(id: 7, username: "alice", authRevision: 3)
         let entry = Entry(term: 2, index: 5, data: request.encoded())
@@ -94,8 +94,10 @@ struct CommandTests {
         #expect(try Command(old).number == 8)
     }
 
-    @Test("a plain V2Request, and one in an internal request", arguments: ["PUT", "POST", "DELETE", "QGET", "SYNC"])
-    func v2(_ method: String) throws {
+    @Test(
+        "a V2Request is recognized both on its own and inside an InternalRaftRequest",
+        arguments: ["PUT", "POST", "DELETE", "QGET", "SYNC"])
+    func readsBareAndWrappedV2Requests(_ method: String) throws {
         var request = V2Request()
         request.id = 7
         request.method = method
@@ -111,8 +113,8 @@ struct CommandTests {
         #expect(try Command(bare).number == 7)
     }
 
-    @Test("entries without data, of later versions, and corrupt ones")
-    func extremes() throws {
+    @Test("an empty entry is a no-op, an unknown command is unrecognized, and a corrupt entry throws")
+    func handlesEmptyUnknownAndCorruptEntries() throws {
         #expect(try Command(Entry()).kind == .nothing)
 
         // An empty field 125, which isn't a known command.

@@ -29,8 +29,8 @@ struct LeasesTests {
         rig.state.leases.keys(of: lease).map { rig.state.store.key($0).lossyText }.sorted()
     }
 
-    @Test("a lease is granted once, with at least the shortest and at most the longest TTL")
-    func granting() throws {
+    @Test("a grant raises a short TTL to the minimum, and rejects a duplicate ID or a TTL over the maximum")
+    func grantValidatesIDAndTTL() throws {
         let rig = try Rig()
         #expect(try rig.apply(grant(7, ttl: -5)) == "applied")
         #expect(try rig.apply(grant(8, ttl: 9_000_000_000)) == "applied")
@@ -44,7 +44,7 @@ struct LeasesTests {
     }
 
     @Test("Leases-L2: a key belongs to the lease of its last put, until it is deleted")
-    func attaching() throws {
+    func keyFollowsLeaseOfLastPut() throws {
         let rig = try Rig()
         for id in [7, 9] as [LeaseID] { _ = try rig.apply(grant(id)) }
         for key in ["a", "b", "c", "d"] { #expect(try rig.apply(put(key, 7)) == "applied") }
@@ -66,7 +66,7 @@ struct LeasesTests {
     }
 
     @Test("a revocation deletes the lease's keys in one revision, in the order of the keys")
-    func revoking() throws {
+    func revocationDeletesKeysInOneRevision() throws {
         let rig = try Rig()
         _ = try rig.apply(grant(7))
         for key in ["b", "c", "a"] { _ = try rig.apply(put(key, 7)) }
@@ -82,7 +82,7 @@ struct LeasesTests {
     }
 
     @Test("Leases-L1: a restart restores the leases and their keys")
-    func restart() throws {
+    func restartRestoresLeases() throws {
         let rig = try Rig()
         for id in [7, 8, -9] as [LeaseID] { _ = try rig.apply(grant(id, ttl: 60)) }
         for key in ["a", "b", "c"] { _ = try rig.apply(put(key, key == "c" ? -9 : 7)) }

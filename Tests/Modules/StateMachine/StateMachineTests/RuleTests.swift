@@ -79,7 +79,7 @@ struct RuleTests {
         ]
     }()
 
-    @Test("the keys of a large lease count for the cost of a put, and are checked before it changes anything")
+    @Test("a put checks permission for all of its lease's keys before writing, and they count toward its cost")
     func largeLease() throws {
         let rig = try Self.rigWithAuth()
         _ = try rig.apply(.leaseGrant(LeaseGrantRequest(ttl: 100, id: 8)))
@@ -102,8 +102,8 @@ struct RuleTests {
         #expect(rig.state.store.revision == revision.next.next)
     }
 
-    @Test("an entry is checked against the current rule, whichever member has proposed it")
-    func rows() throws {
+    @Test("entries that older etcd releases treated differently follow the current rules")
+    func appliesCurrentRules() throws {
         for row in Self.rows {
             let rig = try Self.rigWithAuth()
             let authRevision = rig.state.auth.revision

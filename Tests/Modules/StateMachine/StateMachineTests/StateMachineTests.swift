@@ -87,8 +87,8 @@ struct StateMachineTests {
         return Entry(type: .confChange, term: 1, index: LogIndex(rawValue: index), data: change.encoded())
     }
 
-    @Test("StateMachine-1: after a restart, entries that the database contains change only the members in memory")
-    func once() throws {
+    @Test("StateMachine-1: replaying entries that the database contains only rebuilds the in-memory membership")
+    func replayOnlyRebuildsMembership() throws {
         let rig = try Rig()
         let change = Self.add(1, at: 1)
         #expect(try rig.apply(change) == "applied")
@@ -108,8 +108,8 @@ struct StateMachineTests {
         #expect(rig.state.store.revision == 3 && rig.state.backend.applied.index == 3)
     }
 
-    @Test("after a restart, whatever the database contains, the log leads to the same members, version and keys")
-    func replayed() throws {
+    @Test("replay gives the same members, version and revision, however much of the log the database had")
+    func replayConvergesFromAnyPrefix() throws {
         var old = V2Request()
         old.method = "PUT"
         old.path = "/0/members/1/attributes"
@@ -187,7 +187,7 @@ struct StateMachineTests {
     }
 
     @Test("StateMachine-2: a rejected command changes nothing but the applied index")
-    func rejected() throws {
+    func rejectionOnlyAdvancesAppliedIndex() throws {
         let rig = try Rig()
         #expect(try rig.apply(Self.add(1, at: 1)) == "applied")
         let members = rig.state.membership.list
@@ -213,8 +213,8 @@ struct StateMachineTests {
     }()
 
     @Test(
-        "an alarm rejects commands until it is cleared, also after a restart", arguments: [AlarmType.nospace, .corrupt])
-    func alarm(type: AlarmType) throws {
+        "an alarm rejects commands until it's cleared, even after a restart", arguments: [AlarmType.nospace, .corrupt])
+    func alarmBlocksWritesUntilCleared(type: AlarmType) throws {
         let rig = try Rig()
         let error = type == .corrupt ? APIError.corrupt : .noSpace
         #expect(try rig.apply(.alarm(AlarmRequest(action: .activate, memberID: 5, alarm: type))) == "applied")
@@ -236,7 +236,7 @@ struct StateMachineTests {
         #expect(rig.state.alarms.areActive, "the alarm was cleared after the last commit")
     }
 
-    @Test("Alarms-A1: the list of alarms is ordered, and equal to the bucket of the database")
+    @Test("Alarms-A1: the alarm list stays sorted and matches what's stored in the database")
     func alarmList() throws {
         let rig = try Rig()
         func set(_ action: AlarmRequest.AlarmAction, _ member: MemberID, _ type: AlarmType) throws -> [String] {
@@ -274,8 +274,8 @@ struct StateMachineTests {
         #expect(try rig.apply(.deleteRange(DeleteRangeRequest())) == "applied")
     }
 
-    @Test("StateMachine-3: what `isSupported` names is applied, and everything else stops the member")
-    func supported() throws {
+    @Test("StateMachine-3: the startup check and apply both agree with `isSupported` for every command")
+    func onlyUnsupportedCommandsStopMember() throws {
         for kind in Command.Kind.allCases {
             // Requests without a key are rejected before they are proposed, so these two get the key "k".
             let body: ByteSlice = [.put, .deleteRange].contains(kind) ? [0x0a, 0x01, 0x6b] : []

@@ -14,7 +14,7 @@ import Work
 @Suite("Many watchers", .serialized)
 struct WatchCrowdTests {
     @Test("a response with history contains at most 1,000 revisions, as in etcd")
-    func thousand() throws {
+    func limitsRevisionsPerResponse() throws {
         let rig = try WatchRig()
         rig.open(1)
         for _ in 0..<2500 { try rig.put("a") }
@@ -26,7 +26,7 @@ struct WatchCrowdTests {
         #expect(responses.allSatisfy { $0.header?.revision == 2501 })
     }
 
-    @Test("a client gets at most half of the memory for watchers, others get theirs, and every byte is released")
+    @Test("one client can use at most half of the watcher memory, and closing its stream frees all of it")
     func watcherMemory() throws {
         var limits = WatchHub.Limits()
         limits.watcherBytes = 100_000
@@ -47,8 +47,8 @@ struct WatchCrowdTests {
         #expect(bytes == 0)
     }
 
-    @Test("if the memory for watchers is used up, the client with the most loses its newest one to a small client")
-    func watcherShares() throws {
+    @Test("when watcher memory is full, one heavy client loses watchers to make room for a light client")
+    func evictsWatchersOfHeaviestClient() throws {
         var limits = WatchHub.Limits()
         limits.watcherBytes = 100_000
         let rig = try WatchRig(limits)
@@ -74,8 +74,8 @@ struct WatchCrowdTests {
             evicted.values.joined().allSatisfy { $0.canceled && $0.cancelReason == "etcdserver: too many requests" })
     }
 
-    @Test("a client that reads nothing on many streams takes half of the memory for events, and later gets the rest")
-    func eventShares() throws {
+    @Test("a client with many stalled streams can't exhaust the event memory, and catches up once it reads")
+    func stalledClientCannotExhaustEventMemory() throws {
         var limits = WatchHub.Limits()
         limits.totalBytes = 1 << 20
         limits.streamBytes = 100_000
@@ -98,7 +98,7 @@ struct WatchCrowdTests {
         for stream in stalled { #expect(rig.takeResponses(stream).flatMap(\.events).count == 3) }
     }
 
-    @Test("when many clients have used up the memory for events, short ones still reach a client that reads")
+    @Test("when stalled clients have exhausted the event memory, small events still reach a client that reads")
     func shortEvents() throws {
         var limits = WatchHub.Limits()
         limits.totalBytes = 1 << 20
@@ -115,8 +115,8 @@ struct WatchCrowdTests {
         #expect(lacksMemory && rig.takeResponses(31).flatMap(\.events).count == 1)
     }
 
-    @Test("previous values count for the size of a slice, or a thousand deletions could need a gigabyte")
-    func previous() throws {
+    @Test("previous values count toward a slice's size, or a thousand deletions could need a gigabyte")
+    func previousValuesCountTowardSlice() throws {
         let rig = try WatchRig()
         rig.work.history = 10
         let value = ByteSlice([UInt8](repeating: 7, count: 10_000))
@@ -133,7 +133,7 @@ struct WatchCrowdTests {
     }
 
     @Test("one slice of history is shared by many watchers")
-    func slices() throws {
+    func watchersShareHistorySlices() throws {
         let rig = try WatchRig()
         rig.open(1)
         for number in 0..<10_000 { try rig.put(ByteSlice(utf8: "key\(number % 100)")) }
@@ -146,8 +146,8 @@ struct WatchCrowdTests {
         #expect(rig.takeResponses().flatMap(\.events).count == 10_000 - 4096)
     }
 
-    @Test("unsynced watchers take turns, whether they have to read much or little")
-    func turns() throws {
+    @Test("unsynced watchers take turns catching up, however far behind they are")
+    func unsyncedWatchersTakeTurns() throws {
         var limits = WatchHub.Limits()
         limits.readersInSlice = 2
         let rig = try WatchRig(limits)
@@ -175,7 +175,7 @@ struct WatchCrowdTests {
     }
 
     @Test("a stream with little history to read does not wait for one with much")
-    func two() throws {
+    func shortCatchUpIsNotStarved() throws {
         let rig = try WatchRig()
         rig.work.history = 10
         for _ in 0..<1000 { try rig.put("a") }
@@ -190,7 +190,7 @@ struct WatchCrowdTests {
     }
 
     @Test("a client that does not read is sent little more than its limit, and the rest when it reads again")
-    func slow() throws {
+    func stalledClientGetsBackpressure() throws {
         var limits = WatchHub.Limits()
         limits.streamBytes = 10_000
         let rig = try WatchRig(limits)
@@ -219,7 +219,7 @@ struct WatchCrowdTests {
         #expect(events.map { $0.kv!.modRevision.rawValue } == Array(2...501))
     }
 
-    @Test("a large value for many watchers stays below the limit for all streams, and each receives it")
+    @Test("fanning out a large value respects the total memory limit, and every watcher still gets it")
     func fanOut() throws {
         var limits = WatchHub.Limits()
         limits.totalBytes = 1 << 20
@@ -246,7 +246,7 @@ struct WatchCrowdTests {
     }
 
     @Test("after the store is replaced by a snapshot, watchers continue where they were or are cancelled")
-    func replaced() throws {
+    func watchersResumeAfterSnapshot() throws {
         let old = try WatchRig()
         for number in 0..<10 { try old.put("a", ByteSlice(utf8: "\(number)")) }
         // The second store has the same history with more revisions, some of which are compacted.
@@ -284,7 +284,7 @@ struct WatchCrowdTests {
         return rig
     }
 
-    @Test("a change with many watchers is expensive, and reaches each of them once")
+    @Test("a change with many watchers is sent in a job, and reaches each of them once")
     func manyWatchersOfOneKey() throws {
         let rig = try rigWithWatchers(1_000) { _ in watching("a") }
         try rig.put("a")
@@ -294,7 +294,7 @@ struct WatchCrowdTests {
         #expect(responses.map(\.watchID).sorted() == Array(0..<1_000) && responses.allSatisfy { $0.events.count == 1 })
     }
 
-    @Test("a change whose key is in many ranges is expensive, and reaches each watcher once")
+    @Test("a change in many watched ranges is sent in a job, and reaches each matching watcher once")
     func manyRangesOfOneKey() throws {
         let rig = try rigWithWatchers(1_050) { watching(ByteSlice(utf8: "a\($0)"), to: $0 % 2 == 0 ? "c" : "b") }
         try rig.put("b")
@@ -304,7 +304,7 @@ struct WatchCrowdTests {
     }
 
     @Test(
-        "watchers that skip a change count for its cost, and receive later ones", arguments: [false, true])
+        "watchers that skip a change still count toward its cost, and receive later changes", arguments: [false, true])
     func manySkippingWatchers(filters: Bool) throws {
         let rig = try rigWithWatchers(1_000) { _ in filters ? watching("a", filters: [.noput]) : watching("a", from: 4)
         }
@@ -332,8 +332,8 @@ struct WatchCrowdTests {
         #expect((first + [cancelled] + rig.takeResponses().map(\.watchID)).sorted() == Array(0..<1_000))
     }
 
-    @Test("after the store is replaced, visiting many watchers is expensive")
-    func manyReplaced() throws {
+    @Test("after a snapshot replaces the store, marking many watchers as unsynced takes a job")
+    func resyncingManyWatchersNeedsJob() throws {
         let rig = try rigWithWatchers(1_000) { _ in watching("a") }
         try rig.write([.put("a", "v")], defersEvents: true)
         rig.hub.storeReplaced(rig.store)
@@ -343,8 +343,8 @@ struct WatchCrowdTests {
         #expect(rig.takeResponses().map(\.events.count) == Array(repeating: 2, count: 1_000))
     }
 
-    @Test("the search for a free ID does not try all that the client has chosen")
-    func chosenIDs() throws {
+    @Test("if a client has chosen many consecutive watch IDs, the server assigns the next one after them")
+    func assignsIDAfterClientChosenOnes() throws {
         let rig = try rigWithWatchers(1_000) { watching("a", id: Int64($0)) }
         #expect(try rig.watch(watching("a")).watchID == 1_000, "an ID that depended on the hash seed would reveal it")
     }
@@ -358,7 +358,7 @@ struct WatchCrowdTests {
     }
 
     @Test("a stream with many watchers doesn't have to wait until the other streams have caught up")
-    func passedOver() throws {
+    func crowdedStreamIsNotStarved() throws {
         var limits = WatchHub.Limits()
         limits.readersInSlice = 2
         let rig = try WatchRig(limits)
@@ -385,7 +385,7 @@ struct WatchCrowdTests {
     }
 
     @Test("watchers and their keys are found while the tables grow and shrink")
-    func resizing() throws {
+    func findsWatchersWhileTablesResize() throws {
         let rig = try WatchRig()
         rig.open(1)
         func send(_ request: WatchRequest.RequestUnion) throws -> WatchResponse? {
@@ -408,8 +408,8 @@ struct WatchCrowdTests {
         #expect(rig.hub.counts.watchers == 0)
     }
 
-    @Test("memory per watcher with 100,000 watchers, and the time to send a change to one of them")
-    func hundredThousand() throws {
+    @Test("100,000 watchers take under 195 bytes each, and a change only notifies its own watcher")
+    func memoryPerWatcherStaysSmall() throws {
         let count = 100_000
         let rig = try WatchRig()
         let requests = (0..<count).map { number -> ByteSlice in

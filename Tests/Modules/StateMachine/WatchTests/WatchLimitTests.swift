@@ -42,7 +42,7 @@ struct WatchLargeRevisionTests {
     }
 
     @Test("a compaction during the replay cancels the watcher instead of sending it part of a transaction")
-    func compacted() throws {
+    func compactionCancelsReplay() throws {
         let rig = try makeRig()
         try beginReplay(on: rig, watchers: 1)
         try rig.put("c")
@@ -52,7 +52,7 @@ struct WatchLargeRevisionTests {
     }
 
     @Test("the collected events are freed as soon as their last watcher is canceled")
-    func abandoned() throws {
+    func cancellingFreesCollectedEvents() throws {
         let rig = try makeRig()
         try beginReplay(on: rig, watchers: 1)
         try rig.cancel(0)
@@ -61,7 +61,7 @@ struct WatchLargeRevisionTests {
     }
 
     @Test("watchers that share one of many overlapping ranges get each event once, even if another is canceled")
-    func overlapping() throws {
+    func sharedRangeGetsEachEventOnce() throws {
         let rig = try makeRig { $0.readersInSlice = 3 }
         for end: ByteSlice in ["x", "y", "z"] { try rig.watch(watching("a", to: end)) }
         try beginReplay(on: rig, watchers: 3)
@@ -72,7 +72,7 @@ struct WatchLargeRevisionTests {
     }
 
     @Test("the watchers' copies of the revision stop growing at about 16 MiB")
-    func copies() throws {
+    func limitsCollectedBytes() throws {
         let rig = try makeRig()
         try beginReplay(on: rig, watchers: 30, value: filler(1 << 20))
         #expect(rig.hub.collectedBytes < 18_000_000)
@@ -105,7 +105,7 @@ struct WatchLimitTests {
     }
 
     @Test("past the memory limit, only small events are sent, and past one and a half times the limit, none are")
-    func reserve() throws {
+    func reservesMemoryForSmallEvents() throws {
         let cases: [(unread: Int, event: Int, sent: [ByteSlice])] = [
             (11_000, 10, ["b"]), (11_000, 40_000, []), (16_000, 10, []),
         ]
@@ -122,7 +122,7 @@ struct WatchLimitTests {
     }
 
     @Test("a parked stream resumes once its client reads, or another client frees enough memory", arguments: [1, 3])
-    func parked(drainedStream: UInt64) throws {
+    func parkedStreamResumes(drainedStream: UInt64) throws {
         let rig = try makeRig {
             $0.streamBytes = 1_000
             $0.totalBytes = 10_000
@@ -148,7 +148,7 @@ struct WatchLimitTests {
     }
 
     @Test("a client can't reset its share of the watcher memory by closing one of its streams")
-    func reopened() throws {
+    func closingStreamKeepsClientsShare() throws {
         let rig = try makeRig { $0.watcherBytes = 1_000 }
         for _ in 0..<5 { try rig.watch(watching("a")) }
         rig.open(2, over: 1)
@@ -158,7 +158,7 @@ struct WatchLimitTests {
     }
 
     @Test("watchers are evicted only past the memory limit, and not if a compaction has already canceled them")
-    func eviction() throws {
+    func evictsOnlyLiveWatchersOverLimit() throws {
         // Each watcher counts as 100 bytes. The compaction cancels number 4.
         let rig = try makeRig { $0.watcherBytes = 1_000 }
         try rig.put("a")
@@ -178,7 +178,7 @@ struct WatchLimitTests {
     }
 
     @Test("streams that come and go don't leak memory")
-    func churn() throws {
+    func streamChurnLeaksNoMemory() throws {
         let rig = try makeRig()
         var sizes: Set<Int> = []
         for number: UInt64 in 2..<50 {
@@ -211,7 +211,7 @@ struct WatchLimitTests {
     }
 
     @Test("a backlog of new revisions is sent in slices, and even a replay with no budget makes progress")
-    func slices() throws {
+    func sendsBacklogInSlices() throws {
         let rig = try makeRig()
         try rig.watch(watching("a", to: "c"))
         try rig.write([.put("a", "v")], defersEvents: true)

@@ -332,7 +332,7 @@ extension Array {
 @Suite("Watchers compared with a simple model", .serialized)
 struct WatchModelTests {
     @Test("every event is received once and in order")
-    func model() throws {
+    func deliversEveryEventOnceInOrder() throws {
         let coverage = Coverage()
         for seed in WatchSettings.firstSeed..<(WatchSettings.firstSeed + WatchSettings.seeds) {
             let model = try Model(seed: seed, coverage)

@@ -14,7 +14,7 @@ import Work
 @Suite("Watches")
 struct WatchTests {
     @Test("a new watcher gets a response with the revision, and then all later events")
-    func create() throws {
+    func newWatcherGetsLaterEvents() throws {
         let rig = try WatchRig()
         rig.open(1)
         try rig.put("a", "0")
@@ -36,8 +36,8 @@ struct WatchTests {
             ])
     }
 
-    @Test("single keys, ranges, prefixes, ranges without end, and the empty key")
-    func ranges() throws {
+    @Test("a watcher only receives events for its key or range, including open-ended ranges")
+    func watchersMatchTheirRanges() throws {
         let rig = try WatchRig()
         rig.open(1)
         let watched: [(WatchCreateRequest, [ByteSlice])] = [
@@ -69,7 +69,7 @@ struct WatchTests {
     }
 
     @Test("an invalid watch request gets a response with created, canceled, ID -1 and the reason")
-    func rejections() throws {
+    func rejectsInvalidRequests() throws {
         let rig = try WatchRig()
         rig.open(1)
         for _ in 0..<3 { try rig.put("a") }
@@ -94,7 +94,7 @@ struct WatchTests {
     }
 
     @Test("watch IDs count up from 0 on each stream and skip those in use")
-    func ids() throws {
+    func assignsIDsPerStream() throws {
         let rig = try WatchRig()
         rig.open(1)
         rig.open(2)
@@ -114,7 +114,7 @@ struct WatchTests {
     }
 
     @Test("cancelling a watcher gets one response and stops its events; an unknown ID gets no response")
-    func cancel() throws {
+    func cancellingStopsEvents() throws {
         let rig = try WatchRig()
         rig.open(1)
         try rig.watch(watching("a"))
@@ -134,7 +134,7 @@ struct WatchTests {
     }
 
     @Test("filters drop events, and a response without events is not sent")
-    func filters() throws {
+    func filtersDropEvents() throws {
         let rig = try WatchRig()
         rig.open(1)
         try rig.watch(watching("a", to: "c", filters: [.noput]))
@@ -155,7 +155,7 @@ struct WatchTests {
     }
 
     @Test("the previous value is sent unless the change starts a generation or the value was compacted")
-    func previous() throws {
+    func sendsPreviousValues() throws {
         let rig = try WatchRig()
         rig.open(1)
         try rig.watch(watching("a", to: "c", previous: true))
@@ -187,7 +187,7 @@ struct WatchTests {
     }
 
     @Test("a watcher that starts in the past first receives the history, and then new events")
-    func past() throws {
+    func pastStartReplaysHistory() throws {
         let rig = try WatchRig()
         rig.open(1)
         for value in 0..<5 { try rig.put("a", ByteSlice(utf8: "\(value)")) }
@@ -205,7 +205,7 @@ struct WatchTests {
     }
 
     @Test("a watcher that starts in the future receives nothing before its start revision")
-    func future() throws {
+    func futureStartSkipsEarlierEvents() throws {
         let rig = try WatchRig()
         rig.open(1)
         try rig.watch(watching("a", from: 4))
@@ -214,7 +214,7 @@ struct WatchTests {
     }
 
     @Test("a watcher that starts before the compacted revision is created and then cancelled")
-    func compacted() throws {
+    func compactedStartCancelsWatcher() throws {
         let rig = try WatchRig()
         rig.open(1)
         for _ in 0..<6 { try rig.put("a") }
@@ -242,7 +242,7 @@ struct WatchTests {
     }
 
     @Test("a compaction cancels only unsynced watchers that still need the deleted revisions")
-    func compactionOfTheSlow() throws {
+    func compactionCancelsOnlyLaggingWatchers() throws {
         var limits = WatchHub.Limits()
         limits.streamBytes = 100
         let rig = try WatchRig(limits)
@@ -263,7 +263,7 @@ struct WatchTests {
     }
 
     @Test("a request that cannot be decoded is an error, and an empty one is ignored")
-    func unreadable() throws {
+    func handlesMalformedAndEmptyRequests() throws {
         let rig = try WatchRig()
         rig.open(1)
 
@@ -293,8 +293,8 @@ struct WatchFragmentTests {
         return rig.takeResponses().filter { !$0.created }
     }
 
-    @Test("are split between events if the watcher allows it, and all fragments but the last are marked")
-    func cut() throws {
+    @Test("a large response is split between events if the watcher allows it, and all but the last part are marked")
+    func splitsIntoFragments() throws {
         let pieces = try responsesToLargeTransaction(fragment: true)
         #expect(pieces.map(\.events.count) == [5, 4])
         #expect(pieces.map(\.fragment) == [true, false])
@@ -302,11 +302,13 @@ struct WatchFragmentTests {
         #expect(pieces.flatMap(\.events).map { $0.kv!.key } == (0..<9).map { ByteSlice(utf8: "k\($0)") })
     }
 
-    @Test("are sent whole to other watchers")
-    func whole() throws { #expect(try responsesToLargeTransaction(fragment: false).map(\.events.count) == [9]) }
+    @Test("a large response is sent whole if the watcher doesn't allow fragments")
+    func sendsWholeWithoutFragmentOption() throws {
+        #expect(try responsesToLargeTransaction(fragment: false).map(\.events.count) == [9])
+    }
 
     @Test("a response just below the limit isn't split, and an event above it gets a fragment to itself")
-    func boundaries() throws {
+    func splitsOnlyAtLimit() throws {
         func responses(limit: Int) throws -> [WatchResponse] {
             var limits = WatchHub.Limits()
             limits.fragmentBytes = limit
@@ -322,7 +324,7 @@ struct WatchFragmentTests {
     }
 
     @Test("fragments are as large as the limit allows", arguments: 90...130)
-    func sizes(limit: Int) throws {
+    func fillsEachFragment(limit: Int) throws {
         var limits = WatchHub.Limits()
         limits.fragmentBytes = limit
         let rig = try WatchRig(limits)
@@ -346,8 +348,8 @@ struct WatchFragmentTests {
 
 @Suite("Progress notifications")
 struct WatchProgressTests {
-    @Test("on request: only if all watchers of the stream are up to date and have reached their start revision")
-    func onRequest() throws {
+    @Test("a progress request is only answered if all the stream's watchers are synced and have reached their start")
+    func requestNeedsSyncedWatchers() throws {
         let rig = try WatchRig()
         rig.open(1)
         try rig.requestProgress()
@@ -378,8 +380,8 @@ struct WatchProgressTests {
         }
     }
 
-    @Test("on request: the response waits for unsent events, so it's never older than a watcher's creation")
-    func delayed() throws {
+    @Test("a progress response waits for unsent events, so it's never older than a watcher's creation")
+    func responseWaitsForUnsentEvents() throws {
         let rig = try WatchRig()
         rig.open(1)
         try rig.watch(watching("a"))
@@ -403,7 +405,7 @@ struct WatchProgressTests {
         #expect(responses.map(\.header?.revision) == [2, 3, 3, 3, 3])
     }
 
-    @Test("on request: a delayed response isn't lost if a later watcher has to catch up", arguments: [false, true])
+    @Test("a delayed progress response isn't lost if a later watcher has to catch up", arguments: [false, true])
     func delayedByCatchUp(isCanceled: Bool) throws {
         let rig = try WatchRig()
         rig.open(1)
@@ -439,8 +441,8 @@ struct WatchProgressTests {
         #expect(rig.takeResponses().map(\.created) == [true])
     }
 
-    @Test("on request: a cancelled watcher no longer holds it back")
-    func cancelledFuture() throws {
+    @Test("a cancelled watcher with a future start revision no longer blocks progress responses")
+    func cancelledWatcherDoesNotBlockProgress() throws {
         let rig = try WatchRig()
         rig.open(1)
         let future = try rig.watch(watching("z", from: 1_000)).watchID
@@ -452,7 +454,7 @@ struct WatchProgressTests {
     }
 
     @Test("the watchers of a stream can be removed in slices")
-    func slicedEnd() throws {
+    func closesStreamInSlices() throws {
         let rig = try WatchRig()
         rig.open(1)
         for _ in 0..<25 { try rig.watch(watching("z")) }
@@ -464,8 +466,8 @@ struct WatchProgressTests {
         }
     }
 
-    @Test("at intervals: for watchers that want them, are up to date, and have received nothing else")
-    func fromTimeToTime() throws {
+    @Test("periodic notifications only go to watchers that asked for them, are synced and have been idle")
+    func notifiesIdleWatchersPeriodically() throws {
         var limits = WatchHub.Limits()
         limits.progressMilliseconds = 1000
         let rig = try WatchRig(limits)
@@ -496,7 +498,7 @@ struct WatchProgressTests {
         #expect(rig.nextWake == nil)
     }
 
-    @Test("at intervals: for a watcher that started in the future, fell behind and caught up")
+    @Test("a watcher that started in the future, fell behind and caught up gets periodic notifications")
     func futureWatcherCaughtUp() throws {
         let rig = try WatchRig()
         rig.open(1)
@@ -510,7 +512,7 @@ struct WatchProgressTests {
     }
 
     @Test("notifications are scheduled only while a watcher of the stream wants them")
-    func clocks() throws {
+    func schedulesOnlyWhileWanted() throws {
         var limits = WatchHub.Limits()
         limits.progressMilliseconds = 1000
         let rig = try WatchRig(limits)
@@ -534,7 +536,7 @@ struct WatchProgressTests {
     }
 
     @Test("different streams send notifications at different times")
-    func spread() throws {
+    func jitterSpreadsNotifications() throws {
         let rig = try WatchRig()
         var dueTimes: Set<Int64> = []
         for stream in 1...50 as ClosedRange<UInt64> {

@@ -10,8 +10,8 @@ import Watch
 
 @Suite("Trace events of watchers")
 struct WatchTraceTests {
-    @Test("a watcher is created, receives events, is blocked, lags, catches up and is cancelled")
-    func life() throws {
+    @Test("the trace shows a watcher being created, getting events, blocking, catching up and being cancelled")
+    func tracesWatcherLifecycle() throws {
         var limits = WatchHub.Limits()
         limits.streamBytes = 100
         let rig = try WatchRig(limits)
@@ -70,7 +70,7 @@ struct WatchTraceTests {
     }
 
     @Test("the events say whether a compaction or a closed stream ended a watcher")
-    func ends() throws {
+    func tracesCancellationReason() throws {
         let rig = try WatchRig()
         let memory = MemoryTraceSink()
         let origin = TraceOrigin(member: 0x3E, epoch: BootEpoch(rawValue: 1))
