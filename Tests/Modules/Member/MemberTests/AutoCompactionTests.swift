@@ -1,6 +1,6 @@
-// AutoCompactionTests.swift: the times at which a member compacts its history without being asked.
+// AutoCompactionTests.swift: when auto-compaction runs, and which revision it compacts at.
 //
-// The expected times are those of etcd 3.5 (server/etcdserver/api/v3compactor). The clock belongs to the test.
+// The expected times are those of etcd 3.5 (server/etcdserver/api/v3compactor). The tests control the clock.
 
 import EtcdAPI
 import Identifiers
@@ -42,7 +42,8 @@ struct AutoCompactionTests {
 
     @Test("periodic mode first compacts after a full period, then once per period or hour, whichever is shorter")
     func periodicModeSchedule() throws {
-        // The member samples its revision once per interval and we write after each sample, so sample n is revision n.
+        // We write after each check, so the sample at check n is revision n. A compaction uses the sample from one
+        // period and one check earlier, or the initial revision if there is none. Compactions are ten checks apart.
         let long = try compactions(.period(8 * 60 * Self.minute), minutes: 11 * 60, interval: 6)
         #expect(long.map(\.minute) == [480, 540, 600, 660])
         #expect(long.map(\.revision) == [1, 9, 19, 29])
@@ -54,6 +55,7 @@ struct AutoCompactionTests {
     @Test("revision mode compacts every five minutes, once there are more revisions than it should keep")
     func revisionModeSchedule() throws {
         let observed = try compactions(.revisions(12), minutes: 30, interval: 1)
+        // The store is at revision n in minute n, so keeping 12 revisions means compacting at n - 12.
         #expect(observed.map(\.minute) == [15, 20, 25, 30])
         #expect(observed.map(\.revision) == [3, 8, 13, 18])
         #expect(try compactions(.everything, minutes: 600, interval: 6).isEmpty)

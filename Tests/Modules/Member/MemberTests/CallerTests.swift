@@ -139,7 +139,7 @@ struct CallerTests {
         withExtendedLifetime(bytes) {}
     }
 
-    // MARK: Vulnerabilities of etcd
+    // MARK: etcd's past vulnerabilities
 
     @Test("CVE-2026-33343: a nested transaction needs the same permissions as its operations")
     func nestedTransactions() throws {
@@ -411,7 +411,7 @@ struct CallerTests {
     @Test("a login is checked again if the password changes during the check")
     func rechecksChangedPassword() throws {
         let shell = try Self.guarded()
-        // The entry with the new password will come before that with the login.
+        // The password change will reach the log before the login.
         let change = AuthUserChangePasswordRequest(name: "alice", password: "new")
         shell.send(.command(.authUserChangePassword), change, from: .certificate("root"))
         let logIn = shell.send(.command(.authenticate), AuthenticateRequest(name: "alice", password: "pw-alice"))

@@ -1,4 +1,4 @@
-// CancellingTests.swift: a client that disconnects must not stop the member, even if it has sent a million requests.
+// CancellingTests.swift: a client that disconnects must not stall the member, even if it has sent a million requests.
 //
 // Each test lets a million requests of one kind wait, and cancels them one by one. It counts the slots that the member
 // visits in its queues. If a queue were searched, the first test would visit 500,000 slots for each request.
@@ -15,7 +15,7 @@ import Work
 
 @Suite("Cancelling a million waiting requests")
 struct CancellingTests {
-    /// Requests that wait as long as there is no leader, or no turn ends.
+    /// Requests that stay queued in these tests, because there's no leader or no turn runs.
     enum Kind: CaseIterable {
         case put, read, lease, promotion, longRead
 

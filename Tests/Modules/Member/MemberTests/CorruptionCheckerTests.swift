@@ -18,7 +18,7 @@ struct CorruptionCheckerTests {
         var members = 3
         /// Compares the hashes of compactions instead of the newest data.
         var comparesCompactions = false
-        /// The corrupt member compares itself with the others.
+        /// Whether the corrupt member becomes the leader, and so runs the check itself.
         var isLeader = false
         /// Whether the alarm can name the corrupt member.
         var isNamed = true
@@ -28,7 +28,7 @@ struct CorruptionCheckerTests {
         }
     }
 
-    /// Replaces the value of the first revision.
+    /// Overwrites the value that the first put stored.
     private func overwrite(_ disks: MemoryDisks, value: ByteSlice) throws {
         // The database key of revision 2: the main revision, an underscore and the sub-revision.
         let key: ByteSlice = [0, 0, 0, 0, 0, 0, 0, 2, 0x5f, 0, 0, 0, 0, 0, 0, 0, 0]

@@ -251,6 +251,7 @@ struct MemberCrashTests {
         #expect(snapshot.metadata.confState.voters == [1])
         #expect(shell.member.raft.log.base.index == 0, "the log is not shortened yet")
         shell.storeSnapshots()
+        // The snapshot is at index 21, and five entries are kept for slow followers.
         #expect(shell.member.raft.log.base.index == 16)
         #expect(shell.responses().contains("release log up to 21"))
 
@@ -278,6 +279,7 @@ struct MemberCrashTests {
         shell.runUntilIdle()
         let next = try shell.crashed(options: options)
         next.runUntilIdle()
+        // There were 105 puts, and a store starts at revision 1.
         #expect(try Self.look(next, "k")?.version == 105)
         #expect(next.member.revision == 106)
     }

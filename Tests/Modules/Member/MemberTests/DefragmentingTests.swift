@@ -1,4 +1,4 @@
-// DefragmentingTests.swift: a member makes its database file smaller, and continues to serve.
+// DefragmentingTests.swift: a member shrinks its database file while it keeps serving requests.
 
 import Backend
 import BoltFile

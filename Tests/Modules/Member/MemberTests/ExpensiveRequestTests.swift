@@ -1,9 +1,9 @@
 // ExpensiveRequestTests.swift: a search for the request that keeps Raft waiting for the longest time.
 //
-// Raft waits during each turn of a member, so no turn may take long, whatever its clients ask for. A job may
-// (Member/Writes/Job.swift), but other clients wait for it, so no read may need one. To break these rules, the test
-// generates requests of every call for keys with long histories and long values, measures the longest turn until
-// each one is finished, and changes the worst ones to make them worse:
+// Raft is blocked while a member runs a turn, so every turn must be short, whatever clients ask for. A background job
+// can take longer (Member/Writes/Job.swift), but it blocks other clients, so reads must never need one. To find
+// violations, the test generates key-value, watch, lease and maintenance requests against a store with long histories
+// and large values. It measures each request's longest turn, and mutates the worst requests to make them worse:
 //
 //     choices  [ 3, 991, 17, 4, ... ]  --->  txn with 4 ranges, sorted by value ...  --->  longest turn 3.1 ms
 //                  | one of them is replaced

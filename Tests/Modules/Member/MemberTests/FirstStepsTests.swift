@@ -235,7 +235,7 @@ struct FirstStepsTests {
         #expect(shell.writes.count == 1 && shell.writes[0].entries.count == 256)
         shell.runUntilIdle()
         #expect(shell.responses() == (0..<256).map { "#\($0 + 1) put at \($0 + 2)" })
-        // One write is for the entries, and one for the commit index, which need not be synced.
+        // The entries take one WAL write. Any others only record the commit index, which needs no fsync.
         #expect((shell.counts["persist"] ?? 0) - before <= 3)
     }
 

@@ -48,7 +48,7 @@ struct HangingDiskTests {
     func shutdownSkipsStalledSuccessor() throws {
         let (group, leader, _) = try MemberChangeTests.connected()
         let others = group.shells.values.filter { $0 !== leader }
-        // The first one has the longest connection.
+        // Reconnect the second follower. The first has now been connected longest, so it would normally be chosen.
         leader.member.peer(others[1].member.id, isConnected: false, into: &leader.output)
         leader.member.peer(others[1].member.id, isConnected: true, into: &leader.output)
         others[0].diskHangs = true

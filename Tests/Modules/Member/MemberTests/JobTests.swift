@@ -17,7 +17,7 @@ import Work
 
 @Suite("Background jobs")
 struct JobTests {
-    /// Deleting ten keys is expensive.
+    /// A threshold low enough that deleting twenty keys needs a job.
     private static var options: Member.Options {
         var options = TestShell.options
         options.work.expensive = 100
@@ -242,6 +242,7 @@ struct JobTests {
         shell.wait(milliseconds: 100)
         shell.runUntilIdle()
         let responses = shell.responses()
+        // The first 300 puts end at revision 301. The transaction reads there, so it doesn't see the put at 302.
         #expect(responses.first == "#\(put.rawValue) put at 302" && responses.count == 3)
         #expect(responses.last == "#\(id.rawValue) txn yes, \(isNested ? 1 : 0) at 301")
         let isCompacting = shell.member.isCompacting

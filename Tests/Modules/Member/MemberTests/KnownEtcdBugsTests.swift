@@ -7,7 +7,7 @@
 //     crashes       13766  14370  14685  17780  19179     the disk and the memory disagree after a restart
 //     compaction    18089  18667                   the compacted revision itself is an exception
 //     watchers      15220  15271  17247  17529  20221     events are missing, repeated, too early or too old
-//     permissions   14571                          a member has old ones
+//     permissions   14571                          a member enforces stale permissions
 //
 // One more, 20271, is among the CrashTests of BoltFile: both meta pages of a database referred to a page that did not
 // exist.

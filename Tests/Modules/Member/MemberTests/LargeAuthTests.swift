@@ -78,6 +78,7 @@ struct LargeAuthTests {
             shell.runUntilIdle()
         }
         let responses = shell.responses()
+        // One response for adding the role, and ten for the grants.
         #expect(responses.count == 11 && shell.errors.isEmpty)
     }
 }

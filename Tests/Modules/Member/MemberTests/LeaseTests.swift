@@ -1,4 +1,4 @@
-// LeaseTests.swift: the time at which a lease expires, and the right to renew it.
+// LeaseTests.swift: when a lease expires, and which member may renew it.
 
 import Bytes
 import EtcdAPI
@@ -44,6 +44,7 @@ struct LeaseTests {
         shell.send(.leaseRevoke, LeaseRevokeRequest(id: 8))
         shell.runUntilIdle()
         shell.get("a", end: "c")
+        // As in etcd, the time left is rounded down, so a fresh 100-second lease reports 99.
         #expect(
             shell.responses() == [
                 "#6 99 of 100 s, keys [\"a\", \"b\"]", "#7 -1 of 0 s, keys []", "#8 leases [\"9\", \"7\"]",
@@ -186,6 +187,7 @@ struct LeaseTests {
         group.wait(milliseconds: 2000)
         follower.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 7, keys: true))
         group.runUntilIdle()
+        // Two seconds have passed, and just under 58 s is rounded down.
         #expect(lastResponse(follower) == "57 of 60 s, keys [\"a\"]")
         _ = renew(follower, 7)
         group.runUntilIdle()
@@ -223,6 +225,7 @@ struct LeaseTests {
         let others = (0..<10).map { _ in follower.send(.leaseKeepAlive, renewal, over: ClientConnection(number: 2)) }
         follower.turn()
         #expect(Set(follower.leaseForwards.map(\.request)).isSuperset(of: others))
+        // Only 1,000 of the first connection's 1,500 renewals fit in the queue.
         #expect(follower.errors.count == 500)
     }
 

@@ -200,6 +200,7 @@ struct LeasesInJobsTests {
         try beginJob(at: follower)
         for _ in 0..<40 { follower.leaseTimeToLive(1) }
         group.wait(milliseconds: 1_200)
+        // The follower has 32 connections for TimeToLive requests, so the other eight wait.
         #expect(leader.leaseResponses.count == 32, "each response can list a million keys")
         #expect(follower.responses() == [], "no keepalive is delayed, so there's nothing to warn about")
         endJobs()

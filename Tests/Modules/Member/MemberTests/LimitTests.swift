@@ -1,4 +1,4 @@
-// LimitTests.swift: limits for queues and for the work of one turn; watches, copies and snapshots for followers.
+// LimitTests.swift: queue and per-turn work limits, and how they affect watches, backups and snapshots.
 
 import Backend
 import BoltFile
@@ -125,7 +125,7 @@ struct LimitTests {
         for number in 0..<35 { shell.put("k\(number)", "v") }
         shell.turn()
         shell.syncLog()
-        // `syncLog` runs two turns.
+        // `syncLog` ends with a turn, which has already applied the first few entries.
         var responsesPerTurn: [Int] = [shell.responses().count]
         while shell.member.hasWork {
             shell.turn()
@@ -233,6 +233,7 @@ struct LimitTests {
         shell.send(.compact, CompactionRequest(revision: 220))
         shell.runUntilIdle()
         let responses = shell.responses()
+        // One of the twelve reads was cancelled.
         #expect(responses.filter { $0.contains("200 keys at 201") }.count == 11)
         let hashes = Set(
             responses.filter { $0.contains("hashKV") }.map { $0.split(separator: " ").dropFirst().joined() })
@@ -369,7 +370,7 @@ struct PlumbingTests {
         let key: ByteSlice = "key"
         #expect(try version.root.bucket(key.view)?.count() == 1)
         shell.member.unpin(version)
-        // If there is nothing to write, the copy can begin at once.
+        // If there is nothing to write, the backup can begin at once.
         shell.wait(milliseconds: 200)
         shell.syncPages()
         shell.member.pin(as: RequestID(rawValue: 10))
@@ -450,7 +451,8 @@ struct PlumbingTests {
             isCompacting = shell.member.isCompacting
             if turns == 99 { #expect(!shell.hasWork, "the member sleeps until the next slice is due") }
         }
-        // It needs about 50 slices. During the writes there was time for 32 of them, and one per 10 ms.
+        // The compaction needs about 50 slices. The 100 ms of writes only allow a burst of 32 plus one per 10 ms, so it
+        // finishes shortly after they stop.
         #expect(turns > 100 && turns < 150)
     }
 

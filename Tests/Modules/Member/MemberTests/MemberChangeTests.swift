@@ -80,6 +80,7 @@ struct MemberChangeTests {
             }
             count += 1
         }
+        // Make sure that the file's requests were really run.
         #expect(count > 25)
         #expect(follower.isLeader)
     }
@@ -209,7 +210,7 @@ struct MemberChangeTests {
                 "#4 rejected: etcdserver: re-configuration failed due to not enough started members",
                 "#3 rejected: etcdserver: request timed out",
             ])
-        // Proposed without a leader.
+        // The member has stepped down by now, so this put is never proposed and gets a different error.
         shell.put("a", "1")
         shell.wait(milliseconds: 7200)
         #expect(shell.responses() == ["#5 rejected: context deadline exceeded"])

@@ -77,7 +77,7 @@ struct ReadTests {
     @Test("a linearizable read on a follower waits until earlier writes are applied there")
     func followerWaits() throws {
         let (group, leader, follower) = try Self.three()
-        // The follower receives the write, but its disk does not finish it.
+        // The followers receive the write, but haven't fsynced it yet.
         leader.put("a", "1")
         leader.runUntilIdle()
         let messages = leader.outbox

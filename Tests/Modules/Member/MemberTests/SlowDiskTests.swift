@@ -1,6 +1,6 @@
 // SlowDiskTests.swift: turns stay short when every key has to come from the disk.
 //
-// The member's stopwatch advances by 20 ms whenever it is read, so each budget finds its time over at its first check.
+// The member's stopwatch advances by 20 ms whenever it is read, so each time budget runs out at its first check.
 // Tests/Processes/Limits/test_cold_database.py does the same with a real disk.
 
 import Bytes
@@ -79,6 +79,7 @@ struct SlowDiskTests {
         shell.send(.deleteRange, DeleteRangeRequest(key: "k", rangeEnd: "l"))
         shell.runUntilIdle()
         #expect(shell.counts["job"] == 1)
+        // There are events for 400 puts and 400 deletions.
         #expect(shell.responses().joined().count { $0 == "@" } == 800)
     }
 }

@@ -1,4 +1,4 @@
-// StartingTests.swift: data with which a member refuses to start, and what the others know about a member that has run.
+// StartingTests.swift: a member's startup checks, log replay and first election.
 
 import Backend
 import BoltFile
@@ -192,6 +192,7 @@ struct StartingTests {
             }
             return times[0] - times[1]
         }
+        // The first tick counts as eight, which saves seven ticks of 100 ms.
         #expect(try timeSaved(isConnected: true, hasLeader: false) == 700)
         #expect(try timeSaved(isConnected: false, hasLeader: false) == 0)
         #expect(try timeSaved(isConnected: true, hasLeader: true) == 0)
@@ -214,8 +215,8 @@ struct StartingTests {
         #expect(shell.stopped?.hasPrefix("the command unrecognized in entry 5 of the log is not supported") == true)
     }
 
-    // Without its log, a member must not vote for another leader. These two tests are about how the others know that it
-    // had a log.
+    // A member that has lost its log must not vote again. Its published client URLs are how the others know that it
+    // once had a log, which the next two tests cover.
 
     @Test("a restarted member knows who has published client URLs, before it knows that they are committed")
     func knowsUncommittedClientURLs() throws {

@@ -31,7 +31,7 @@ extension MemoryDisks {
         self.init(Bootstrap(own: .none, of: MemoryShell.cluster, peers: peers), pageSize: 4096, capacity: databaseLimit)
     }
 
-    /// Changes the database of a member that does not run.
+    /// Modifies a stopped member's database.
     func change(_ body: (inout Backend) throws -> Void) throws {
         var backend = try openDatabase()
         try body(&backend)
@@ -78,13 +78,13 @@ final class TestShell {
     var forwards: [(request: RequestID, learner: MemberID)] = []
     /// Passwords to hash or to compare.
     var passwords: [(request: RequestID, task: PasswordTask)] = []
-    /// Requests about leases that the leader should answer.
+    /// Lease requests to forward to the leader.
     var leaseForwards: [(request: RequestID, isRenewal: Bool, body: ByteSlice)] = []
     /// The encoded responses to requests about leases.
     var leaseResponses: [RequestID: ByteSlice] = [:]
     /// The errors that clients have received.
     var errors: [RequestID: APIError] = [:]
-    /// Whether the log's disk finishes no write.
+    /// Whether WAL writes hang instead of completing.
     var diskHangs = false
     /// Whether jobs wait until the test finishes them.
     var holdsJobs = false

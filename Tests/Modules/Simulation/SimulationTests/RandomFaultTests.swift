@@ -121,7 +121,7 @@ struct RandomFaultTests {
             (.upgradesUnasked, .versionsRiseOnRequest), (.reportsStorageEarly, .storageVersionsAreTrue),
         ]
         for (flaw, rule) in bugs {
-            // In some runs, the last downgrade fails first.
+            // Some seeds fail their final downgrade before violating this rule, so search for one that reports it.
             let seed = (UInt64(1)...200).first {
                 RandomRun(seed: $0, changesVersions: true, memberFlaws: flaw).run()?.rule == rule.rawValue
             }

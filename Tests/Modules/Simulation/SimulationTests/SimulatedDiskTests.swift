@@ -119,6 +119,7 @@ struct SimulatedDiskTests {
                 lengths.insert(try readFile(disk.afterCrash(.inOrder, random: &random)).count)
             }
             if atomic {
+                // The write ends at offset 2,100, and can be cut at any 512-byte sector boundary before that.
                 #expect(lengths == [0, 512, 1024, 1536, 2048, 2100])
             } else {
                 #expect(lengths.contains { $0 % 512 != 0 && $0 != 2100 })
@@ -155,7 +156,7 @@ struct SimulatedDiskTests {
             let recovered = disk.afterCrash(.inOrder, random: &random)
             let names = try recovered.list("/")
             seen.insert(names)
-            // If a file exists, the data of all earlier files must be complete.
+            // If a file exists, the writes to earlier files came before it, so none of those can be empty.
             for name in names.dropLast() { #expect(try !readFile(recovered, name).isEmpty) }
         }
         #expect(seen == [[], ["a"], ["a", "b"], ["a", "b", "c"]])
@@ -301,6 +302,7 @@ struct SimulatedDiskTests {
         for _ in 0..<2000 {
             do { try write(file, "x", 10, at: 0) } catch { failures += 1 }
         }
+        // With a 10% error rate, we expect about 200 failures.
         #expect((120...280).contains(failures), "\(failures) of 2000")
         try file.syncData()
     }

@@ -348,6 +348,7 @@ struct AuthTests {
         try rig.change { try $0.enable() }
         rig.auth.tokens.advance(toMilliseconds: 5_000)
         let tokens = try ["alice", "root", "root"].enumerated().map { try Self.logIn($1, rig, at: UInt64($0) + 41) }
+        // A token ends in the log index just before its login's entry.
         #expect(tokens[0] == "abc.40" && Tokens.index(of: tokens[0]) == 41)
         #expect(Tokens.index(of: "abc") == nil && Tokens.index(of: "a.b.1") == nil && Tokens.index(of: "a.") == nil)
         #expect(Tokens.index(of: ByteSlice(utf8: "abc.\(UInt64.max)")) == .zero)

@@ -1,4 +1,4 @@
-// PermissionTests.swift: the check of key ranges, compared with one that looks at every key.
+// PermissionTests.swift: granting and checking permissions on key ranges, including against a brute-force check.
 
 import Auth
 import Backend

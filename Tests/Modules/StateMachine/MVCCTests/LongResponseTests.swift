@@ -145,7 +145,7 @@ struct LongResponseTests {
             limit == 0 ? .max : limit)
         let bytes = receiver.bytes.slice()
         #expect(try RangeResponse(decoding: bytes).kvs.map(\.key) == expected.map { key(100 + $0) })
-        // Comparing 200 values takes at least 199 times 20 KB.
+        // Sorting 200 values takes at least 199 comparisons of 20 KB, at about one unit of work per KB.
         #expect(receiver.work.reduce(0, +) > 3_800 && receiver.work.allSatisfy { $0 < 800 }, "\(receiver.work)")
     }
 }

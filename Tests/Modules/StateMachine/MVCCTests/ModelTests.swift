@@ -40,7 +40,7 @@ private final class Trial {
 
     // MARK: One step
 
-    /// Performs one random action. The width of each case is its probability in percent.
+    /// Performs one random action. The width of each range is its probability in percent.
     func step() throws {
         requests.revision = model.revision
         requests.compacted = model.compacted

@@ -46,7 +46,7 @@ struct PageCountTests {
                 try store.delete(key(2 * (number * 53 % keys)))
             }
         }
-        // Counting the rest for each page would be over 50,000.
+        // Recounting the remaining keys for every page would take over 50,000 units of work.
         #expect(work < 5 * members * keys)
     }
 

@@ -16,6 +16,7 @@ import Testing
         try fixture.put("a", "1")
         try fixture.put("b", "2")
         try fixture.delete("a")
+        // The three writes have brought the store to revision 4.
         #expect(try Store.bumpRevision(by: 100, in: &fixture.backend) == 104)
         try fixture.commit()
 

@@ -12,8 +12,8 @@ struct RandomRequests {
     /// The state of the store, so that requests often use revisions close to the limits.
     var revision: Int64 = 1
     var compacted: Int64 = -1
-    /// Whether only the keys in `keys` are used. With at most six keys, etcd also returns equal elements in key
-    /// order.
+    /// Whether only the keys in `keys` are used. etcd's sort isn't stable in general, but with at most six keys it
+    /// leaves ties in key order, as we do.
     private let usesOnlyListedKeys: Bool
 
     /// Uses many keys: with common prefixes, with zero bytes, and long ones.

@@ -1,7 +1,7 @@
 // RealStoreTests.swift: comparing the store with that of etcd, request by request.
 //
 // Both receive the same random requests: the store as encoded messages, etcd as JSON through its gateway. All
-// responses must be equal, except for the member and the term in the header. Errors must have the same code and
+// responses must be equal, except for the IDs and the term in the header. Errors must have the same code and
 // text. HashKV is compared at many revisions, before and after compactions, through the URL that etcd members use
 // among themselves.
 
@@ -30,7 +30,7 @@ extension ServerProcess {
         return .success(try Response(decoding: try GatewayJSON.api.read(text, as: "etcdserverpb." + reply)))
     }
 
-    /// Requests a hash in the way in which members do it.
+    /// Requests a hash through the peer URL, as another member would.
     func hash(_ revision: Int64) throws -> (hash: UInt32, compacted: Int64)? {
         let text = ByteSlice(utf8: try curl("/members/hashkv", peer: true, "-XGET", "-d", "{\"revision\":\(revision)}"))
         let reply = try? JSONValue(parsing: text.view)
@@ -121,7 +121,7 @@ struct RealStoreTests {
     }
 
     private func view(_ request: PutRequest) throws -> PutRequest.View {
-        // Keep the bytes alive as long as the view is used.
+        // The view outlives these bytes, so callers may only use its lengths and scalar fields.
         let bytes = request.encoded()
         let view = try PutRequest.View(decoding: bytes.view)
         return withExtendedLifetime(bytes) { view }

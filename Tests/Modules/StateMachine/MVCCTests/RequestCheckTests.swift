@@ -190,6 +190,7 @@ struct APIErrorTests {
             let known = ["etcdserver: ", "context ", "auth: ", "RangeStream "]
             #expect(known.contains { text.hasPrefix($0) }, "\(error)")
         }
+        // gRPC status code 11 is OUT_OF_RANGE.
         #expect(APIError.compacted.code.rawValue == 11 && APIError.tooManyRequests.code == .unknown)
     }
 }

@@ -1,4 +1,4 @@
-// JoiningTests.swift: what a member with an empty data directory does if the others already run.
+// JoiningTests.swift: what a member with an empty data directory does if the cluster is already running.
 
 import Bytes
 import Identifiers
@@ -97,7 +97,7 @@ struct JoiningTests {
         let old = try cluster(started: [0, 1, 2])
         #expect(old.wasCreated(with: "t") { Digest.sha1.of($0) })
         #expect(!old.wasCreated(with: "another") { Digest.sha1.of($0) })
-        // One first member is enough to recognize the token. The others may have been replaced or moved.
+        // One initial member is enough to recognize the token. The others may have been replaced or moved.
         let replaced = old.members.dropFirst().map {
             ClusterPeer(id: 7, peerURLs: $0.peerURLs, clientURLs: ["http://x:1"])
         }

@@ -289,7 +289,7 @@ struct SavingTests {
         var backend = try emptyBackend()
         var membership = sampleMembership()
         try membership.save(to: &backend)
-        // As left by 3.5.1: the promoted learner is still a learner, and the removed member still exists.
+        // Simulate what 3.5.1 leaves behind: Carol's record is stale, and Bob's will outlive his removal below.
         let id: ByteSlice = "1e"
         let text: ByteSlice = #"{"id":30,"peerURLs":["http://x:1"],"isLearner":true}"#
         try backend.put(id.view, text.view, in: .members)

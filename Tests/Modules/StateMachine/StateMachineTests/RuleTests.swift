@@ -1,6 +1,6 @@
 // RuleTests.swift: the rules that releases of etcd 3.5 have changed (StateMachine/Rules.swift).
 //
-// Each row is an entry that an earlier release would apply, or reject, differently. The last column is what this server
+// Each row is an entry that an earlier release would apply, or reject, differently. Its `error` is what this server
 // and all current releases do. The rules about compactions and learners have tests in their own modules.
 
 import Auth
@@ -167,7 +167,7 @@ struct RuleTests {
             _ = try rig.apply(
                 .put(PutRequest(key: ByteSlice(utf8: "a\(number)"), lease: 9)), by: "root", at: authRevision)
         }
-        /// The shortest of several times, because the machine can be busy.
+        /// Returns the fastest of five runs, because the machine can be busy.
         func time(puts: Int) throws -> Duration {
             let operations = (0..<puts).map {
                 RequestOp(request: .requestPut(PutRequest(key: ByteSlice(utf8: "a\($0)"), lease: 9)))

@@ -269,7 +269,7 @@ struct StateMachineTests {
             #expect(stop?.description.contains("puts a key of 0 bytes") == true)
             #expect(stop?.description.contains("restore this member") == true)
         }
-        // Gets and deletions of an empty key change nothing.
+        // Deleting an empty key stores nothing, so it's harmless.
         let rig = try Rig()
         #expect(try rig.apply(.deleteRange(DeleteRangeRequest())) == "applied")
     }

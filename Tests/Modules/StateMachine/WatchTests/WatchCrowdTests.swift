@@ -234,7 +234,7 @@ struct WatchCrowdTests {
         rig.blocked = Set(streams)
         rig.sizes = []
         try rig.put("a", ByteSlice([UInt8](repeating: 1, count: 60_000)))
-        // 500 responses of 60 kB would be 30 MB.
+        // Sending all 500 responses of 60 kB would take 30 MB. The 1 MiB limit can be exceeded by one response.
         #expect(rig.sizes.reduce(0, +) <= 1 << 20 + 61_000)
         var rounds = 0
         while rig.hub.counts.unsynced > 0, rounds < 1000 {
@@ -271,7 +271,7 @@ struct WatchCrowdTests {
         #expect(new.takeResponses().map(\.compactRevision) == [15])
     }
 
-    /// A stream with these watchers, and a hub for which 100 watchers are expensive.
+    /// A rig with `count` watchers on stream 1, in which more than 100 units of work need a job.
     private func rigWithWatchers(_ count: Int, _ request: (Int) -> WatchCreateRequest) throws -> WatchRig {
         var limits = WatchHub.Limits()
         limits.progressMilliseconds = 1_000

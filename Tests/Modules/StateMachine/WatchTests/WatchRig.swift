@@ -50,7 +50,7 @@ final class WatchRig {
     var received: [WatchStreamID: [WatchResponse]] = [:]
     /// Streams whose clients do not read.
     var blocked: Set<WatchStreamID> = []
-    /// How much work one call of the hub may do, and what is expensive.
+    /// The work budget for one call to the hub, and the threshold for running a job.
     var work = WorkLimits()
     /// The work of the last call.
     private(set) var spent = 0
@@ -200,7 +200,7 @@ final class WatchRig {
 
     enum RigError: Error { case endless }
 
-    /// Calls the hub, checks its rules, and delivers the responses.
+    /// Calls the hub, checks its invariants, and delivers the responses.
     private func call(_ limit: Int, _ body: (inout Budget) throws -> Void) throws {
         var budget = Budget(limit)
         try body(&budget)
@@ -219,7 +219,7 @@ final class WatchRig {
         for stream in streams where !blocked.contains(stream) { hub.drained(stream) }
     }
 
-    /// Passes a request to the hub without checking its rules, which takes long with many watchers.
+    /// Passes a request to the hub without checking its invariants, which is slow with many watchers.
     @discardableResult
     func requestUnchecked(_ message: ByteSlice, _ store: borrowing Store) throws -> ByteSlice? {
         var budget = Budget.unlimited

@@ -231,7 +231,8 @@ struct WatchTests {
                     compactRevision: 5))
         #expect(responses.flatMap(\.events).map { $0.kv!.modRevision } == [5, 6, 7])
         #expect(rig.hub.counts.watchers == 1)
-        // The ID remains in use until the client cancels the watcher too, as in etcd.
+        // The surviving watcher's ID is still taken. As in etcd, the compacted watcher also stays registered until the
+        // client cancels it, so the first of the two cancellations gets a response.
         #expect(try rig.watch(watching("a", id: 1)).canceled)
         rig.received[1] = []
         try rig.requestProgress()
@@ -298,6 +299,7 @@ struct WatchFragmentTests {
         let pieces = try responsesToLargeTransaction(fragment: true)
         #expect(pieces.map(\.events.count) == [5, 4])
         #expect(pieces.map(\.fragment) == [true, false])
+        // The default fragment limit is 2 MiB, which fits five of the values.
         #expect(pieces.allSatisfy { $0.encodedSize < 2_097_152 })
         #expect(pieces.flatMap(\.events).map { $0.kv!.key } == (0..<9).map { ByteSlice(utf8: "k\($0)") })
     }
