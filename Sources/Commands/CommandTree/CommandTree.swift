@@ -101,7 +101,7 @@ package struct Tool: Sendable {
     let variablePrefix: String
     /// Known variables that have this prefix but don't set a flag. An unknown variable with the prefix causes a
     /// warning.
-    let otherVariables: [String]
+    let nonFlagVariables: [String]
     /// Alternative environment variable names, each mapped to the global flag it sets.
     let variableAliases: [String: String]
     /// These flags can be used with all commands.
@@ -109,25 +109,25 @@ package struct Tool: Sendable {
     package let commands: [Command]
     /// What to use instead of a command of an earlier version, such as `user remove`, or of a flag, such as `--quorum`.
     /// Nil for all other words.
-    let replacement: @Sendable (String) -> String?
+    let replacementHint: @Sendable (String) -> String?
 
     /// Without `hasFormats`, the tool lacks the flag `--write-out`.
     package init(
-        _ name: String, _ about: String, version: String, variablePrefix: String, otherVariables: [String] = [],
-        otherNames: [String: String] = [:], hasFormats: Bool = true,
-        flags: [Flag], commands: [Command], replacement: @escaping @Sendable (String) -> String? = { _ in nil }
+        _ name: String, _ about: String, version: String, variablePrefix: String, nonFlagVariables: [String] = [],
+        variableAliases: [String: String] = [:], hasFormats: Bool = true,
+        flags: [Flag], commands: [Command], replacementHint: @escaping @Sendable (String) -> String? = { _ in nil }
     ) {
         self.name = name
         self.about = about
         self.version = version + ProjectVersion.line
         self.variablePrefix = variablePrefix
-        self.otherVariables = otherVariables
-        self.variableAliases = otherNames
+        self.nonFlagVariables = nonFlagVariables
+        self.variableAliases = variableAliases
         self.flags =
             flags + (hasFormats ? [OutputFormat.flag] : [])
             + [Flag("help", short: "h", "print this help"), Flag("version", "print the version")]
         self.commands = commands
-        self.replacement = replacement
+        self.replacementHint = replacementHint
     }
 
     /// Runs this process's command line and exits.
@@ -222,7 +222,7 @@ package struct Tool: Sendable {
     /// Builds the error for an unknown command, suggesting its replacement or a similar name if there is one.
     private func unknownCommandFailure(_ word: String, _ path: [Command], _ choices: [Command]) -> CommandFailure {
         let location = ([name] + path.map(\.name)).joined(separator: " ")
-        if let replacement = replacement((path.map(\.name) + [word]).joined(separator: " ")) {
+        if let replacement = replacementHint((path.map(\.name) + [word]).joined(separator: " ")) {
             return CommandFailure(replacement, .general)
         }
 

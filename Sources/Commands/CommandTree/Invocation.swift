@@ -109,7 +109,7 @@ package struct Invocation: Sendable {
         }
         guard let flag = flags[String(name)] else {
             let similar = closest(to: String(name), of: flags.keys.sorted()).map { "Did you mean --\($0)?" }
-            throw CommandFailure("unknown flag: --\(name)", .general, hint: tool.replacement("--\(name)") ?? similar)
+            throw CommandFailure("unknown flag: --\(name)", .general, hint: tool.replacementHint("--\(name)") ?? similar)
         }
         if parts.count == 2 { return try set(flag, to: String(parts[1])) }
         if flag.kind == .boolean { return try set(flag, to: "true") }
@@ -157,7 +157,7 @@ package struct Invocation: Sendable {
     mutating func read(_ environment: [(name: String, value: String)]) -> [String] {
         var warnings: [String] = []
         for (name, text) in environment where name.hasPrefix(tool.variablePrefix) && !text.isEmpty {
-            if tool.otherVariables.contains(name) { continue }
+            if tool.nonFlagVariables.contains(name) { continue }
             // DIAL_TIMEOUT sets dial-timeout.
             let word = name.dropFirst(tool.variablePrefix.count).lowercased().map { $0 == "_" ? "-" : $0 }
             let flagName = tool.variableAliases[name] ?? String(word)

@@ -268,7 +268,7 @@ extension FileSystem {
 
 extension Command {
     /// Advice for an operator who expects `migrate` to import the v2 store, as it did in etcdctl 3.4.
-    package static let importAdvice = Membership.v2StoreAdvice
+    package static let v2ImportAdvice = Membership.v2StoreAdvice
 
     package static var migrate: Command {
         Command(
@@ -283,7 +283,7 @@ extension Command {
             guard !text.isEmpty else {
                 throw CommandFailure(
                     "required flag(s) \"target-version\" not set",
-                    hint: "If you meant the `migrate` of etcdctl 3.4: " + importAdvice)
+                    hint: "If you meant the `migrate` of etcdctl 3.4: " + v2ImportAdvice)
             }
             guard let target = ClusterVersion(text), target.short == text else {
                 throw CommandFailure(

@@ -149,7 +149,7 @@ struct ReadCache {
         case TxnRequest.path: if let txn = try? TxnRequest(decoding: request) { remove(changedBy: txn) }
         case LeaseGrantRequest.path, AuthenticateRequest.path: break
         // Other writes do not name their keys: they take locks, revoke leases, compact, or change permissions.
-        default: if schema.served == .replicated { restart(at: newest) }
+        default: if schema.handling == .replicated { restart(at: newest) }
         }
     }
 

@@ -26,7 +26,7 @@ package enum V2Commands {
     private static let tool = Tool(
         "etcdctl", "A command line client for etcd's v2 API",
         version: "etcdctl version: \(EtcdVersion.text)\nAPI version: 2\n", variablePrefix: "ETCDCTL_",
-        otherVariables: ["ETCDCTL_API"], hasFormats: false,
+        nonFlagVariables: ["ETCDCTL_API"], hasFormats: false,
         flags: V2Connection.flags + [
             Flag("output", short: "o", .text, initial: "simple", "the output format: simple, extended or json")
         ],

@@ -27,7 +27,7 @@ package struct NetworkConditions: Hashable, Sendable {
     /// The probability that a message is dropped.
     package var dropPerMille: Int
     /// The probability that a message is delivered twice.
-    package var doublePerMille: Int
+    package var duplicatePerMille: Int
     /// The usual delay.
     package var delay: ClosedRange<Int>
     /// The probability that a message takes `lateDelay` instead of the usual delay.
@@ -37,14 +37,14 @@ package struct NetworkConditions: Hashable, Sendable {
 
     /// A reliable local network.
     package static let reliable = NetworkConditions(
-        dropPerMille: 0, doublePerMille: 0, delay: 1...3, latePerMille: 0, lateDelay: 1...1)
+        dropPerMille: 0, duplicatePerMille: 0, delay: 1...3, latePerMille: 0, lateDelay: 1...1)
 
     package init(
-        dropPerMille: Int, doublePerMille: Int, delay: ClosedRange<Int>, latePerMille: Int,
+        dropPerMille: Int, duplicatePerMille: Int, delay: ClosedRange<Int>, latePerMille: Int,
         lateDelay: ClosedRange<Int>
     ) {
         self.dropPerMille = dropPerMille
-        self.doublePerMille = doublePerMille
+        self.duplicatePerMille = duplicatePerMille
         self.delay = delay
         self.latePerMille = latePerMille
         self.lateDelay = lateDelay
@@ -80,7 +80,7 @@ package struct Network: Sendable {
     package mutating func send(over link: Link) -> [Int] {
         if cutLinks.contains(link) || random.happens(perMille: conditions.dropPerMille) { return [] }
 
-        let isDuplicated = random.happens(perMille: conditions.doublePerMille)
+        let isDuplicated = random.happens(perMille: conditions.duplicatePerMille)
         let extraDelay = extraDelays[link.from, default: 0] + extraDelays[link.to, default: 0]
         let firstDelay = drawDelay() + extraDelay
         return isDuplicated ? [firstDelay, drawDelay() + extraDelay] : [firstDelay]

@@ -73,7 +73,7 @@ package final class SimulatedMember {
             (.cachesUsers, "permissions are checked at an old auth revision", .deletedUsersCanDoNothing),
             (.reopensLogUnsynced, "the log is not synced when it is reopened", nil),
             (.reopensDatabaseUnsynced, "the database is not synced when it is reopened", nil),
-            (.revokesAfterPause, "a deposed leader revokes leases", .leasesEndInTime),
+            (.revokesAfterPause, "a deposed leader revokes leases", .leasesNeverExpireEarly),
             (.asksForLockLocally, "a lock is granted twice", .locksHaveOneOwner),
             (.worksWithoutPause, "the work of a turn has no limit", .turnsAreShort),
             (.commitsSnapshotLast, "a snapshot's hard state is written last", .recoveryKeepsWhatWasSynced),
@@ -94,7 +94,7 @@ package final class SimulatedMember {
     package static let dataPath = "/data"
     /// The `syncTime` of a hanging disk. No fsync starts until it's changed again.
     package static let infiniteSyncTime = Int.max...Int.max
-    /// The `ticksPerMille` of a clock that doesn't drift.
+    /// The `clockRatePerMille` of a clock that doesn't drift.
     static let exactClockRate = 1000
 
     // These limits are far below the server's, so even a short run fills batches, rotates segments and purges files.
@@ -114,7 +114,7 @@ package final class SimulatedMember {
     /// The disk, which survives process crashes.
     package internal(set) var disk: SimulatedDisk
     /// The speed of this member's clock: 1000 is exact, and 1250 is 25% too fast.
-    package internal(set) var ticksPerMille = SimulatedMember.exactClockRate
+    package internal(set) var clockRatePerMille = SimulatedMember.exactClockRate
     /// The range of fsync latencies, in milliseconds.
     package internal(set) var syncTime = 1...3
     /// Whether the next start uses `--force-new-cluster`.

@@ -248,7 +248,7 @@ package final class Cluster {
     func scheduleTick(of member: SimulatedMember, after delay: Int) {
         schedule(after: delay, of: member) { [unowned self] member in
             // Clocks drift, so a member with a fast clock ticks at shorter intervals.
-            let interval = settings.tickTime * SimulatedMember.exactClockRate / member.ticksPerMille
+            let interval = settings.tickTime * SimulatedMember.exactClockRate / member.clockRatePerMille
             scheduleTick(of: member, after: interval)
             turn(member) { process, output in
                 process.tick(into: &output)

@@ -17,9 +17,9 @@ package final class PipedProcess {
         /// The child closed its stdout, usually by exiting.
         case ended
         /// The child didn't complete a line before the timeout.
-        case silent
+        case timedOut
         /// The child printed `maxLineBytes` without a newline.
-        case endlessLine
+        case lineTooLong
     }
 
     /// Indexes into `pipes`.
@@ -92,8 +92,8 @@ package final class PipedProcess {
                 defer { output.removeSubrange(...end) }
                 return String(decoding: output[..<end], as: UTF8.self)
             }
-            guard output.count < Self.maxLineBytes else { throw .endlessLine }
-            guard SystemClock.monotonicNanoseconds < deadline else { throw .silent }
+            guard output.count < Self.maxLineBytes else { throw .lineTooLong }
+            guard SystemClock.monotonicNanoseconds < deadline else { throw .timedOut }
             try pollPipes(wantsToWrite: !unsent.isEmpty)
         }
     }

@@ -357,7 +357,7 @@ struct ServiceDescriptor {
     /// Our extensions to MethodOptions.
     private enum MethodOption {
         static let gateway: UInt32 = 50001
-        static let served: UInt32 = 50002
+        static let handling: UInt32 = 50002
         static let permission: UInt32 = 50003
     }
 
@@ -370,8 +370,8 @@ struct ServiceDescriptor {
         let serverStreams: Bool
         /// The paths at which the JSON gateway serves the call.
         let gateway: [String]
-        /// How the server handles the call, as the name of a `CallSchema.Serving` case.
-        let served: String?
+        /// How the server handles the call, as the name of a `CallSchema.Handling` case.
+        let handling: String?
         /// Who may make the call, as the name of a `CallSchema.Permission` case.
         let permission: String?
     }
@@ -390,7 +390,7 @@ struct ServiceDescriptor {
                 clientStreams: call.flag(MethodField.clientStreaming),
                 serverStreams: call.flag(MethodField.serverStreaming),
                 gateway: options.texts(MethodOption.gateway),
-                served: options.texts(MethodOption.served).last,
+                handling: options.texts(MethodOption.handling).last,
                 permission: options.texts(MethodOption.permission).last)
         }
     }

@@ -69,12 +69,12 @@ struct SchemaGenerator {
             for call in service.calls {
                 let gateway = call.gateway.map { "\"\($0)\"" }.joined(separator: ", ")
                 let end = gateway.isEmpty ? ")" : ",\n            gateway: [\(gateway)])"
-                let served = call.served.map { " served: .\($0)," } ?? ""
+                let handling = call.handling.map { " handling: .\($0)," } ?? ""
                 let permission = call.permission.map { " permission: .\($0)," } ?? ""
                 rows.append(
                     """
                     CallSchema(
-                                "/\(package).\(service.name)/\(call.name)", .\(kind(call)),\(served)\(permission)
+                                "/\(package).\(service.name)/\(call.name)", .\(kind(call)),\(handling)\(permission)
                                 request: "\(call.request.dropFirst())",
                                 response: "\(call.response.dropFirst())"\(end)
                     """)

@@ -223,8 +223,8 @@ private func cleanUp(_ connection: Connection, thenPrint result: (inout OutputBu
         OutputBuffer.write { $0.line("Compacted with revision \(revision)") }
     }
     guard connection.invocation.isOn("auto-defrag") else { return }
-    for reply in try connection.ask(
-        DefragmentRequest(), connection.client.settings.endpoints, timeout: cleanupTimeoutNanoseconds)
+    for reply in try connection.callEach(
+        DefragmentRequest(), at: connection.client.settings.endpoints, timeout: cleanupTimeoutNanoseconds)
     {
         if case .failure(let status) = reply.result { throw CommandFailure(status) }
         OutputBuffer.write { $0.line("Defragmented \"\(reply.endpoint)\"") }

@@ -271,8 +271,8 @@ extension Connection {
     }
 
     /// Sends a request to all the endpoints concurrently, and returns their replies in the same order as `endpoints`.
-    func ask<Request: UnaryRequest>(
-        _ request: Request, _ endpoints: [String], timeout: UInt64? = nil
+    func callEach<Request: UnaryRequest>(
+        _ request: Request, at endpoints: [String], timeout: UInt64? = nil
     ) throws(CommandFailure) -> [EndpointReply<Request.Response>] {
         var clients: [EtcdCaller] = []
         for endpoint in endpoints {
@@ -303,14 +303,14 @@ private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation, loginFailure: nil)
     let endpoints = try connection.endpoints()
     // A linearizable read needs a quorum, so a response proves that the endpoint can reach one.
-    let reads = try connection.ask(RangeRequest(key: "health"), endpoints)
+    let reads = try connection.callEach(RangeRequest(key: "health"), at: endpoints)
     let problems = reads.map { read in
         guard case .failure(let status) = read.result, !status.isFromHealthyMember else { return "" }
         return status.text
     }
     // Only ask the healthy endpoints for alarms. The rest would probably time out again, doubling the wait.
     let reachable = zip(endpoints, problems).filter { _, problem in problem.isEmpty }.map { endpoint, _ in endpoint }
-    var alarms = try connection.ask(AlarmRequest(action: .get), reachable)[...]
+    var alarms = try connection.callEach(AlarmRequest(action: .get), at: reachable)[...]
 
     // The alarm replies are in endpoint order, so each endpoint without a problem takes the next one.
     let rows = zip(reads, problems).map { read, problem in
@@ -414,7 +414,7 @@ private func reportFailures<Reply>(
 
 private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
-    let (successes, failure) = reportFailures(try connection.ask(StatusRequest(), try connection.endpoints()), "status")
+    let (successes, failure) = reportFailures(try connection.callEach(StatusRequest(), at: try connection.endpoints()), "status")
     let hasNewColumns = !successes.isEmpty && successes.allSatisfy(\.reply.hasNewOutput)
     func columns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
         statusColumns(endpoint, status).filter { hasNewColumns || !$0.addedIn36 }
@@ -500,7 +500,7 @@ extension OutputBuffer {
 private func showHashes(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
     let request = HashKVRequest(revision: revision("rev", invocation))
-    let (successes, failure) = reportFailures(try connection.ask(request, try connection.endpoints()), "hash")
+    let (successes, failure) = reportFailures(try connection.callEach(request, at: try connection.endpoints()), "hash")
     // Members before 3.6 do not say up to which revision they have hashed.
     let hasNewColumns = !successes.isEmpty && successes.allSatisfy { $0.reply.hashRevision != .zero }
     OutputBuffer.write { output in

@@ -98,12 +98,12 @@ private func defragment(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
     var hasFailed = false
     for endpoint in try connection.endpoints() {
-        let reply = try connection.ask(DefragmentRequest(), [endpoint], timeout: longTimeout(invocation))[0]
+        let reply = try connection.callEach(DefragmentRequest(), at: [endpoint], timeout: longTimeout(invocation))[0]
         switch reply.result {
         case .success:
             // etcdctl has printed the duration since 3.6, so we check the member's version to decide whether to show
             // it.
-            let status = try? connection.ask(StatusRequest(), [endpoint])[0].result.get()
+            let status = try? connection.callEach(StatusRequest(), at: [endpoint])[0].result.get()
             let showsDuration = status?.hasNewOutput == true
             let took = showsDuration ? ". took \(GoText.duration(Int64(reply.nanoseconds)))" : ""
             OutputBuffer.write { $0.line("Finished defragmenting etcd member[\(endpoint)]\(took)") }
@@ -127,12 +127,12 @@ private func moveLeader(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
     let endpoints = connection.client.settings.endpoints
     var failure: GRPCStatus?
-    for status in try connection.ask(StatusRequest(), endpoints) {
+    for status in try connection.callEach(StatusRequest(), at: endpoints) {
         if case .failure(let error) = status.result { failure = error }
         guard case .success(let reply) = status.result, let id = reply.header?.memberID, reply.leader == id else {
             continue
         }
-        switch try connection.ask(MoveLeaderRequest(targetID: target), [status.endpoint])[0].result {
+        switch try connection.callEach(MoveLeaderRequest(targetID: target), at: [status.endpoint])[0].result {
         case .success(let reply):
             return invocation.show(reply, reply.header) { $0.line("Leadership transferred from \(id) to \(target)") }
         case .failure(let failure): throw CommandFailure(failure)

@@ -60,7 +60,7 @@ func differences(from old: ByteSlice?, to new: ByteSlice) -> String {
     case .object(let object):
         // Show the whole object if there's no earlier version to compare it with. Otherwise list the changed fields.
         guard let earlier = old.flatMap({ StoredValue($0).object }) else {
-            let yaml = KubectlYAML.text(of: object.withoutWriters).utf8
+            let yaml = KubectlYAML.text(of: object.withoutManagedFields).utf8
             let lines = yaml.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).dropLast()
             return "  \(object.summary)\n" + lines.map { "    \(Substring($0))\n" }.joined()
         }

@@ -35,8 +35,8 @@ enum Etcdctl {
         "etcdctl", "A command line client for etcd",
         version: "etcdctl version: \(EtcdVersion.text)\nAPI version: \(EtcdVersion.minor)\n",
         variablePrefix: "ETCDCTL_",
-        otherVariables: ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"],
-        otherNames: ["ETCDCTL_SKIP_VERIFY": "insecure-skip-tls-verify"],
+        nonFlagVariables: ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"],
+        variableAliases: ["ETCDCTL_SKIP_VERIFY": "insecure-skip-tls-verify"],
         flags: Connection.flags + [
             Flag("hex", "print byte strings as hex encoded strings"),
             Flag("api-version", .text, initial: "3", "only 3 is supported"),
@@ -45,8 +45,8 @@ enum Etcdctl {
             + clusterCommands + [snapshotCommands, mirrorCommand, checkCommands] + userCommands + [
                 .completion(of: "etcdctl"), optionsCommand, versionCommand,
             ],
-        replacement: { word in
-            if word == "migrate" { return "`migrate` was removed. " + Command.importAdvice }
+        replacementHint: { word in
+            if word == "migrate" { return "`migrate` was removed. " + Command.v2ImportAdvice }
             return v2Replacements[word].map {
                 let kind = word.hasPrefix("--") ? "flag" : "command"
                 return "`\(word)` is a \(kind) from the v2 API. Use this instead: \($0)"

@@ -29,8 +29,8 @@ enum Etcdutl {
 
     private static let tool = Tool(
         "etcdutl", "A command line tool for etcd's data files", version: version, variablePrefix: "ETCDCTL_",
-        otherVariables: ["ETCDCTL_API", "ETCDCTL_HEX"],
-        otherNames: ["ETCDCTL_SKIP_VERIFY": "insecure-skip-tls-verify"],
+        nonFlagVariables: ["ETCDCTL_API", "ETCDCTL_HEX"],
+        variableAliases: ["ETCDCTL_SKIP_VERIFY": "insecure-skip-tls-verify"],
         flags: Connection.flags + [.lockTimeout],
         commands: [
             Command(
@@ -47,10 +47,10 @@ enum Etcdutl {
             ) { (invocation) throws(CommandFailure) in OutputBuffer.write { $0.bytes.append(invocation.tool.version) }
             },
         ],
-        replacement: { word in
+        replacementHint: { word in
             switch word {
             case "snapshot save": "etcdutl works on files. To save a snapshot: etcdctl snapshot save FILE"
-            case "--no-ttl", "--transformer": Command.importAdvice
+            case "--no-ttl", "--transformer": Command.v2ImportAdvice
             default: nil
             }
         })

@@ -47,7 +47,7 @@ final class StudentProcesses {
             switch error {
             case .ended:
                 throw CourseViolation(.programKeepsRunning, "the program exited instead of answering \(line)\(details)")
-            case .silent, .endlessLine:
+            case .timedOut, .lineTooLong:
                 throw CourseViolation(
                     .everyInputIsAnswered,
                     "the program did not finish a line in answer to \(line)\nLook for an infinite loop. End each "

@@ -53,7 +53,7 @@ extension KubernetesObject {
     package func changes(since earlier: KubernetesObject, limit: Int) -> (first: [FieldChange], count: Int) {
         var changes: [FieldChange] = []
         var count = 0
-        compare(earlier.withoutWriters, withoutWriters, at: "") { change in
+        compare(earlier.withoutManagedFields, withoutManagedFields, at: "") { change in
             if count < limit { changes.append(change) }
             count += 1
         }

@@ -106,7 +106,7 @@ package struct KubernetesObject: Sendable {
     package var deletionTime: String? { self["metadata", "deletionTimestamp"]?.string }
 
     /// The tree without `managedFields`, which is often half of it.
-    package var withoutWriters: JSONValue {
+    package var withoutManagedFields: JSONValue {
         var stripped = tree
         stripped.set(["metadata", "managedFields"], to: nil)
         return stripped
@@ -114,7 +114,7 @@ package struct KubernetesObject: Sendable {
 
     /// The tree that `kubectl get` prints, given the `mod_revision` of the key.
     package func shown(at revision: Revision) -> JSONValue {
-        var shown = withoutWriters
+        var shown = withoutManagedFields
         shown.set(["metadata", "resourceVersion"], to: .string("\(revision)"))
         return shown
     }

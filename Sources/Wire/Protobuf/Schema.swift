@@ -118,9 +118,9 @@ public struct CallSchema: Sendable, Hashable {
     }
 
     /// How the server handles the call.
-    public enum Serving: Sendable, Hashable {
+    public enum Handling: Sendable, Hashable {
         /// Not supported yet.
-        case planned
+        case unimplemented
         /// It goes through the Raft log, and is answered once it has been applied.
         case replicated
         /// It reads everything that was committed when it arrived, unless the request allows stale data.
@@ -140,7 +140,7 @@ public struct CallSchema: Sendable, Hashable {
         /// Users with permissions for all keys that the request reads or writes.
         case keys
         /// Users who ask about themselves or their own roles, and users with the root role.
-        case own
+        case selfOrRoot
         /// Users with the root role.
         case root
     }
@@ -155,7 +155,7 @@ public struct CallSchema: Sendable, Hashable {
     /// The paths at which the JSON gateway serves this call.
     public let gateway: [String]
     /// How the server handles the call.
-    public let served: Serving
+    public let handling: Handling
     /// Who may make it while auth is enabled. Without a rule, the call needs the root role.
     public let permission: Permission?
 
@@ -166,12 +166,12 @@ public struct CallSchema: Sendable, Hashable {
     }
 
     public init(
-        _ path: String, _ kind: Kind, served: Serving = .planned, permission: Permission? = nil, request: String,
+        _ path: String, _ kind: Kind, handling: Handling = .unimplemented, permission: Permission? = nil, request: String,
         response: String, gateway: [String] = []
     ) {
         self.path = path
         self.kind = kind
-        self.served = served
+        self.handling = handling
         self.permission = permission
         self.request = request
         self.response = response

@@ -34,7 +34,7 @@ extension Command {
         if let location = try attempt({ try member.firstV2Key(log: log) }) {
             throw CommandFailure(
                 "detected custom content in v2store",
-                hint: "\(location)\n\(Command.importAdvice)")
+                hint: "\(location)\n\(Command.v2ImportAdvice)")
         }
         OutputBuffer.write { $0.line("No custom content found in v2store.") }
     }

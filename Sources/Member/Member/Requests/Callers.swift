@@ -100,7 +100,7 @@ extension Identity {
         // The `keys` and `own` levels depend on what's in the request, so they're checked later. A call with no level
         // in the table requires root, which means a newly added call can't be left open by accident.
         switch method.permission {
-        case .anyone, .keys, .own: return nil
+        case .anyone, .keys, .selfOrRoot: return nil
         case .root where method == .command(.authStatus) && state.clusterHas(.openAuthStatus): return nil
         case .user: return state.auth.rejectionUnlessUser(caller)
         case .root, nil: return state.auth.rejectionUnlessRoot(caller)

@@ -199,7 +199,7 @@ package final class ClientMemory {
         // Count the accounts in a row that couldn't start. Once that's all of them, nothing more fits.
         var passedOver = 0
         while passedOver < waiting.count, let account = waiting.popFirst() {
-            let hasBegun = account.beginNext()
+            let hasBegun = account.grantNextReservation()
             if account.staysQueued() {
                 waiting.append(account)
                 passedOver += 1

@@ -132,7 +132,7 @@ package final class MemoryAccount {
 
     /// Grants the oldest waiting reservation if it fits: dequeues its exchange, charges the memory and starts its work.
     /// Exchanges that have ended are dropped along the way. Returns whether any work was started.
-    func beginNext() -> Bool {
+    func grantNextReservation() -> Bool {
         while let exchange = firstWaiter {
             if let (bytes, use) = exchange.pendingReservation, !memory.admits(bytes, as: use, for: self) {
                 return false

@@ -64,7 +64,7 @@ struct Services {
     func register() {
         let handlers = handlers
         let observers = observers
-        for call in EtcdAPISchema.calls where call.served != .planned {
+        for call in EtcdAPISchema.calls where call.handling != .unimplemented {
             if let handler = handlers[call.path] {
                 registerPerCallHandler(for: call, handler)
             } else {

@@ -61,7 +61,7 @@ package struct RuleViolation: Error, Hashable, Sendable, CustomStringConvertible
         /// Once a user has been deleted, none of their requests take effect.
         case deletedUsersCanDoNothing = "Simulation-K8"
         /// A lease isn't revoked until its time to live has passed since the last acknowledged renewal was sent.
-        case leasesEndInTime = "Simulation-K9"
+        case leasesNeverExpireEarly = "Simulation-K9"
         /// A lock has at most one owner.
         case locksHaveOneOwner = "Simulation-K10"
     }

@@ -64,7 +64,7 @@ extension Cluster {
         // That response is legitimate if the renewal could have overtaken the grant, or if the guarantee has run out.
         guard sentAt >= held.grantedAt, now < held.aliveUntil else { return }
         fail(
-            .leasesEndInTime,
+            .leasesNeverExpireEarly,
             "member \(member) reported at \(now) ms that lease \(lease) does not exist, although it was renewed until "
                 + "\(held.aliveUntil) ms")
     }
@@ -83,7 +83,7 @@ extension Cluster {
     private func checkNotRevokedEarly(_ lease: HeldLease) {
         guard let revokedAt = lease.revokedAt, revokedAt < lease.aliveUntil else { return }
         fail(
-            .leasesEndInTime,
+            .leasesNeverExpireEarly,
             "lease \(lease.id) was revoked at \(revokedAt) ms, although its client could rely on it "
                 + "until \(lease.aliveUntil) ms"
         )

@@ -98,7 +98,7 @@ package final class RandomRun {
         cluster.onExternalEvent = { [unowned self] event in
             if case .crashed(let id, _) = event { scheduleRestart(of: id) }
         }
-        for id in cluster.ids { cluster.member(id).ticksPerMille = random.roll(Self.clockSpeedsPerMille) }
+        for id in cluster.ids { cluster.member(id).clockRatePerMille = random.roll(Self.clockSpeedsPerMille) }
 
         // Start the clients, faults and operators. Each of these events schedules its own successor.
         scheduleRequests()
@@ -160,7 +160,7 @@ extension Cluster.Settings {
         syncTime = random.pick([0...0, 1...3, 5...40])
         conditions = NetworkConditions(
             dropPerMille: random.pick([0, 20, 100]),
-            doublePerMille: random.pick([0, 30]),
+            duplicatePerMille: random.pick([0, 30]),
             delay: random.pick([1...3, 1...40]),
             latePerMille: random.pick([0, 20]),
             lateDelay: 100...800)

@@ -33,9 +33,9 @@ package import Trace
 package final class Scenario {
     // The two networks that the `conditions` command chooses between.
     private static let reliableNetwork = NetworkConditions(
-        dropPerMille: 0, doublePerMille: 0, delay: 2...2, latePerMille: 0, lateDelay: 1...1)
+        dropPerMille: 0, duplicatePerMille: 0, delay: 2...2, latePerMille: 0, lateDelay: 1...1)
     private static let roughNetwork = NetworkConditions(
-        dropPerMille: 100, doublePerMille: 50, delay: 1...50, latePerMille: 50, lateDelay: 100...500)
+        dropPerMille: 100, duplicatePerMille: 50, delay: 1...50, latePerMille: 50, lateDelay: 100...500)
     /// The `elect` command checks for a win every 10 ms, and gives up after one second.
     private static let electionPollInterval = 10
     private static let maxElectionPolls = 100

@@ -5,7 +5,7 @@ import CommandTree
 import Testing
 
 private let tool = Tool(
-    "tool", "A tool for this test", version: "1\n", variablePrefix: "TOOL_", otherVariables: ["TOOL_OTHER"],
+    "tool", "A tool for this test", version: "1\n", variablePrefix: "TOOL_", nonFlagVariables: ["TOOL_OTHER"],
     flags: [
         Flag("endpoints", .list, initial: "here", "where"), Flag("timeout", .duration, initial: "5s", "how long"),
         Flag("debug", "more output"),
@@ -25,7 +25,7 @@ private let tool = Tool(
                 Command("grant", "Grants", example: "tool lease grant 7") { _ in },
                 Command("keep-alive", "Keeps", formats: [.simple], example: "tool lease keep-alive 7") { _ in },
             ]), Command("lock", "Locks", example: "tool lock a") { _ in },
-    ], replacement: { $0 == "ls" ? "use `tool get`" : nil })
+    ], replacementHint: { $0 == "ls" ? "use `tool get`" : nil })
 
 @Suite struct CommandTreeTests {
     /// Parses a command line and summarizes it as "command : arguments flag=value".

@@ -88,7 +88,7 @@ struct CallerTests {
         let denied = "\(APIError.permissionDenied.text)"
         #expect(EtcdAPISchema.calls.allSatisfy { $0.permission != nil }, "a call without a rule")
         var count = 0
-        for call in EtcdAPISchema.calls where call.served != .planned && call.kind == .unary {
+        for call in EtcdAPISchema.calls where call.handling != .unimplemented && call.kind == .unary {
             // The health check does not reach the member.
             guard let method = Member.Method(call) else { continue }
             count += 1
@@ -109,7 +109,7 @@ struct CallerTests {
             switch call.permission {
             // The list contains a lease whose key alice may not read.
             case .keys where method == .leaseLeases: #expect(outcome(permitted, alice) == denied)
-            case .keys, .own:
+            case .keys, .selfOrRoot:
                 try #require(Self.requests[call.names.method] != nil, "\(call.path) needs a row in `requests`")
                 #expect(outcome(permitted, alice) == "", "\(call.path) by a user who may")
                 #expect(outcome(forbidden, alice) == denied, "\(call.path) beyond the permissions of a user")
@@ -128,7 +128,7 @@ struct CallerTests {
     func rejectsMalformedMessages() throws {
         let (group, leader, _) = try ReadTests.three()
         let bytes: ByteSlice = [0xFF]
-        for (number, call) in EtcdAPISchema.calls.enumerated() where call.served != .planned {
+        for (number, call) in EtcdAPISchema.calls.enumerated() where call.handling != .unimplemented {
             guard let method = Member.Method(call) else { continue }
             let id = RequestID(rawValue: UInt64(number) + 1)
             leader.member.request(method, bytes.view, as: id, into: &leader.output)

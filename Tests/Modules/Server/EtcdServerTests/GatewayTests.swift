@@ -20,7 +20,7 @@ extension Processes {
             for call in EtcdAPISchema.calls {
                 let status = client.status(of: call.path)
                 let isUnknown = status.code == .unimplemented && status.message.hasPrefix("unknown ")
-                #expect(isUnknown == (call.served == .planned), "\(call.path): \(status)")
+                #expect(isUnknown == (call.handling == .unimplemented), "\(call.path): \(status)")
             }
             #expect(server.process.isRunning)
         }

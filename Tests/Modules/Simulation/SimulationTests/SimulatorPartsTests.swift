@@ -65,7 +65,7 @@ struct SimulatorPartsTests {
     @Test("messages are lost, duplicated, delayed and reordered as configured")
     func networkFaultsMatchConfiguration() {
         let rough = NetworkConditions(
-            dropPerMille: 100, doublePerMille: 100, delay: 1...10, latePerMille: 100, lateDelay: 100...200)
+            dropPerMille: 100, duplicatePerMille: 100, delay: 1...10, latePerMille: 100, lateDelay: 100...200)
         var network = Network(conditions: rough, random: RandomGenerator(seed: 3))
         var dropped = 0
         var duplicated = 0

@@ -68,7 +68,7 @@ final class ObservedRun {
         settings.size = random.pick([3, 5])
         settings.member.snapshotCount = 100_000
         settings.conditions = NetworkConditions(
-            dropPerMille: random.pick([0, 20]), doublePerMille: random.pick([0, 20]),
+            dropPerMille: random.pick([0, 20]), duplicatePerMille: random.pick([0, 20]),
             delay: random.pick([1...3, 1...30]),
             latePerMille: random.pick([0, 20]), lateDelay: 100...400)
         let cluster = trace.cluster(settings, seed: random.next())

@@ -193,7 +193,7 @@ private func order(_ history: CausalHistory) -> [String] {
         for seed in 1...5 {
             let traced = TracedCluster(seed: UInt64(seed), snapshotEvery: 10) {
                 $0.conditions = NetworkConditions(
-                    dropPerMille: 80, doublePerMille: 50, delay: 1...40, latePerMille: 50, lateDelay: 50...300)
+                    dropPerMille: 80, duplicatePerMille: 50, delay: 1...40, latePerMille: 50, lateDelay: 50...300)
                 $0.member.raft.preVote = true
             }
             traced.write(10, at: traced.elect())

@@ -243,7 +243,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
             let traced = TracedCluster(seed: UInt64(seed)) {
                 $0.size = seed % 2 == 0 ? 3 : 5
                 $0.conditions = NetworkConditions(
-                    dropPerMille: 60, doublePerMille: 0, delay: 1...30, latePerMille: 20, lateDelay: 50...400)
+                    dropPerMille: 60, duplicatePerMille: 0, delay: 1...30, latePerMille: 20, lateDelay: 50...400)
                 $0.syncTime = 1...20
                 // With pre-votes and CheckQuorum, as in a real cluster.
                 $0.member.raft.preVote = seed % 3 != 0

@@ -138,7 +138,7 @@ struct Liveness {
             }
         }
         let lost = leases.count - run.history.model.leases.count
-        if lost > 0 { fail(.leasesEndInTime, "\(lost) leases expired although they were renewed on time") }
+        if lost > 0 { fail(.leasesNeverExpireEarly, "\(lost) leases expired although they were renewed on time") }
     }
 
     /// Checks that every member finishes a compaction within three seconds under continuous writes.

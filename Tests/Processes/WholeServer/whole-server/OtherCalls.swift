@@ -47,7 +47,7 @@ extension Client {
             (response: LeaseKeepAliveResponse) in ttl = response.ttl
         }
         if ttl == 0, history.steps[start.index...].allSatisfy({ $0.model.leases[lease] != nil }) {
-            fail(.leasesEndInTime, "lease \(lease) exists, but cannot be renewed")
+            fail(.leasesNeverExpireEarly, "lease \(lease) exists, but cannot be renewed")
         }
         return ttl
     }
