@@ -25,35 +25,53 @@ internal import V2Commands
 
 @main
 enum Etcdutl {
-    private static let version = "etcdutl version: \(EtcdVersion.text)\nAPI version: \(EtcdVersion.minor)\n"
+    static func main() {
+        // We read etcdctl's environment variables, so a shell that's set up for one tool works for both. The two in
+        // `nonFlagVariables` have no effect here, and are only listed so that they don't cause a warning.
+        let tool = Tool(
+            "etcdutl", "A command line tool for etcd's data files",
+            version: "etcdutl version: \(EtcdVersion.text)\nAPI version: \(EtcdVersion.minor)\n",
+            variablePrefix: "ETCDCTL_",
+            nonFlagVariables: ["ETCDCTL_API", "ETCDCTL_HEX"],
+            variableAliases: ["ETCDCTL_SKIP_VERIFY": "insecure-skip-tls-verify"],
+            flags: Connection.flags + [.lockTimeout],
+            commands: offlineCommands + OnlineCommands.all + [.completion(of: "etcdutl"), versionCommand],
+            replacementHint: replacementHint)
+        tool.main()
+    }
 
-    private static let tool = Tool(
-        "etcdutl", "A command line tool for etcd's data files", version: version, variablePrefix: "ETCDCTL_",
-        nonFlagVariables: ["ETCDCTL_API", "ETCDCTL_HEX"],
-        variableAliases: ["ETCDCTL_SKIP_VERIFY": "insecure-skip-tls-verify"],
-        flags: Connection.flags + [.lockTimeout],
-        commands: [
-            Command(
-                group: "snapshot", "Checks, restores and compares snapshots",
-                [.snapshotStatus, .snapshotRestore, .snapshotDiff, .snapshotObject]),
-            .recover, .salvage, .backup(withV3: true).removed(in: "3.6", use: "etcdctl snapshot save"),
-            .defragment(online: OnlineCommands.defragment), .migrate, .hashKeys,
-            Command(group: "wal", "Shows a member's write-ahead log (WAL)", [.dumpLog]), .database,
-        ] + OnlineCommands.all + [
-            .completion(of: "etcdutl"),
-            Command(
-                "version", "Prints the version of etcdutl", formats: OutputFormat.etcdFormats,
-                example: "etcdutl version"
-            ) { (invocation) throws(CommandFailure) in OutputBuffer.write { $0.bytes.append(invocation.tool.version) }
-            },
-        ],
-        replacementHint: { word in
-            switch word {
-            case "snapshot save": "etcdutl works on files. To save a snapshot: etcdctl snapshot save FILE"
-            case "--no-ttl", "--transformer": Command.v2ImportAdvice
-            default: nil
-            }
-        })
+    private static let offlineCommands: [Command] = [
+        Command(
+            group: "snapshot", "Checks, restores and compares snapshots",
+            [.snapshotStatus, .snapshotRestore, .snapshotDiff, .snapshotObject]),
+        .recover,
+        .salvage,
+        // etcd has removed this command. Ours still works, but prints a warning.
+        .backup(withV3: true).removed(in: "3.6", use: "etcdctl snapshot save"),
+        .defragment(online: OnlineCommands.defragment),
+        .migrate,
+        .hashKeys,
+        Command(group: "wal", "Shows a member's write-ahead log (WAL)", [.dumpLog]),
+        .database,
+    ]
 
-    static func main() { tool.main() }
+    private static let versionCommand = Command(
+        "version", "Prints the version of etcdutl",
+        formats: OutputFormat.etcdFormats,
+        example: "etcdutl version",
+        run: printVersion)
+
+    private static func printVersion(_ invocation: Invocation) throws(CommandFailure) {
+        OutputBuffer.write { $0.bytes.append(invocation.tool.version) }
+    }
+
+    /// Says what to do instead when the user tries a command or flag that they know from etcdctl.
+    private static func replacementHint(for commandOrFlag: String) -> String? {
+        switch commandOrFlag {
+        case "snapshot save": "etcdutl works on files. To save a snapshot: etcdctl snapshot save FILE"
+        // These flags belong to etcdctl 3.4's `migrate`, an unrelated command that imported v2 keys.
+        case "--no-ttl", "--transformer": Command.v2ImportAdvice
+        default: nil
+        }
+    }
 }

@@ -172,7 +172,8 @@ package final class ClientMemory {
 
     // MARK: Waiting
 
-    func wait(_ account: MemoryAccount) {
+    func enqueue(_ account: MemoryAccount) {
+        account.isQueued = true
         waiting.append(account)
         moveToEnd(account)
         checkSoon()
@@ -199,12 +200,14 @@ package final class ClientMemory {
         // Count the accounts in a row that couldn't start. Once that's all of them, nothing more fits.
         var passedOver = 0
         while passedOver < waiting.count, let account = waiting.popFirst() {
-            let hasBegun = account.grantNextReservation()
-            if account.staysQueued() {
+            let wasGranted = account.grantNextReservation()
+            if account.hasWaiters {
                 waiting.append(account)
                 passedOver += 1
+            } else {
+                account.isQueued = false
             }
-            guard hasBegun else { continue }
+            guard wasGranted else { continue }
 
             // Once the longest-waiting account has its memory, the promise to it is fulfilled.
             if pressure.first === account { pressure = MemoryPressure() }

@@ -60,8 +60,8 @@ package final class MemoryAccount {
     /// only one waiter doesn't allocate any queue storage.
     private var firstWaiter: HTTPExchange?
     private var otherWaiters = Queue<HTTPExchange>()
-    /// Whether this account is in the wait queue of `memory`.
-    private var isQueued = false
+    /// Whether this account is in the wait queue of `memory`, which keeps this flag up to date.
+    var isQueued = false
 
     init(number: Int, _ socket: Socket, in memory: ClientMemory) {
         self.number = number
@@ -76,14 +76,6 @@ package final class MemoryAccount {
         held[use] += bytes
         total += bytes
         memory.add(bytes, for: use, isClosing: isClosed)
-    }
-
-    /// Decides whether to refuse the connection more memory (M2). This has a side effect: a refusal is counted in the
-    /// metrics and may be logged, so only call it if you'll act on the result.
-    func refuses() -> Bool {
-        guard memory.isOverdrawn(self) else { return false }
-        memory.count(.refused, self)
-        return true
     }
 
     /// Whether the connection has only a few short requests in progress, about two dozen.
@@ -115,19 +107,20 @@ package final class MemoryAccount {
 
     /// Whether `bytes` can be reserved now. A reservation never overtakes an earlier one on the same connection.
     func admits(_ bytes: Int, as use: MemoryUse) -> Bool {
-        firstWaiter == nil && memory.admits(bytes, as: use, for: self)
+        !hasWaiters && memory.admits(bytes, as: use, for: self)
     }
+
+    var hasWaiters: Bool { firstWaiter != nil }
 
     /// The size of the first waiting reservation, or nil if there's none.
     var pendingBytes: Int? { firstWaiter?.pendingReservation?.bytes }
 
     /// Queues an exchange's reservation, and puts this account in the shared wait queue if it isn't there yet.
-    func wait(_ exchange: HTTPExchange) {
+    func enqueue(_ exchange: HTTPExchange) {
         guard !isClosed else { return }
         if firstWaiter == nil { firstWaiter = exchange } else { otherWaiters.append(exchange) }
         memory.count(.waited, self)
-        if !isQueued { memory.wait(self) }
-        isQueued = true
+        if !isQueued { memory.enqueue(self) }
     }
 
     /// Grants the oldest waiting reservation if it fits: dequeues its exchange, charges the memory and starts its work.
@@ -141,13 +134,6 @@ package final class MemoryAccount {
             if exchange.beginWaitingWork() { return true }
         }
         return false
-    }
-
-    /// Updates `isQueued` after the caller has taken this account off the shared wait queue. Returns true if it still
-    /// has waiters, in which case the caller must put it back.
-    func staysQueued() -> Bool {
-        isQueued = firstWaiter != nil
-        return isQueued
     }
 }
 

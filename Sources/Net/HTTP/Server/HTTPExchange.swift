@@ -136,7 +136,7 @@ package final class HTTPExchange {
         }
         guard !isEnded else { return true }
         waitingWork = (bytes, use, begin)
-        if account.admits(bytes, as: use) { _ = beginWaitingWork() } else { account.wait(self) }
+        if account.admits(bytes, as: use) { _ = beginWaitingWork() } else { account.enqueue(self) }
         return true
     }
 
@@ -153,12 +153,18 @@ package final class HTTPExchange {
             first !== account
         else { return resume() }
         waitingWork = (bytes, .responses, resume)
-        account.wait(self)
+        account.enqueue(self)
         hold(0, for: .responses)
     }
 
-    /// Whether the connection holds so much that its client must get `too many requests`.
-    package func isRefusedMemory() -> Bool { connection.account.refuses() }
+    /// Whether the connection holds so much that its client must get `too many requests` (M2). A refusal is counted in
+    /// the metrics and may be logged, so only call this if you'll act on the result.
+    package func isRefusedMemory() -> Bool {
+        let account = connection.account
+        guard account.memory.isOverdrawn(account) else { return false }
+        account.memory.count(.refused, account)
+        return true
+    }
 
     /// The reservation that's waiting for memory, if any.
     var pendingReservation: (bytes: Int, use: MemoryUse)? { waitingWork.map { ($0.bytes, $0.use) } }

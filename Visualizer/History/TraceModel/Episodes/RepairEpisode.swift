@@ -174,10 +174,12 @@ extension LogHistory {
         let peers = logs.state.values.filter { $0.member != log.member && !history.isRemoved($0.member, at: logs.time) }
         let newest = peers.max { (lastTerm($0), $0.last, $0.member) < (lastTerm($1), $1.last, $1.member) }
         guard let newest else { return nil }
+
         if !hasRepairBegun, lastTerm(log) > lastTerm(newest) { return nil }
 
         // A paused leader doesn't notice that it's been replaced, so ignore any leader from an older term.
         if let leader = peers.filter({ $0.term >= lastTerm(newest) }).leader { return leader }
+
         return lastTerm(newest) > lastTerm(log) || newest.last >= log.last ? newest : nil
     }
 
