@@ -1,4 +1,4 @@
-// Schema.swift: descriptions of messages at run time.
+// Schema.swift: runtime descriptions of protobuf messages, enums and gRPC methods.
 //
 // Most code knows the type of a message and calls its generated functions. But the JSON gateway, the random tests and
 // the fuzzer handle all messages in the same way. They need to know which fields a message has, and their names and
@@ -7,8 +7,8 @@
 //
 //     bytes:  0a 03 66 6f 6f       table: field 1 is "key", bytes       JSON:  {"key":"Zm9v"}
 //
-// Every server uses the list of calls. The tables of messages and enums are created only when the JSON gateway first
-// uses them.
+// The server also registers its gRPC handlers and checks permissions from the table of calls. The message and enum
+// tables are built lazily, on first use.
 //
 // READ NEXT  Protos/options.proto, which explains how a declaration determines the Swift code.
 
@@ -18,7 +18,7 @@ public import Bytes
 public struct MessageSchema: Sendable {
     /// For example `etcdserverpb.PutRequest`.
     public let name: String
-    /// In ascending order of their numbers.
+    /// Sorted by field number.
     public let fields: [FieldSchema]
 
     public init(_ name: String, _ fields: [FieldSchema]) {
@@ -29,36 +29,34 @@ public struct MessageSchema: Sendable {
 
 /// Describes one field of a message.
 public struct FieldSchema: Sendable, Hashable {
+    /// The field's protobuf type. In JSON, 64-bit integers are written as strings, and bytes as Base64.
     public enum Kind: Sendable, Hashable {
         case bool
         case int32
-        /// A string in JSON.
         case int64
         case uint32
-        /// A string in JSON.
         case uint64
         case string
-        /// Base64 in JSON.
         case bytes
-        /// The full name of the enum.
+        /// An enum, identified by its full name.
         case enumeration(String)
-        /// The full name of the message.
+        /// A nested message, identified by its full name.
         case message(String)
     }
 
-    /// When the field is written.
+    /// When and how the encoder writes the field.
     public enum Presence: Sendable, Hashable {
-        /// Unless it is zero or empty.
+        /// Written unless it's zero or empty.
         case implicit
-        /// Only if it was set.
+        /// Written if it was set, even to zero.
         case optional
-        /// Always.
+        /// Always written.
         case required
-        /// Always. If the message is absent, an empty one is written.
+        /// Always written. If the message is absent, an empty one is written.
         case emptyWhenAbsent
-        /// Once per element.
+        /// A list, written as one field per element.
         case repeated
-        /// Once for all elements. Only for numbers.
+        /// A list of numbers, written together as a single field.
         case packed
     }
 
@@ -117,9 +115,9 @@ public struct CallSchema: Sendable, Hashable {
         case bidirectional
     }
 
-    /// How the server handles the call.
+    /// How the server handles the call. A `.proto` file sets this with the `handling` option.
     public enum Handling: Sendable, Hashable {
-        /// Not supported yet.
+        /// The server has no handler for it.
         case unimplemented
         /// It goes through the Raft log, and is answered once it has been applied.
         case replicated
@@ -145,7 +143,7 @@ public struct CallSchema: Sendable, Hashable {
         case root
     }
 
-    /// The path in gRPC, for example `/etcdserverpb.KV/Put`.
+    /// The gRPC path, for example `/etcdserverpb.KV/Put`.
     public let path: String
     public let kind: Kind
     /// The full name of the request message.
@@ -154,9 +152,8 @@ public struct CallSchema: Sendable, Hashable {
     public let response: String
     /// The paths at which the JSON gateway serves this call.
     public let gateway: [String]
-    /// How the server handles the call.
     public let handling: Handling
-    /// Who may make it while auth is enabled. Without a rule, the call needs the root role.
+    /// Nil if the `.proto` file doesn't say, in which case the call needs the root role.
     public let permission: Permission?
 
     /// The service and the method, as metrics and traces name them: "etcdserverpb.KV" and "Put".
@@ -183,7 +180,7 @@ public struct CallSchema: Sendable, Hashable {
 /// a client needs to know about the call.
 public protocol UnaryRequest: WireMessage {
     associatedtype Response: WireMessage
-    /// The path in gRPC, for example `/etcdserverpb.KV/Put`.
+    /// The gRPC path, for example `/etcdserverpb.KV/Put`.
     static var path: String { get }
 }
 

@@ -97,8 +97,8 @@ extension Identity {
         // revokes the user's tokens, and a deleted user's name may belong to someone else by now.
         if let token, state.auth.tokens.user(of: token) == nil { return .invalidAuthToken }
 
-        // The `keys` and `own` levels depend on what's in the request, so they're checked later. A call with no level
-        // in the table requires root, which means a newly added call can't be left open by accident.
+        // The `keys` and `selfOrRoot` levels depend on what's in the request, so they're checked later. A call with no
+        // level in the table requires root, which means a newly added call can't be left open by accident.
         switch method.permission {
         case .anyone, .keys, .selfOrRoot: return nil
         case .root where method == .command(.authStatus) && state.clusterHas(.openAuthStatus): return nil

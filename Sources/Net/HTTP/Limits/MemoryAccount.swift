@@ -15,7 +15,7 @@ internal import Work
 
 /// What memory is held for. The names appear in logs and metrics.
 package enum MemoryUse: Int, CaseIterable, Sendable {
-    /// Heads and bodies of requests.
+    /// Request headers and bodies.
     case requests
     /// Responses and pages that the client has not read, and the space reserved for their next parts.
     case responses
@@ -48,7 +48,7 @@ package final class MemoryAccount {
     package var undrainedEventBytes = 0 {
         didSet { if undrainedEventBytes < oldValue { memory.pressure.recordDrain() } }
     }
-    /// Whether bytes wait for the client to read them.
+    /// Whether there's output that the client hasn't read yet.
     var hasOutput: () -> Bool = { false }
     var transferRate = TransferRate()
     /// Orders the accounts that are waiting for memory. The lowest has waited longest.

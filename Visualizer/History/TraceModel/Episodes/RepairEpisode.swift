@@ -30,7 +30,7 @@ package struct RepairEpisode {
 
     /// All logs just before the repair.
     package let before: LogHistory.ClusterLogs
-    /// The leader's log at that point or, without a leader, the most up-to-date one.
+    /// The leader's log at that point or, without a leader, the most up-to-date peer's.
     package let leader: Replica
     /// The log that needs repair, at the same point.
     package let log: Replica
@@ -90,6 +90,7 @@ package struct RepairEpisode {
     /// Whether the member had to discard entries, as opposed to just being behind.
     package var hasConflict: Bool { logs.conflicts(at: firstMismatch, in: log, with: leader) }
 
+    /// The number of entries from `firstMismatch` through `lastMissed`.
     package var missedCount: Int { Int(clamping: lastMissed.rawValue &- firstMismatch.rawValue &+ 1) }
 
     /// Whether every missed entry is known to be a client's write.
@@ -166,7 +167,8 @@ extension LogHistory {
         }
     }
 
-    /// The log to compare `log` with: the current leader's, or else the most up-to-date one. Nil if `log` is ahead.
+    /// The log to compare `log` with: the current leader's or, if no peer is leading, the most up-to-date peer's.
+    /// Returns nil if no peer is in a position to repair `log`.
     fileprivate func referenceLog(for log: Replica, in logs: ClusterLogs, hasRepairBegun: Bool) -> Replica? {
         func lastTerm(_ log: Replica) -> Term { log.term(at: log.last) ?? .zero }
 
@@ -175,11 +177,14 @@ extension LogHistory {
         let newest = peers.max { (lastTerm($0), $0.last, $0.member) < (lastTerm($1), $1.last, $1.member) }
         guard let newest else { return nil }
 
+        // A log that ends in a later term than all the others isn't stale, unless the traces show it being repaired.
         if !hasRepairBegun, lastTerm(log) > lastTerm(newest) { return nil }
 
-        // A paused leader doesn't notice that it's been replaced, so ignore any leader from an older term.
+        // The leader's log wins even if `log` is longer, since the extra entries will be overwritten. A paused leader
+        // doesn't notice that it's been replaced, so ignore any leader from an older term.
         if let leader = peers.filter({ $0.term >= lastTerm(newest) }).leader { return leader }
 
+        // Without a leader, the peer's log has to end in a later term or be at least as long.
         return lastTerm(newest) > lastTerm(log) || newest.last >= log.last ? newest : nil
     }
 
