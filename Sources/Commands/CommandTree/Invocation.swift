@@ -109,7 +109,8 @@ package struct Invocation: Sendable {
         }
         guard let flag = flags[String(name)] else {
             let similar = closest(to: String(name), of: flags.keys.sorted()).map { "Did you mean --\($0)?" }
-            throw CommandFailure("unknown flag: --\(name)", .general, hint: tool.replacementHint("--\(name)") ?? similar)
+            throw CommandFailure(
+                "unknown flag: --\(name)", .general, hint: tool.replacementHint("--\(name)") ?? similar)
         }
         if parts.count == 2 { return try set(flag, to: String(parts[1])) }
         if flag.kind == .boolean { return try set(flag, to: "true") }

@@ -210,7 +210,9 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     /// Updates the cache after a successful unary call, and responds to the client.
     private func succeeded(_ reply: ByteSlice) {
         // Track revisions for KV calls and all replicated calls. Revoking a lease, for example, also deletes keys.
-        guard schema.path.hasPrefix("/etcdserverpb.KV/") || schema.handling == .replicated else { return respond(reply) }
+        guard schema.path.hasPrefix("/etcdserverpb.KV/") || schema.handling == .replicated else {
+            return respond(reply)
+        }
         // Every response starts with the same header, so decode it as a message that has nothing but the header.
         let revision = (try? CompactionResponse(decoding: reply))?.header?.revision ?? .zero
         let isRange = schema.path == RangeRequest.path

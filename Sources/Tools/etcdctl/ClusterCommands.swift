@@ -414,7 +414,8 @@ private func reportFailures<Reply>(
 
 private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
-    let (successes, failure) = reportFailures(try connection.callEach(StatusRequest(), at: try connection.endpoints()), "status")
+    let (successes, failure) = reportFailures(
+        try connection.callEach(StatusRequest(), at: try connection.endpoints()), "status")
     let hasNewColumns = !successes.isEmpty && successes.allSatisfy(\.reply.hasNewOutput)
     func columns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
         statusColumns(endpoint, status).filter { hasNewColumns || !$0.addedIn36 }

@@ -163,7 +163,8 @@ public struct CallSchema: Sendable, Hashable {
     }
 
     public init(
-        _ path: String, _ kind: Kind, handling: Handling = .unimplemented, permission: Permission? = nil, request: String,
+        _ path: String, _ kind: Kind, handling: Handling = .unimplemented, permission: Permission? = nil,
+        request: String,
         response: String, gateway: [String] = []
     ) {
         self.path = path

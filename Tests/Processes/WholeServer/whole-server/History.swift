@@ -128,7 +128,8 @@ final class History {
         guaranteedUntil[lease] = promised
         // Allow a millisecond for rounding, since members keep time in whole milliseconds.
         if let expiry = expiries[lease], expiry < promised - millisecond {
-            fail(.leasesNeverExpireEarly, "lease \(lease) has expired \((promised - expiry) / millisecond) ms too early")
+            fail(
+                .leasesNeverExpireEarly, "lease \(lease) has expired \((promised - expiry) / millisecond) ms too early")
         }
     }
 
