@@ -25,6 +25,10 @@ package import ServerSettings
 
 /// A structured logger that any thread can use.
 package struct ServerLog: Sendable {
+    /// The two messages that the whole-server simulator waits for (Failpoints.swift).
+    package static let compactionFinished = "finished scheduled compaction"
+    package static let snapshotApplied = "applied the leader's snapshot"
+
     /// A line's severity, from lowest to highest. The names come from zap, etcd's logging library.
     package enum Level: String, Comparable, Sendable, CaseIterable {
         /// Details for debugging.

@@ -25,7 +25,7 @@ internal import GRPC
 internal import HTTP
 internal import Identifiers
 internal import Member
-internal import MemberStorage
+package import MemberStorage
 internal import Membership
 internal import OpenTelemetry
 package import ServerSettings
@@ -36,8 +36,13 @@ internal import StorageThreads
 package struct StartupError: Error, CustomStringConvertible {
     /// A message for the operator that says what happened and what to do about it.
     package let description: String
+    /// The underlying error, if the storage layer found the data files faulty.
+    package let storageError: StorageError?
 
-    init(_ description: String) { self.description = description }
+    init(_ description: String, storageError: StorageError? = nil) {
+        self.description = description
+        self.storageError = storageError
+    }
 
     /// Runs `body` and converts any error it throws. Errors caused by faulty data files get advice on recovery.
     static func wrapping<Value: ~Copyable>(
@@ -47,14 +52,16 @@ package struct StartupError: Error, CustomStringConvertible {
             return try body()
         } catch {
             var message = "\(error)"
-            let fault = (error as? StorageError)?.fault ?? (error as? StopReason)?.fault
+            let storageError = error as? StorageError
+            let fault = storageError?.fault ?? (error as? StopReason)?.fault
             guard let fault else { throw StartupError(message) }
             if fault == .databaseCorrupt { message = joinPath(dataDirectory, "member/snap/db: ") + message }
             if !message.hasSuffix(".") { message += "." }
 
             // The usual fix for corruption is to replace the member, but that takes a healthy one to copy from.
             throw StartupError(
-                message + " If no healthy member is left, `etcdutl salvage` recovers what the files still contain.")
+                message + " If no healthy member is left, `etcdutl salvage` recovers what the files still contain.",
+                storageError: storageError)
         }
     }
 }

@@ -181,7 +181,7 @@ extension EtcdServer: TurnParticipant {
     private func reportCompaction(at revision: Revision, _ milliseconds: Int64) {
         metrics.compactions.add(UInt64(milliseconds) * 1_000_000)
         metrics.lastCompaction = SystemClock.wallNanoseconds
-        log.info("finished scheduled compaction") {
+        log.info(ServerLog.compactionFinished) {
             $0.number("compact-revision", revision.rawValue)
             $0.text("took", "\(milliseconds)ms")
         }
@@ -341,7 +341,7 @@ extension EtcdServer: TurnParticipant {
         // database, so the member gets a reference that keeps it open.
         disks.replacedFiles.add(disks.database.mapping)
         member.adopt(state, keeping: Retained(exchange(&disks.database, with: new)), into: &output)
-        log.info("applied the leader's snapshot") { $0.number("snapshot-index", snapshot.metadata.index.rawValue) }
+        log.info(ServerLog.snapshotApplied) { $0.number("snapshot-index", snapshot.metadata.index.rawValue) }
     }
 
     // MARK: The next turn

@@ -204,10 +204,18 @@ package func onDisk<Value>(_ operation: @autoclosure () throws(DiskError) -> Val
 func inLog<Value: ~Copyable>(
     _ operation: @autoclosure () throws(LogError) -> Value
 ) throws(StorageError) -> Value {
-    do { return try operation() } catch { throw StorageError(error.reason, fault: error.fault, advice: error.advice) }
+    do {
+        return try operation()
+    } catch {
+        throw StorageError(error.reason, fault: error.fault, recoveryRow: error.recoveryRow, advice: error.advice)
+    }
 }
 
 extension LogError {
+    fileprivate var recoveryRow: RecoveryRow? {
+        if case .corrupt(let row, _) = self { row } else { nil }
+    }
+
     fileprivate var fault: StorageFault? {
         switch self {
         case .corrupt: .logCorrupt

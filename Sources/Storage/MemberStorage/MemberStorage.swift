@@ -39,19 +39,23 @@
 // SHOWN BY   RandomFaultTests (whole members), KillTests, CrashTests of BoltFile and WriteAheadLog (each write, fsync)
 
 package import Backend
+package import WriteAheadLog
 
 /// An error that stops the member: the disk has failed, the WAL or database is corrupt, or the files don't belong
 /// together.
 package struct StorageError: Error, Hashable, Sendable, CustomStringConvertible {
     /// What's wrong with the stored data, or nil for any other error, such as an unreadable file.
     package let fault: StorageFault?
+    /// The row of the recovery table that rejected the WAL, if that's what failed (Recovery.swift).
+    package let recoveryRow: RecoveryRow?
     /// What happened and where. A tool that knows more about the cluster prints only this, and gives its own advice.
     package let reason: String
     private let advice: String
 
-    package init(_ reason: String, fault: StorageFault? = nil, advice: String = "") {
+    package init(_ reason: String, fault: StorageFault? = nil, recoveryRow: RecoveryRow? = nil, advice: String = "") {
         self.reason = reason
         self.fault = fault
+        self.recoveryRow = recoveryRow
         self.advice = advice
     }
 

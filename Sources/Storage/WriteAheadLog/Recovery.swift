@@ -98,7 +98,7 @@ package enum Verdict: Hashable, Sendable {
 }
 
 /// One row of the recovery table: the verdict for any of `findings` in any of `positions`.
-package struct RecoveryRow: Sendable {
+package struct RecoveryRow: Hashable, Sendable {
     /// The name used in errors and tests.
     package let name: String
     package let findings: Set<Finding>

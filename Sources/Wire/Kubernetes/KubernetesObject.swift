@@ -24,8 +24,8 @@ package struct KubernetesObject: Sendable {
     package let tree: JSONValue
     /// The estimated cost of storing and displaying the tree (TreeSize.swift).
     package let size: Int
-    /// Whether any fields are missing from the type table, and so are named by their protobuf number.
-    var hasUnknownFields = false
+    /// The names that the decoder made up for fields that are missing from the type table, such as "field 99".
+    var unknownFieldNames: Set<String> = []
 
     /// Wraps a tree that was decoded from `byteCount` bytes. Returns nil if it lacks an API version, kind or metadata,
     /// or is disproportionately large.

@@ -20,9 +20,9 @@ package struct Manifest {
         var omitted = [String]()
 
         // A field that we only know by its protobuf number would mean nothing to the API server.
-        if object.hasUnknownFields {
+        if !object.unknownFieldNames.isEmpty {
             guard TypeTable.fields(ofKind: object.kind, apiVersion: object.apiVersion) != nil else { return nil }
-            tree = Self.removingUnknownFields(tree, at: [], recordingIn: &omitted)
+            tree = Self.removingUnknownFields(tree, named: object.unknownFieldNames, at: [], recordingIn: &omitted)
         }
 
         // Drop routine metadata silently, but record the other fields we remove.
@@ -84,19 +84,17 @@ package struct Manifest {
 
     /// Recursively removes the fields that aren't in the type table, and appends their paths to `omitted`.
     private static func removingUnknownFields(
-        _ value: JSONValue, at path: [String], recordingIn omitted: inout [String]
-    )
-        -> JSONValue
-    {
+        _ value: JSONValue, named names: Set<String>, at path: [String], recordingIn omitted: inout [String]
+    ) -> JSONValue {
         if let elements = value.elements {
-            return .array(elements.map { removingUnknownFields($0, at: path, recordingIn: &omitted) })
+            return .array(elements.map { removingUnknownFields($0, named: names, at: path, recordingIn: &omitted) })
         }
         guard let members = value.members else { return value }
         var kept: [JSONValue.Member] = []
         for member in members {
             let memberPath = path + [member.name.clipped(to: maxNameLength)]
-            if !member.name.hasPrefix(ObjectDecoder.unknownFieldPrefix) {
-                let value = removingUnknownFields(member.value, at: memberPath, recordingIn: &omitted)
+            if !names.contains(member.name) {
+                let value = removingUnknownFields(member.value, named: names, at: memberPath, recordingIn: &omitted)
                 kept.append(JSONValue.Member(member.name, value))
             } else if omitted.count < maxListedUnknownFields {
                 omitted.append(memberPath.joined(separator: "."))

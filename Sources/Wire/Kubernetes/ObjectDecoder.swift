@@ -23,9 +23,6 @@ internal import Protobuf
 internal import Trace
 
 struct ObjectDecoder {
-    /// A field that isn't in the type table is named by this prefix and its number.
-    static let unknownFieldPrefix = "field "
-
     /// The bytes aren't a valid Kubernetes object.
     struct Corrupt: Error {}
     /// The object may be valid, but it's too large, too deeply nested or has an out-of-range timestamp.
@@ -38,7 +35,7 @@ struct ObjectDecoder {
 
     /// The number of values decoded so far, which may not exceed `valueLimit`.
     private var valueCount = 0
-    private var foundUnknownFields = false
+    private var unknownFieldNames: Set<String> = []
 
     /// Decodes the bytes that follow the `k8s\0` prefix.
     static func object(_ bytes: ByteSlice) throws -> KubernetesObject {
@@ -59,7 +56,7 @@ struct ObjectDecoder {
         guard var object = KubernetesObject(stored: .object(header + members), in: bytes.count) else {
             throw Unsupported()
         }
-        object.hasUnknownFields = decoder.foundUnknownFields
+        object.unknownFieldNames = decoder.unknownFieldNames
         return object
     }
 
@@ -87,9 +84,9 @@ struct ObjectDecoder {
 
         // Whatever is left isn't in the schema. If such a field occurs more than once, we assume it's a list.
         for (number, occurrences) in remaining.sorted(by: { $0.key < $1.key }) {
-            foundUnknownFields = true
             let values = try occurrences.map { try decodeUnknownField($0, depth: depth + 1) }
-            let name = Self.unknownFieldPrefix + String(number)
+            let name = "field \(number)"
+            unknownFieldNames.insert(name)
             members.append(JSONValue.Member(name, values.count == 1 ? values[0] : .array(values)))
         }
         return members

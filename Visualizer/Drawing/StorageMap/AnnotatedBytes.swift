@@ -26,7 +26,7 @@ import WriteAheadLog
 package struct AnnotatedBytes {
     package struct Field {
         /// What a field is in the structure of a B+tree node. The browser groups a leaf's fields by this.
-        package enum Role: String { case other, elementHeader, bucket, revision, tombstone }
+        package enum Role: String { case other, elementHeader, bucket, revision, tombstone, key, value }
 
         /// The field's byte offsets within the record or page.
         package let range: Range<Int>
@@ -144,9 +144,19 @@ package struct AnnotatedBytes {
                     add(tagAndVarint, name: name, value: "\(varint) bytes")
                     addMessage(nestedMessage, contents)
                 } else {
-                    add(bytes[start..<cursor.position], name: name, value: Self.preview(contents))
+                    let role = Self.role(of: field, in: schema)
+                    add(bytes[start..<cursor.position], name: name, value: Self.preview(contents), role: role)
                 }
             }
+        }
+    }
+
+    /// Picks out the key and the value among a stored revision's fields.
+    private static func role(of field: FieldSchema, in message: MessageSchema) -> Field.Role {
+        switch (message.name, field.name) {
+        case ("mvccpb.KeyValue", "key"): .key
+        case ("mvccpb.KeyValue", "value"): .value
+        default: .other
         }
     }
 
@@ -245,7 +255,7 @@ package struct AnnotatedBytes {
     /// Labels a B+tree key, decoding it if it's a revision.
     private mutating func addKey(_ key: ByteView) {
         guard let storedKey = StoredKey(key) else {
-            add(key, name: "key", value: Self.preview(key))
+            add(key, name: "key", value: Self.preview(key), role: .key)
             return
         }
         let role: Field.Role = storedKey.isTombstone ? .tombstone : .revision
@@ -264,6 +274,6 @@ package struct AnnotatedBytes {
     private mutating func addUntypedValue(_ value: ByteView) {
         let looksLikeInteger = value.count == MemoryLayout<UInt64>.size && value[0] == 0
         let text = looksLikeInteger ? "\(value.bigEndian(at: 0, as: UInt64.self))" : Self.preview(value)
-        add(value, name: "value", value: text)
+        add(value, name: "value", value: text, role: .value)
     }
 }

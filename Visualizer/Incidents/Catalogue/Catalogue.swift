@@ -106,6 +106,9 @@ package final class KnownMessage: Sendable {
     /// The title's placeholder for whoever is at fault, such as `member` or `peer`. Nil if it has no placeholders.
     package var subjectPlaceholder: String? { titleParts.count > 1 ? titleParts[1] : nil }
 
+    /// Whether the entry is about a particular port, which its title has a placeholder for.
+    package var hasPortPlaceholder: Bool { titleParts.contains("port") }
+
     /// Returns the title with its placeholders filled in. Those missing from `values` get a default like "a member".
     package func title(_ values: [String: String] = [:]) -> String {
         let parts = titleParts

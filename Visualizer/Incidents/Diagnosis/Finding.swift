@@ -78,6 +78,8 @@ package struct Finding {
     let remedy: Remedy?
     /// The catalogue entry that describes this fault, if there is one.
     let entry: KnownMessage?
+    /// If the finding restates `entry`, what that message was about. Nil if a check reached its own conclusion.
+    let topic: MessageTopic?
     private let fault: Fault?
     /// The titles of the findings that were merged into this one.
     private(set) var mergedTitles: [String] = []
@@ -85,7 +87,8 @@ package struct Finding {
     init(
         _ title: String, about members: [String] = [], explanation: String, notAtFault: String = "",
         citations: [[Fact]], basis: Basis, counterevidence: [Fact] = [], missingEvidence: [String] = [],
-        steps: [Advice] = [], remedy: Remedy? = nil, entry: KnownMessage? = nil, fault: Fault? = nil
+        steps: [Advice] = [], remedy: Remedy? = nil, entry: KnownMessage? = nil, topic: MessageTopic? = nil,
+        fault: Fault? = nil
     ) {
         // A real member name keeps its case at the start of a title, but our stand-in for a name is ordinary English.
         let needsCapital = title.hasPrefix(ProcessRun.unnamedMember)
@@ -100,6 +103,7 @@ package struct Finding {
         self.steps = steps
         self.remedy = remedy
         self.entry = entry
+        self.topic = topic
         self.fault = fault
     }
 

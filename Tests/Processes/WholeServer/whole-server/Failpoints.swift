@@ -7,6 +7,7 @@
 // READ NEXT  FailpointTriggers.swift
 
 import Backend
+import EtcdServer
 import Identifiers
 import MVCC
 import Member
@@ -28,15 +29,15 @@ struct Failpoint {
     let name: String
     let cause: Cause
     let steps: [Condition]
+    /// Whether the member sleeps here instead of crashing.
+    let delays: Bool
 
-    init(_ name: String, _ cause: Cause, _ steps: Condition...) {
+    init(_ name: String, _ cause: Cause, _ steps: Condition..., delays: Bool = false) {
         self.name = name
         self.cause = cause
         self.steps = steps
+        self.delays = delays
     }
-
-    /// Whether the member sleeps here instead of crashing, going by etcd's naming convention.
-    var delays: Bool { name.hasPrefix("Sleep") || name.hasSuffix("Sleep") }
 
     static var all: [Failpoint] { commits + compactions + raft + snapshots + watches }
 
@@ -66,7 +67,7 @@ struct Failpoint {
         // Listing `begun` twice waits for the compaction's second turn, when it's partly done.
         let begun = turn { $0.isCompacting }
         let commit = after(.sync, database)
-        let finished = logs("finished scheduled compaction")
+        let finished = logs(ServerLog.compactionFinished)
         return [
             Failpoint("CompactBeforeCommitScheduledCompactPanic", .compaction, begun),
             Failpoint(
@@ -85,16 +86,16 @@ struct Failpoint {
         }
         return [
             Failpoint("RaftBeforeSavePanic", .write, writesLog),
-            Failpoint("RaftBeforeSaveSleep", .write, writesLog),
+            Failpoint("RaftBeforeSaveSleep", .write, writesLog, delays: true),
             Failpoint("RaftAfterSavePanic", .write, after(.sync, ".wal")),
-            Failpoint("RaftAfterSaveSleep", .write, after(.sync, ".wal")),
+            Failpoint("RaftAfterSaveSleep", .write, after(.sync, ".wal"), delays: true),
             Failpoint(
                 "RaftBeforeLeaderSendPanic", .leaderWrite,
                 sends(on: Server.peerPort) { $0.isLeader && $0.lastEntry > $0.committed }),
             Failpoint(
                 "RaftBeforeFollowerSendPanic", .followerWrite, after(.sync, ".wal"),
                 sends(on: Server.peerPort) { !$0.isLeader }),
-            Failpoint("BeforeApplyOneConfChangeSleep", .membershipChange, turn { $0.hasUnappliedChange }),
+            Failpoint("BeforeApplyOneConfChangeSleep", .membershipChange, turn { $0.hasUnappliedChange }, delays: true),
         ]
     }
 
@@ -105,7 +106,7 @@ struct Failpoint {
             if case .after(.rename(let new), _) = step { new.hasSuffix(".snap.db") } else { false }
         }
         let replacing = FileOperation.rename(to: "/data/member/snap/db")
-        let applied = logs("applied the leader's snapshot")
+        let applied = logs(ServerLog.snapshotApplied)
         return [
             Failpoint("RaftBeforeSaveSnapPanic", .snapshot, received, before(.create, "")),
             Failpoint("RaftAfterSaveSnapPanic", .snapshot, received, after(.create, ""), after(.sync, ".wal")),
@@ -121,12 +122,14 @@ struct Failpoint {
             if case .receiving(let socket) = step { socket.local.port == Server.clientPort } else { false }
         }
         return [
-            Failpoint("SleepBeforeSendWatchResponse", .watch, sends(on: Server.clientPort) { $0.watchers.all > 0 }),
-            Failpoint("SleepBeforeSyncWatchers", .slowWatch, turn { $0.watchers.unsynced > 0 }),
+            Failpoint(
+                "SleepBeforeSendWatchResponse", .watch, sends(on: Server.clientPort) { $0.watchers.all > 0 },
+                delays: true),
+            Failpoint("SleepBeforeSyncWatchers", .slowWatch, turn { $0.watchers.unsynced > 0 }, delays: true),
             Failpoint(
                 "SleepBeforeMoveVictims", .slowWatch, turn { $0.watchers.unsynced > 0 },
-                turn { $0.watchers.unsynced > 0 }),
-            Failpoint("SleepBeforeProgressIfSync", .watch, turn { $0.watchers.all > 0 }, receives),
+                turn { $0.watchers.unsynced > 0 }, delays: true),
+            Failpoint("SleepBeforeProgressIfSync", .watch, turn { $0.watchers.all > 0 }, receives, delays: true),
         ]
     }
 

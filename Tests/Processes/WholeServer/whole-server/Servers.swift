@@ -14,7 +14,6 @@
 // READ NEXT  SyncedLogs.swift
 
 import Backend
-import Bytes
 import EtcdServer
 import EventLoop
 import Files
@@ -22,6 +21,7 @@ import HTTP
 import Identifiers
 import MVCC
 import Member
+import MemberStorage
 import Membership
 import Raft
 import ServerSettings
@@ -29,6 +29,7 @@ import SimulatedKernel
 import Simulation
 import StateMachine
 internal import V2Server
+import WriteAheadLog
 
 /// One member of the cluster, through all its restarts.
 final class Server {
@@ -128,7 +129,7 @@ final class Server {
         var warnings: [String] = []
         guard case .start(let settings) = FlagParser.read(arguments: flags, environment: [], warnings: &warnings)
         else { fail("\(name) rejects its flags") }
-        do {
+        do throws(StartupError) {
             let server = try EtcdServer.start(settings, log: ServerLog(), with: .withV2API)
             if server.member.lastEntry < durable {
                 fail(
@@ -153,7 +154,7 @@ final class Server {
             kernel.log("cannot start: \(error)")
 
             // Refusing to start is legitimate if a failed write looks like corruption, so the run ends as a pass.
-            if hadWriteErrors, ByteSlice(utf8: "\(error)").occurrences(of: "(changed-bytes)") > 0 {
+            if hadWriteErrors, error.storageError?.recoveryRow?.findings == [.bytesChanged] {
                 run.count("runs ended by a log that a failed write has damaged")
                 run.report()
             }

@@ -198,7 +198,7 @@ package enum Typography {
         var splits: [[String]] = []
         for index in words.indices.dropFirst() {
             let followsPunctuation = ",:·".contains(words[index - 1].last ?? " ")
-            let startsPhrase = words[index].first == "(" || words[index] == "AND"
+            let startsPhrase = words[index].first == "("
             if followsPunctuation || startsPhrase {
                 splits.append([words[..<index].joined(separator: " "), words[index...].joined(separator: " ")])
             }

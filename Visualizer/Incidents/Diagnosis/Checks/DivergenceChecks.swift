@@ -59,7 +59,8 @@ extension Diagnosis {
                 missingEvidence: missingEvidence,
                 steps: [.command("etcdctl endpoint hashkv --cluster -w json")],
                 remedy: .replaceDiverged(outlier ?? ""),
-                entry: Catalogue["different-data"]))
+                entry: Catalogue["different-data"],
+                topic: outlier == nil ? MessageTopic() : nil))
     }
 
     /// The conclusive differences between members, or else the inconclusive ones. Each pair appears in both orders.

@@ -16,6 +16,17 @@
 import Catalogue
 import Evidence
 
+/// What a known message is about. Lines with the same catalogue entry and topic are repeats of one problem.
+struct MessageTopic: Hashable, Comparable {
+    /// A member or host. Nil if the entry isn't about one, or the line doesn't say which.
+    var subject: String?
+    var port: String?
+
+    static func < (left: Self, right: Self) -> Bool {
+        (left.subject ?? "", left.port ?? "") < (right.subject ?? "", right.port ?? "")
+    }
+}
+
 /// Log lines that match the same catalogue entry and are about the same subject, such as a member or a host.
 private struct MessageGroup {
     let entry: KnownMessage
@@ -37,9 +48,9 @@ extension Diagnosis {
             guard let entry = underlyingCause(of: failure), entry.rank == .cause else { continue }
 
             // A member in a crash loop logs the same error many times. Report it once, and cite all the repeats.
-            let failureTitle = title(of: entry, for: failure)
-            if findings.contains(where: { $0.title == failureTitle }) { continue }
-            let repeats = evidence.warnings.filter { $0.entry === entry && title(of: entry, for: $0) == failureTitle }
+            let failureTopic = topic(of: entry, for: failure)
+            if findings.contains(where: { $0.entry === entry && $0.topic == failureTopic }) { continue }
+            let repeats = evidence.warnings.filter { $0.entry === entry && topic(of: entry, for: $0) == failureTopic }
             let facts = failure.entry === entry ? repeats : [failure] + repeats
             report(entry, citing: facts, failedMember: failure.member)
         }
@@ -137,11 +148,19 @@ extension Diagnosis {
         let factsByEntry = Dictionary(grouping: facts) { $0.entry?.name }
         return Catalogue.ranked.flatMap { entry in
             let matches = factsByEntry[entry.name] ?? []
-            let groups = matches.grouped { title(of: entry, for: $0) }.map { group in
-                MessageGroup(entry: entry, facts: group.facts, subject: subject(of: entry, in: group.facts[0]))
+            let groups = matches.grouped { topic(of: entry, for: $0) }.map { group in
+                MessageGroup(entry: entry, facts: group.facts, subject: group.key.subject)
             }
             return groups.filter { $0.subject != nil } + groups.filter { $0.subject == nil }
         }
+    }
+
+    private func topic(of entry: KnownMessage, for fact: Fact) -> MessageTopic {
+        var topic = MessageTopic(subject: subject(of: entry, in: fact))
+        if entry.hasPortPlaceholder, let address = fact.error.text(after: "listen tcp ") {
+            topic.port = address.split(separator: ":").last.map(String.init)
+        }
+        return topic
     }
 
     /// The member or host that the entry's title refers to. Nil if the line doesn't say.
@@ -161,10 +180,11 @@ extension Diagnosis {
 
     /// Fills in the entry's title template with the subject and port from a log line.
     func title(of entry: KnownMessage, for fact: Fact) -> String {
+        let topic = topic(of: entry, for: fact)
         var values: [String: String] = [:]
-        if let placeholder = entry.subjectPlaceholder { values[placeholder] = subject(of: entry, in: fact) }
+        if let placeholder = entry.subjectPlaceholder { values[placeholder] = topic.subject }
         if let host = values["sender"], !evidence.members.contains(host) { values["sender"] = "A client on \(host)" }
-        values["port"] = fact.error.text(after: "listen tcp ")?.split(separator: ":").last.map { "port \($0)" }
+        values["port"] = topic.port.map { "port \($0)" }
         return entry.title(values)
     }
 
@@ -172,7 +192,8 @@ extension Diagnosis {
 
     /// Reports what a catalogue entry says about `facts`. If the problem stopped a member, that's `failedMember`.
     func report(_ entry: KnownMessage, citing facts: [Fact], failedMember: String? = nil) {
-        let subjectName = subject(of: entry, in: facts[0]).map(evidence.name(of:))
+        let topic = topic(of: entry, for: facts[0])
+        let subjectName = topic.subject.map(evidence.name(of:))
         let blamedMembers = evidence.members.filter { $0 == subjectName || $0 == failedMember }
         let bestContext = facts.map(\.context).min() ?? .known
 
@@ -200,7 +221,8 @@ extension Diagnosis {
                 missingEvidence: missingEvidence(for: entry, in: facts, context: bestContext),
                 steps: entry.advice,
                 remedy: remedy,
-                entry: entry))
+                entry: entry,
+                topic: topic))
     }
 
     /// Cites the shell command that produced the lines, the lines themselves, and the resulting connection failures.

@@ -158,10 +158,10 @@ export function fieldGroups({ fields }) {
 /**
  * Returns a revision's key or value, or an empty string if it has none.
  * @param {FieldGroup} group
- * @param {"key" | "value"} name The field's name in etcd's `KeyValue` message.
+ * @param {"key" | "value"} role
  */
-export function fieldValue(group, name) {
-  return group.find((field) => field.name === name)?.value ?? "";
+export function fieldValue(group, role) {
+  return group.find((field) => field.role === role)?.value ?? "";
 }
 
 /**
