@@ -151,7 +151,7 @@
  * @property {[number, number]} range
  * @property {string} name
  * @property {string} value
- * @property {"other" | "elementHeader" | "bucket" | "revision" | "tombstone"} role
+ * @property {"other" | "elementHeader" | "bucket" | "revision" | "tombstone" | "key" | "value"} role
  * @property {number} revision The main revision of a revision or a tombstone, and otherwise 0.
  */
 

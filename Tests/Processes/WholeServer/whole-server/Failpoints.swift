@@ -1,8 +1,8 @@
 // Failpoints.swift: the points at which etcd's robustness tests stop or delay a member, in the terms of this server.
 //
-// etcd compiles such points into its code. Here they are recognized from the outside, by the system calls and the state
-// of the member, so the server contains nothing for them. A point is a list of steps that must happen in this order;
-// the last one stops or delays the member. Tests/robustness.md explains each row.
+// etcd compiles such points into its code. Here they are recognized from the outside, by the member's system calls,
+// state and logs, so the server needs no hooks for them. A point is a list of steps that must happen in this order; the
+// last one stops or delays the member. Tests/robustness.md explains each row.
 //
 // READ NEXT  FailpointTriggers.swift
 

@@ -193,7 +193,7 @@ package enum Typography {
     }
 
     /// Returns every way to split `words` into two lines at a phrase boundary: after punctuation, or before an opening
-    /// parenthesis or an "AND" in capitals.
+    /// parenthesis.
     private static func splitsBetweenPhrases(_ words: [String]) -> [[String]] {
         var splits: [[String]] = []
         for index in words.indices.dropFirst() {

@@ -27,7 +27,8 @@ struct CaptionFormatter {
 
     // MARK: - Lists
 
-    /// Joins items as `a, b and c`. If an item contains its own "and", an extra comma keeps the last item distinct.
+    /// Joins items as `a, b and c`. Items can include keys and member names, which are arbitrary text. If one contains
+    /// its own "and", an extra comma keeps the last item distinct.
     static func list(_ items: [String]) -> String {
         guard items.count > 1, let lastItem = items.last else { return items.joined() }
         let hasNestedList = items.contains { $0.split(separator: " ").contains("and") }

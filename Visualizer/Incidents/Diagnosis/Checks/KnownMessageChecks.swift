@@ -27,7 +27,7 @@ struct MessageTopic: Hashable, Comparable {
     }
 }
 
-/// Log lines that match the same catalogue entry and are about the same subject, such as a member or a host.
+/// Log lines that have the same catalogue entry and topic.
 private struct MessageGroup {
     let entry: KnownMessage
     let facts: [Fact]
