@@ -274,7 +274,7 @@ package final class Scenario {
         }
         var link: Link?
         if let from, let to { link = Link(from: try id(from), to: try id(to)) }
-        dropRules.append(DropRule(remainingCount: count, type: type, link: link))
+        if count > 0 { dropRules.append(DropRule(remainingCount: count, type: type, link: link)) }
     }
 
     /// Returns whether a `lose` command drops this message, and if so, counts it against that command.

@@ -35,6 +35,11 @@ struct ScenarioTests {
         try expectGolden(transcript, at: Self.directory.appendingPathComponent(name + ".transcript"))
     }
 
+    @Test("`lose 0` drops no messages")
+    func losingNothing() throws {
+        _ = try Scenario().run("members n1 n2 n3; lose 0 vote; elect n1; run 20; expect leader n1")
+    }
+
     @Test("a scenario can also record a trace")
     func recordsTrace() throws {
         let memory = MemoryTraceSink()
