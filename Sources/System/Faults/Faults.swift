@@ -103,7 +103,10 @@ package final class Faults: Sendable {
 
     /// Gives an active fault's number to a new one. Returns the old fault, or nil if it has already ended.
     package func replace(_ number: Int, with fault: Fault) -> Fault? {
-        table.withLock { $0.active.updateValue(fault, forKey: number) }
+        table.withLock { table in
+            guard table.active[number] != nil else { return nil }
+            return table.active.updateValue(fault, forKey: number)
+        }
     }
 
     // MARK: Checks

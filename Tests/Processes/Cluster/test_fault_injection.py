@@ -5,6 +5,7 @@ and that all members have the same data.
 """
 
 import contextlib
+import http.client
 import re
 import time
 
@@ -84,6 +85,20 @@ def test_an_invalid_request_is_refused_with_the_reason(cluster):
         status, reply = request(member, "POST", body=body)
         assert status == 400 and reply.startswith(text), f"{body}: {status} {reply!r}"
     assert request(member, "DELETE", "/7")[0] == 404, "a fault that does not exist was ended"
+
+
+def test_a_slow_replacement_does_not_revive_a_fault_that_has_ended(cluster):
+    member = cluster.members[0]
+    fault_id = begin(member, "delay", milliseconds=1)
+    body = b'{"fault": "delay", "milliseconds": 2}'
+    with contextlib.closing(http.client.HTTPConnection(member.address, timeout=PATIENCE)) as connection:
+        # End the fault between the request's headers and its body.
+        connection.request("PUT", f"/debug/faults/{fault_id}", headers={"Content-Length": str(len(body))})
+        assert len(request(member, "GET")) == 1
+        heal(member)
+        connection.send(body)
+        assert connection.getresponse().status == 404
+    assert request(member, "GET") == []
 
 
 def test_a_fault_is_listed_until_it_ends(cluster):

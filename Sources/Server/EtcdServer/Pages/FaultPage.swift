@@ -64,7 +64,7 @@ final class FaultPage: HTTPService {
         case "DELETE" where number.isEmpty: respond(exchange, endAll())
         case "DELETE" where !number.isEmpty, "PUT" where !number.isEmpty:
             guard let number = Int(number), let fault = faults.active[number] else {
-                return reject(exchange, 404, "there is no active fault \(number): GET \(Self.path) lists them")
+                return rejectInactiveFault(exchange, number: String(number))
             }
             if exchange.method.equals("PUT") { return receiveFault(from: exchange, replacing: number) }
             end([number])
@@ -78,11 +78,18 @@ final class FaultPage: HTTPService {
     /// Waits for the request body and injects the fault it describes, in place of fault number `old` if that's set.
     private func receiveFault(from exchange: HTTPExchange, replacing old: Int?) {
         exchange.receiver = BodyCollector(upTo: Self.maxBodyBytes) { [unowned self] body in
+            // Another client may have ended the fault while we were waiting for the body.
+            if let old, faults.active[old] == nil { return rejectInactiveFault(exchange, number: String(old)) }
+
             do throws(InvalidFaultRequest) {
                 let fault = try parseFault(body)
                 respond(exchange, [begin(fault, replacing: old): fault])
             } catch { reject(exchange, 400, error.description) }
         }
+    }
+
+    private func rejectInactiveFault(_ exchange: HTTPExchange, number: String) {
+        reject(exchange, 404, "there is no active fault \(number): GET \(Self.path) lists them")
     }
 
     private func reject(_ exchange: HTTPExchange, _ status: Int, _ text: String) {
