@@ -431,6 +431,18 @@ def test_one_fault_is_one_finding_and_two_faults_are_two():
     )
 
 
+def late_heartbeat(second):
+    message = "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk"
+    return log_line("warn", message, second, exceeded_duration="900ms")
+
+
+@pytest.mark.parametrize("url", ["http://10.0.0.1:2379", "http://[fd00::1]:2379"])
+def test_a_command_has_the_whole_client_url(url):
+    startup = log_line("info", "starting an etcd server", name="m1", advertise_client_urls=[url])
+    slow_fsync = log_line("warn", "slow fdatasync", 30, took="7.5s")
+    check_pastes([(startup + slow_fsync + late_heartbeat(30), f"disk on m1 is slow ... --endpoints= ... {url}")])
+
+
 def test_a_command_has_the_names_from_the_evidence_quoted_for_a_shell():
     def typed(command, error):
         return f"h$ {command}\nError: {error}"

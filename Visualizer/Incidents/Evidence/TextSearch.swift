@@ -89,14 +89,26 @@ extension ByteSlice {
     /// next comma (or closing brace, if no comma follows).
     private func jsonValue(at start: Int) -> ByteSlice? {
         guard start < count else { return nil }
-        let remaining = view.dropFirst(start)
-        let length: Int?
         switch self[start] {
         case UInt8(ascii: "\""): return jsonString(at: start)
-        case UInt8(ascii: "["): length = remaining.find("]")
-        default: length = remaining.find(",") ?? remaining.find("}")
+        case UInt8(ascii: "["): return jsonArray(at: start)
+        default:
+            let remaining = view.dropFirst(start)
+            let length = remaining.find(",") ?? remaining.find("}")
+            return length.map { self[start..<(start + $0)] }
         }
-        return length.map { self[start..<(start + $0)] }
+    }
+
+    /// Returns the text from the opening bracket at `start` up to the one that closes it, or nil if it's truncated.
+    private func jsonArray(at start: Int) -> ByteSlice? {
+        // The first closing bracket may belong to an IPv6 address, as in ["http://[::1]:2380"].
+        var depth = 0
+        for position in start..<count {
+            if self[position] == UInt8(ascii: "[") { depth += 1 }
+            if self[position] == UInt8(ascii: "]") { depth -= 1 }
+            if depth == 0 { return self[start..<position] }
+        }
+        return nil
     }
 
     /// Decodes the string whose opening quote is at `start`. Returns nil if it's truncated or invalid.
