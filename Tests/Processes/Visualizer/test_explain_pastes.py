@@ -443,6 +443,15 @@ def test_a_command_has_the_whole_client_url(url):
     check_pastes([(startup + slow_fsync + late_heartbeat(30), f"disk on m1 is slow ... --endpoints= ... {url}")])
 
 
+def test_stalls_that_are_blamed_on_the_disk_get_advice_about_the_disk():
+    def stall(second):
+        slow_put = log_line("warn", "apply request took too long", second, took="900ms", request='put:<key:"a" >')
+        return late_heartbeat(second) + slow_put
+
+    stalls = "".join(map(stall, [0, 3, 6, 9]))
+    check_pastes([(stalls, "disk on this member is slow ... iostat", "CPU core", "Not at fault")])
+
+
 def test_a_command_has_the_names_from_the_evidence_quoted_for_a_shell():
     def typed(command, error):
         return f"h$ {command}\nError: {error}"

@@ -240,7 +240,7 @@ extension Diagnosis {
                 basis: .inferred("The member stalled repeatedly."),
                 counterevidence: isDisk ? [] : evidence[.slowFsync].of(member),
                 missingEvidence: mayBeDisk ? ["metrics to tell a slow disk from a busy CPU"] : [],
-                steps: Self.cpuAdvice,
+                steps: isDisk ? Self.diskAdvice : Self.cpuAdvice,
                 fault: isDisk ? .slowDisk : .cpuStarvation(ofLeader: wasLeader, mayBeDisk: mayBeDisk)))
     }
 
