@@ -452,6 +452,22 @@ def test_stalls_that_are_blamed_on_the_disk_get_advice_about_the_disk():
     check_pastes([(stalls, "disk on this member is slow ... iostat", "CPU core", "Not at fault")])
 
 
+@pytest.mark.parametrize("prefix", ["root@m1:~# dmesg\n", "m1 kernel: ", "2026-03-05T10:00:02Z "])
+def test_an_oom_kill_explains_only_the_restart_of_its_own_member(prefix, tmp_path):
+    def startup(name, second):
+        return (
+            log_line("info", "configuring peer listeners", second)
+            + log_line("info", "starting an etcd server", second, name=name)
+            + log_line("info", "ready to serve client requests", second + 1)
+        )
+
+    (tmp_path / "m1.log").write_text(startup("m1", 0) + startup("m1", 30))
+    (tmp_path / "m2.log").write_text(startup("m2", 600) + startup("m2", 630))
+    (tmp_path / "kernel.txt").write_text(f"{prefix}Out of memory: Killed process 7 (etcd) total-vm:9000kB\n")
+    text = explain(str(tmp_path), "--width", "500")
+    assert "m1 ran out of memory" in text and "m2 ran out of memory" not in text, text
+
+
 def test_a_command_has_the_names_from_the_evidence_quoted_for_a_shell():
     def typed(command, error):
         return f"h$ {command}\nError: {error}"

@@ -9,9 +9,20 @@
 import Catalogue
 import Evidence
 
+/// The signs that a member's process died without logging why.
+private struct ProcessDeath {
+    let member: String
+    let time: Double
+    let firstSign: Fact
+    let brokenConnections: [Fact]
+    let startupLines: [Fact]
+}
+
 extension Diagnosis {
     /// Large reads up to this many seconds before a process died suggest that it ran out of memory.
     private static let memoryPressureSeconds = 10.0
+    /// How many seconds apart the kernel's record of a kill and our estimate of its time can be.
+    private static let killTimeTolerance = 10.0
     /// A member that's unreachable for less than this many seconds may just be restarting.
     private static let maxRestartSeconds = 30.0
     /// etcd rejects new writes when more than this many committed entries are waiting to be applied.
@@ -26,34 +37,56 @@ extension Diagnosis {
             .mentioning("ut of memory", "oom-kill", "OOMKilled")  // Matches both "Out" and "out".
             .filter { $0.context != .otherProgram }
 
-        for member in evidence.members where !isBlamed(member) {
-            let runs = evidence.runs.filter { $0.member == member }
-            guard runs.last?.exitError == nil else { continue }
-
-            let restart = firstUncleanRestart(in: runs)
-            let startupLines = restart?.newRun[.launched] ?? []
-
-            // `isPlanned` also looks a second ahead. Cancel that out, or a quick restart would excuse the crash.
-            let brokenConnections = connectionFailures(toReach: member)
-                .mentioning("unexpected EOF")
-                .filter { !isPlanned($0.time - 1) }
-            guard let firstSign = brokenConnections.first ?? startupLines.first,
-                let deathTime = brokenConnections.first?.time ?? restart?.oldRun.end
-            else { continue }
-
+        let deaths = evidence.members.compactMap(processDeath(of:))
+        for death in deaths where !isBlamed(death.member) {
             // If the kernel recorded a kill, report it even though an earlier finding covers that time.
-            if isExplained(firstSign), oomKills.isEmpty { continue }
+            let kills = oomKills.filter { victim(of: $0, among: deaths) == death.member }
+            if isExplained(death.firstSign), kills.isEmpty { continue }
 
-            let lastRequests = evidence[.slowRequest].between(deathTime - Self.memoryPressureSeconds, deathTime + 1)
-            let largeReads = lastRequests.of(member).filter(\.isLargeRead)
-            let election = replacementElection(of: member, during: [firstSign], since: deathTime - Self.electionTimeout)
+            let lastRequests = evidence[.slowRequest].between(death.time - Self.memoryPressureSeconds, death.time + 1)
+            let largeReads = lastRequests.of(death.member).filter(\.isLargeRead)
+            let election = replacementElection(
+                of: death.member, during: [death.firstSign], since: death.time - Self.electionTimeout)
             reportKill(
-                of: member,
-                citations: [oomKills, largeReads, brokenConnections, citation(election?.fact), startupLines],
+                of: death.member,
+                citations: [kills, largeReads, death.brokenConnections, citation(election?.fact), death.startupLines],
                 largeRead: largeReads.first,
-                isConfirmedByKernel: !oomKills.isEmpty,
+                isConfirmedByKernel: !kills.isEmpty,
                 electionNote: note(about: election))
         }
+    }
+
+    private func processDeath(of member: String) -> ProcessDeath? {
+        let runs = evidence.runs.filter { $0.member == member }
+        guard runs.last?.exitError == nil else { return nil }
+
+        let restart = firstUncleanRestart(in: runs)
+        let startupLines = restart?.newRun[.launched] ?? []
+
+        // `isPlanned` also looks a second ahead. Cancel that out, or a quick restart would excuse the crash.
+        let brokenConnections = connectionFailures(toReach: member)
+            .mentioning("unexpected EOF")
+            .filter { !isPlanned($0.time - 1) }
+        guard let firstSign = brokenConnections.first ?? startupLines.first,
+            let time = brokenConnections.first?.time ?? restart?.oldRun.end
+        else { return nil }
+        return ProcessDeath(
+            member: member, time: time, firstSign: firstSign, brokenConnections: brokenConnections,
+            startupLines: startupLines)
+    }
+
+    /// The member that a line about an out-of-memory kill refers to, or nil if we can't tell.
+    private func victim(of oomKill: Fact, among deaths: [ProcessDeath]) -> String? {
+        // Look for a member's host or pod name in the line, then in the command that printed it, then in the prompt.
+        let context = "\(oomKill.message) \(oomKill["command"] ?? "") \(oomKill.member)"
+        for word in context.split(whereSeparator: { " @:".contains($0) }) {
+            if let member = evidence.members.first(where: { word == $0 || word == "etcd-\($0)" }) { return member }
+        }
+
+        // The line's time may be missing or in another time zone, so we only use it to choose between several deaths.
+        if deaths.count == 1 { return deaths[0].member }
+        let simultaneous = deaths.filter { abs($0.time - oomKill.time) <= Self.killTimeTolerance }
+        return simultaneous.count == 1 ? simultaneous[0].member : nil
     }
 
     /// Finds a process that came up and was later succeeded by another, without having logged a reason to exit.
