@@ -11,6 +11,7 @@ import grpc
 from explanations import HEALTHY, RISKY, UNKNOWN, explain, harm, says
 
 from harness.api import METHODS, pb
+from harness.faults.injection import begin
 from harness.members import Cluster, retry, wait_for
 from harness.servers import Server, certificates, work_directory
 from harness.storage.snapshots import must, refusal
@@ -46,6 +47,24 @@ def test_two_empty_members_are_never_preferred_to_the_last_copy():
     for text in texts + [explain(*logs), explain(*directories), explain(*logs, *directories)]:
         says(text, f"Only {survivor.name} has data ... cp -a {survivor.directory}", "two empty members")
         assert not harm(text) and "Not at fault" not in text, text
+
+
+def test_a_higher_current_term_is_not_mistaken_for_newer_data():
+    """Without pre-vote, an isolated member's term keeps rising while its log falls behind."""
+    cluster = Cluster(["ours"] * 4, ["--enable-fault-injection", "--pre-vote=false"]).start()
+    leader = cluster.leader()
+    stale, *lost = cluster.followers()
+    begin(stale, "cut")
+    leader.ask("Put", pb.PutRequest(key=b"new", value=b"1"))
+    term = leader.ask("Status").raftTerm
+    wait_for(lambda: stale.ask("Status").raftTerm > term + 1, "the isolated member has campaigned twice")
+    for member in lost:
+        member.stop()
+    wait_for(lambda: leader.ask("Status").leader == 0, "the leader has stepped down")
+
+    text = explain(*[member.log for member in lost], f"--endpoints={leader.address},{stale.address}", "--width", "500")
+    assert "has lost quorum" in text and f"{stale.name} has the newest data" not in text, text
+    assert not harm(text), text
 
 
 def test_a_refused_directory_is_reported_in_the_words_of_the_server_and_never_replaced():

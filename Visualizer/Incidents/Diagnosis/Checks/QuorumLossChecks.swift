@@ -57,11 +57,11 @@ extension Diagnosis {
         if isQuorumLost {
             title = "The cluster has lost quorum"
             missingEvidence = clusterOverview.missingEvidence
-            if positions.count < minority.survivors.count {
-                missingEvidence.append("the end of each member's log")
-            } else if unseenCount == 0 {
-                newestMember = positions[0].member
-                title += ", and \(positions[0].member) has the newest data"
+            let candidate = mostUpToDate(of: minority.survivors, positions: positions)
+            if candidate == nil { missingEvidence.append("the end of each member's log") }
+            if let candidate, unseenCount == 0 {
+                newestMember = candidate
+                title += ", and \(candidate) has the newest data"
             }
         }
         if !minority.isProlonged { missingEvidence.append("log lines showing that it persists") }
@@ -156,6 +156,15 @@ extension Diagnosis {
                 steps: Catalogue["no-majority"].advice))
     }
 
+    /// The survivor with the most up-to-date Raft log, or nil if we can't tell.
+    private func mostUpToDate(of survivors: [String], positions: [LastLogPosition]) -> String? {
+        if positions.count == survivors.count { return positions.first?.member }
+
+        // If there's only one survivor and it's responding, we have nothing to compare.
+        let isLoneResponder = survivors.count == 1 && !evidence[.status].of(survivors[0]).isEmpty
+        return isLoneResponder ? survivors[0] : nil
+    }
+
     /// Where each member's Raft log ends, if known. The most up-to-date comes first, by Raft's rule: the higher term
     /// wins, and then the higher index (paper, 5.4.1).
     func lastLogPositions(of members: [String]) -> [LastLogPosition] {
@@ -170,12 +179,13 @@ extension Diagnosis {
             return LastLogPosition(member: member, term: term, index: index, fact: store.cite(summary)[0])
         }
 
-        // Without its files, approximate it by the current term and commit index in its status. Failing that, use the
-        // position that it logged in its last election.
-        guard let fact = evidence[.status].of(member).last ?? evidence[.voteRequested].of(member).last else {
-            return nil
-        }
-        return LastLogPosition(
-            member: member, term: fact.number("term") ?? 0, index: fact.number("index") ?? 0, fact: fact)
+        // Without its files, use the position that it logged in its last election. Its status is no substitute: the
+        // term there can rise with every failed election, and the commit index can lag behind acknowledged writes.
+        guard let vote = evidence[.voteRequested].of(member).last else { return nil }
+        let index = vote.number("index") ?? 0
+
+        // A higher commit index does show that the log has grown since that election.
+        if let commitIndex = evidence[.status].of(member).last?.number("index"), commitIndex > index { return nil }
+        return LastLogPosition(member: member, term: vote.number("term") ?? 0, index: index, fact: vote)
     }
 }
