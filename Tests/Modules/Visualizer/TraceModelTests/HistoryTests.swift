@@ -331,6 +331,27 @@ struct InferredMemberTests {
         #expect(merged.lostMessages == [0] && merged.problems.count == 0)
     }
 
+    @Test("an append may still be waiting if a heartbeat overtakes it, but not if another append does")
+    func waitingAppend() {
+        func send(_ type: TraceMessageType) -> Event {
+            var message = TraceMessage()
+            message.type = type
+            message.to = 2
+            return .raftMessageSent(RaftMessageSent(message: message, afterTicket: 0))
+        }
+        func delivery(overtakenBy type: TraceMessageType) -> DeliveryStatus? {
+            let transmission = RaftMessageTransmitted(sent: .init(rawValue: 2))
+            let merged = history([
+                record(1, 1, send(.app)), record(1, 2, send(type)),
+                record(1, 3, name: (7, 1), .raftMessageTransmitted(transmission)),
+                record(2, 1, name: (7, 1), received(from: 1)),
+            ])
+            return merged.message(sentAt: 0)?.delivery
+        }
+        #expect(delivery(overtakenBy: .heartbeat) == .notRecorded)
+        #expect(delivery(overtakenBy: .app) == .lost)
+    }
+
     @Test(
         "the role, term and log of any member follow from the traces of the others", .needsOptimizer,
         arguments: [1, 2, 3] as [MemberID])

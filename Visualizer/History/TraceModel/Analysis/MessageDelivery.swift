@@ -113,10 +113,11 @@ extension CausalHistory {
 
         // It looks undelivered, but we need evidence. The sender's trace may show that it never reached a connection.
         let failure: DeliveryStatus = departure == nil ? .neverSent : .lost
-        let lastSeen = departure ?? sendEvent
+        let lastSeen = transmissionsBySend[sendEvent] ?? departure ?? sendEvent
         let lastSeenMoment = moments[lastSeen]
-        if !hasConnectionPosition(sendEvent), wasDroppedBySender(sendEvent, readyAt: lastSeen, senderCoverage) {
-            return failure
+        if !wasWritten(sendEvent) {
+            if mayBeWaitingForConnection(sendEvent) { return .notRecorded }
+            if wasDroppedBySender(sendEvent, readyAt: lastSeen, senderCoverage) { return failure }
         }
 
         // Otherwise, the receiver's trace has to be complete for as long as the message could have been in flight. It
@@ -170,14 +171,14 @@ extension CausalHistory {
 
     // MARK: - Messages that the sender drops
 
-    /// Whether a send event has a `MessageName`, which proves that the message was written to a connection. A real
-    /// server's send events never do, because it records the name in a later `raft-message-transmitted`.
-    private func hasConnectionPosition(_ sendEvent: Int) -> Bool { record(at: sendEvent).message != nil }
+    /// Whether the trace shows that a message was written to a connection. A real server records that in a later
+    /// `raft-message-transmitted`, while the simulator gives the send event itself a `MessageName`.
+    private func wasWritten(_ sendEvent: Int) -> Bool {
+        transmissionsBySend[sendEvent] != nil || record(at: sendEvent).message != nil
+    }
 
     /// Whether the sender's trace proves that it never wrote a message to a connection.
     private func wasDroppedBySender(_ sendEvent: Int, readyAt departure: Int, _ senderCoverage: Coverage) -> Bool {
-        if mayBeWaitingForConnection(sendEvent) { return false }
-
         // A member writes out its messages in order, at the end of each turn of its event loop. So if it wrote a later
         // message, it skipped this one. That doesn't hold for snapshots, which use a separate connection.
         let lane = lane(of: sendEvent)
@@ -188,7 +189,6 @@ extension CausalHistory {
 
             guard let transmission = payload(RaftMessageTransmitted.self, at: later) else { continue }
             guard let transmittedSend = event(transmission.sent, inLane: lane) else { continue }
-            if transmittedSend == sendEvent { return false }
             if transmittedSend > departure, content(sendEvent)?.type != .snap { return true }
         }
 
@@ -196,16 +196,28 @@ extension CausalHistory {
         return senderCoverage.covers(moments[departure], for: Coverage.maxTurnDuration)
     }
 
-    /// Whether this could be an append that's waiting for a congested connection. Heartbeats overtake such an append,
-    /// so we can rule that out if the next heartbeat to the same follower wasn't written either.
+    /// Whether an unwritten message could be an append that's still waiting for a congested connection (Peer.swift).
     private func mayBeWaitingForConnection(_ sendEvent: Int) -> Bool {
         guard let append = content(sendEvent), append.type == .app else { return false }
         let lane = lane(of: sendEvent)
-        let nextHeartbeat = (sendEvent..<lanes[lane].events.upperBound).first { event in
-            let message = payload(RaftMessageSent.self, at: event)?.message
-            return message?.type == .heartbeat && message?.to == append.to
+        var wasOvertaken = false
+        for later in (sendEvent + 1)..<lanes[lane].events.upperBound {
+            // A gap in the trace could hide what became of it. The end of its term discards it.
+            if sequences[later] != sequences[later - 1] &+ 1 { return true }
+            if let change = payload(RoleChanged.self, at: later), change.term > append.term { return false }
+
+            guard let sent = payload(RaftMessageSent.self, at: later), sent.message.to == append.to else { continue }
+            switch sent.message.type {
+            case .heartbeat where !wasOvertaken:
+                // Heartbeats overtake a waiting append. If the next one wasn't written either, both were dropped.
+                guard wasWritten(later) else { return false }
+                wasOvertaken = true
+            case .app, .snap:
+                // Appends leave in order, and a snapshot replaces the ones that are waiting.
+                if wasWritten(later) { return false }
+            default: break
+            }
         }
-        guard let nextHeartbeat else { return !hasEnded(lane) }
-        return hasConnectionPosition(nextHeartbeat)
+        return !hasEnded(lane)
     }
 }

@@ -126,7 +126,8 @@ package struct HistoryLoader: ~Copyable {
             hasTimes: hasTimes, isExcerpt: isExcerpt,
             sequences: layout.sequences, kinds: layout.kinds, offsets: offsets, records: encoded.slice(),
             partners: messages.partners, dependencies: causalOrder.dependencies, lamport: causalOrder.timestamps,
-            times: times, releases: messages.releases, unrecordedSends: messages.unrecordedSends)
+            times: times, releases: messages.releases, transmissionsBySend: messages.transmissionsBySend,
+            unrecordedSends: messages.unrecordedSends)
         analyze(&history)
         return history
     }

@@ -48,12 +48,12 @@ struct MessageMatching {
     // The results, which become the `CausalHistory` properties with the same names.
     private(set) var partners: [Int32]
     private(set) var releases: [Int: Int?] = [:]
+    private(set) var transmissionsBySend: [Int: Int] = [:]
     private(set) var unrecordedSends: Set<TraceMessage> = []
     private(set) var truncatedMembers: [MemberID] = []
 
     private let layout: LaneLayout
     private var edges: [Edge] = []
-    private var transmissionsBySend: [Int: Int] = [:]
     private var lastSends: [ConnectionID: LastSend] = [:]
     private var missingSends: [MemberID: MissingSends] = [:]
 

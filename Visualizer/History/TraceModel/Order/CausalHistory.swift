@@ -106,6 +106,8 @@ package struct CausalHistory: Sendable {
     /// Has a key for each send event whose message had to wait for an fsync. The value is the event that reports that
     /// fsync, or nil if the trace has none.
     let releases: [Int: Int?]
+    /// The event at which a real server wrote each message to a connection, by send event.
+    let transmissionsBySend: [Int: Int]
     /// Messages that were received but are missing from their sender's trace.
     let unrecordedSends: Set<TraceMessage>
 
