@@ -106,6 +106,7 @@ package struct Phase: Hashable, Sendable {
         guard let follower = followers.max(by: { $0.term < $1.term }) else { return }
         guard let previousState = members[follower.leader], previousState.presence == .unknown else { return }
 
+        // Only a voter can be elected, so if we knew it as a learner, it has been promoted since.
         var state = MemberState(.running)
         state.role = .leader
         state.term = follower.term
