@@ -153,7 +153,7 @@ let recovery: [Target] = [
 // MARK: The shell: the layers that connect the pure ones to the operating system
 
 let system: [Target] = [
-    .target(name: "Libc", path: "Sources/System/Libc"),
+    .target(name: "SystemLibc", path: "Sources/System/SystemLibc"),
     .target(name: "CFiles", path: "Sources/System/CFiles"),
     .systemLibrary(
         name: "COpenSSL", path: "Sources/System/COpenSSL", pkgConfig: "openssl",
@@ -178,21 +178,21 @@ let system: [Target] = [
         name: "CCiphers", path: "Sources/System/CCiphers", pkgConfig: "libcrypto",
         providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"]), .brew(["openssl@3"])]),
     .target(
-        name: "Files", dependencies: ["Bytes", "CFiles", "Disk", "Libc"], path: "Sources/System/Files"),
+        name: "Files", dependencies: ["Bytes", "CFiles", "Disk", "SystemLibc"], path: "Sources/System/Files"),
     .target(name: "Faults", dependencies: ["Files", "Identifiers"], path: "Sources/System/Faults"),
-    .target(name: "TLS", dependencies: ["Bytes", "COpenSSL", "Libc"], path: "Sources/System/TLS"),
-    .target(name: "Zlib", dependencies: ["Bytes", "CZlib"], path: "Sources/System/Zlib"),
+    .target(name: "TLS", dependencies: ["Bytes", "COpenSSL", "SystemLibc"], path: "Sources/System/TLS"),
+    .target(name: "GzipCoding", dependencies: ["Bytes", "CZlib"], path: "Sources/System/GzipCoding"),
     .target(name: "YAML", dependencies: ["Bytes", "CYAML"], path: "Sources/System/YAML"),
     .target(name: "Crypt", dependencies: ["Bytes", "CCrypt"], path: "Sources/System/Crypt"),
     .target(name: "Ciphers", dependencies: ["Bytes", "CCiphers"], path: "Sources/System/Ciphers"),
     .target(
         name: "EventLoop",
-        dependencies: ["Bytes", "CResolver", "CUV", "Containers", "Files", "Libc", "Work"],
+        dependencies: ["Bytes", "CResolver", "CUV", "Containers", "Files", "SystemLibc", "Work"],
         path: "Sources/System/EventLoop"),
     .target(
         name: "HTTP2Session", dependencies: ["Bytes", "CNGHTTP2"], path: "Sources/System/HTTP2Session"),
     .target(
-        name: "TraceFiles", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "Libc", "Trace"],
+        name: "TraceFiles", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "SystemLibc", "Trace"],
         path: "Sources/System/TraceFiles"),
 ]
 
@@ -201,7 +201,8 @@ let net: [Target] = [
         name: "HTTP", dependencies: ["Bytes", "Containers", "EventLoop", "HTTP2Session", "TLS", "Work"],
         path: "Sources/Net/HTTP"),
     .target(
-        name: "GRPC", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "Protobuf", "TLS", "Work", "Zlib"],
+        name: "GRPC",
+        dependencies: ["Bytes", "EventLoop", "GzipCoding", "HTTP", "HTTP2Session", "Protobuf", "TLS", "Work"],
         path: "Sources/Net/GRPC"),
     .target(
         name: "Peers",
@@ -241,10 +242,10 @@ let server: [Target] = [
         name: "EtcdServer",
         dependencies: [
             "Alarms", "Backend", "BoltFile", "Bytes", "Containers", "Crypt", "Disk", "EtcdAPI", "EtcdCaller",
-            "EventLoop", "Faults", "Files", "GRPC", "GoText", "HTTP", "HTTP2Session", "Identifiers", "JSON", "MVCC",
-            "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "ProjectVersion", "Protobuf", "Raft",
-            "RaftMessages", "ServerSettings", "StateMachine", "StorageThreads", "TLS", "Trace", "TraceFiles", "Watch",
-            "Work", "Zlib",
+            "EventLoop", "Faults", "Files", "GRPC", "GoText", "GzipCoding", "HTTP", "HTTP2Session", "Identifiers",
+            "JSON", "MVCC", "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "ProjectVersion",
+            "Protobuf", "Raft", "RaftMessages", "ServerSettings", "StateMachine", "StorageThreads", "TLS", "Trace",
+            "TraceFiles", "Watch", "Work",
         ], path: "Sources/Server/EtcdServer"),
 ]
 
@@ -346,8 +347,8 @@ let visualizer: [Target] = [
         name: "Evidence",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files",
-            "GRPC", "GoText", "HTTP", "Identifiers", "JSON", "MVCC", "MemberStorage", "Membership", "OfflineData",
-            "Protobuf", "RaftMessages", "StateMachine", "TLS", "Trace", "TraceModel", "WriteAheadLog", "Zlib",
+            "GRPC", "GoText", "GzipCoding", "HTTP", "Identifiers", "JSON", "MVCC", "MemberStorage", "Membership",
+            "OfflineData", "Protobuf", "RaftMessages", "StateMachine", "TLS", "Trace", "TraceModel", "WriteAheadLog",
         ], path: "Visualizer/Incidents/Evidence"),
     .target(
         name: "Diagnosis",
@@ -458,9 +459,9 @@ let testPrograms: [Target] = [
     .executableTarget(
         name: "fuzz",
         dependencies: [
-            "BoltFile", "Bytes", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers",
-            "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace",
-            "WriteAheadLog", "YAML", "Zlib",
+            "BoltFile", "Bytes", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "GzipCoding", "HTTP", "HTTP2Session",
+            "Identifiers", "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine",
+            "Trace", "WriteAheadLog", "YAML",
         ], path: "Tests/Processes/Fuzzing/fuzz"),
 ]
 
@@ -574,12 +575,13 @@ let tests: [Target] = [
     .testTarget(
         name: "TLSTests", dependencies: ["Bytes", "TLS", "TestSupport"], path: "Tests/Modules/System/TLSTests"),
     .testTarget(
-        name: "ZlibTests", dependencies: ["Bytes", "TestSupport", "Zlib"], path: "Tests/Modules/System/ZlibTests"),
+        name: "GzipCodingTests", dependencies: ["Bytes", "GzipCoding", "TestSupport"],
+        path: "Tests/Modules/System/GzipCodingTests"),
     .testTarget(
         name: "YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"], path: "Tests/Modules/System/YAMLTests"),
     .testTarget(name: "CryptTests", dependencies: ["Bytes", "Crypt"], path: "Tests/Modules/System/CryptTests"),
     .testTarget(
-        name: "EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files", "Libc"],
+        name: "EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files", "SystemLibc"],
         path: "Tests/Modules/System/EventLoopTests"),
     .testTarget(
         name: "HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"],
@@ -594,13 +596,14 @@ let tests: [Target] = [
         name: "HTTPTests", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "TLS"],
         path: "Tests/Modules/Net/HTTPTests"),
     .testTarget(
-        name: "GRPCTests", dependencies: ["Bytes", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "RawClient", "Zlib"],
+        name: "GRPCTests",
+        dependencies: ["Bytes", "EventLoop", "GRPC", "GzipCoding", "HTTP", "HTTP2Session", "RawClient"],
         path: "Tests/Modules/Net/GRPCTests"),
     .testTarget(
         name: "PeersTests",
         dependencies: [
-            "Bytes", "EventLoop", "Faults", "HTTP", "HTTP2Session", "Identifiers", "Peers", "Protobuf", "RaftMessages",
-            "RandomGenerator", "RawClient", "ServerProcess", "TLS", "TestSupport", "Trace", "Zlib",
+            "Bytes", "EventLoop", "Faults", "GzipCoding", "HTTP", "HTTP2Session", "Identifiers", "Peers", "Protobuf",
+            "RaftMessages", "RandomGenerator", "RawClient", "ServerProcess", "TLS", "TestSupport", "Trace",
         ], path: "Tests/Modules/Net/PeersTests", exclude: ["Golden"]),
     .testTarget(
         name: "EtcdCallerTests",

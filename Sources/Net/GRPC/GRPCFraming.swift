@@ -20,8 +20,8 @@
 // READ NEXT  GRPCMetadata.swift
 
 package import Bytes
+internal import GzipCoding
 internal import HTTP2Session
-internal import Zlib
 
 /// The size of a message's prefix: the compression flag and the 32-bit length.
 private let prefixBytes = 5

@@ -18,9 +18,9 @@
 internal import Bytes
 internal import Disk
 internal import Files
+internal import GzipCoding
 internal import ServerSettings
 internal import Synchronization
-internal import Zlib
 
 /// A file that any thread may append lines to.
 final class LogFile: Sendable {

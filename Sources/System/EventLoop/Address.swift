@@ -9,7 +9,7 @@
 
 internal import Bytes
 internal import CUV
-internal import Libc
+internal import SystemLibc
 
 /// An address as text, before the host name is looked up.
 package enum Endpoint: Hashable, Sendable, CustomStringConvertible {

@@ -31,7 +31,7 @@
 
 internal import Bytes
 internal import CUV
-internal import Libc
+internal import SystemLibc
 internal import Work
 
 /// An object that collects work during a turn and processes it all at the end.

@@ -14,7 +14,7 @@
 
 internal import CUV
 internal import Files
-internal import Libc
+internal import SystemLibc
 internal import Work
 
 /// A socket that listens for connections.
@@ -111,7 +111,7 @@ package final class Listener: HandleOwner {
     private static var hasIPv6: Bool {
         let probe = openStreamSocket(family: AF_INET6)
         guard probe >= 0 else { return false }
-        Libc.close(probe)
+        SystemLibc.close(probe)
         return true
     }
 

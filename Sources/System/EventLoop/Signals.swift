@@ -6,7 +6,7 @@
 // READ NEXT  Mailbox.swift
 
 internal import CUV
-internal import Libc
+internal import SystemLibc
 
 /// The signals that a server handles.
 package enum Signal: Int32, Sendable, CaseIterable {

@@ -26,7 +26,7 @@
 package import Bytes
 internal import CUV
 import Containers
-internal import Libc
+internal import SystemLibc
 internal import Work
 
 /// Receives the events and the bytes of a connection.

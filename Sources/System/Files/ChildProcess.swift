@@ -10,7 +10,7 @@
 
 internal import CFiles
 package import Disk
-import Libc
+import SystemLibc
 
 package enum ChildProcess {
     package enum Signal: Sendable {
@@ -70,6 +70,6 @@ package enum ChildProcess {
     package static func hasEnded(_ process: Int32) -> Bool { ProcessTable.hasEnded(process) }
 
     package static func send(_ signal: Signal, to process: Int32) {
-        _ = Libc.kill(process, signal == .kill ? SIGKILL : SIGTERM)
+        _ = SystemLibc.kill(process, signal == .kill ? SIGKILL : SIGTERM)
     }
 }

@@ -27,7 +27,7 @@
 import Bytes
 import CFiles
 import Disk
-import Libc
+import SystemLibc
 
 /// Appends pages to one file, choosing between direct and cached writes.
 ///

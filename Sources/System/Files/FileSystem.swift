@@ -19,7 +19,7 @@
 
 import CFiles
 package import Disk
-import Libc
+import SystemLibc
 
 /// The file system of this machine. Any thread may use it.
 package struct FileSystem: Disk, Sendable {
@@ -38,7 +38,9 @@ package struct FileSystem: Disk, Sendable {
         }
         if mode.truncating { flags |= O_TRUNC }
         // SAFETY: the path is passed as a C string that is valid until the call returns.
-        let descriptor = try retrying(.open, path) { unsafe Libc.open(path, flags, mode_t(mode.permissions.rawValue)) }
+        let descriptor = try retrying(.open, path) {
+            unsafe SystemLibc.open(path, flags, mode_t(mode.permissions.rawValue))
+        }
         let file = OpenFile(descriptor: descriptor, path: path, syncs: syncs)
         // The system allows opening a directory for reading, but every read then fails. Fail here instead.
         if try file.isDirectory() { throw DiskError(.open, path, .isADirectory, code: EISDIR) }
@@ -51,7 +53,7 @@ package struct FileSystem: Disk, Sendable {
         let flags = O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC
         // SAFETY: the path is passed as a C string that is valid until the call returns.
         let descriptor = try retrying(.open, path) {
-            unsafe Libc.open(path, flags, mode_t(FilePermissions.shared.rawValue))
+            unsafe SystemLibc.open(path, flags, mode_t(FilePermissions.shared.rawValue))
         }
         return OpenFile(descriptor: descriptor, path: path, syncs: syncs)
     }
@@ -97,7 +99,7 @@ package struct FileSystem: Disk, Sendable {
 
     package func rename(_ old: String, to new: String) throws(DiskError) {
         // SAFETY: the paths are passed as C strings that are valid until the call returns.
-        _ = try retrying(.rename, old) { unsafe Libc.rename(old, new) }
+        _ = try retrying(.rename, old) { unsafe SystemLibc.rename(old, new) }
     }
 
     package func remove(_ path: String) throws(DiskError) {
@@ -115,7 +117,7 @@ package struct FileSystem: Disk, Sendable {
         guard syncs else { return }
         let descriptor = try retrying(.syncDirectory, path) {
             // SAFETY: the path is passed as a C string that is valid until the call returns.
-            unsafe Libc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+            unsafe SystemLibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         }
         defer { close(descriptor) }
         _ = try retrying(.syncDirectory, path) { files_sync(descriptor) }

@@ -14,7 +14,7 @@
 // READ NEXT  WorkerThread.swift
 
 import CFiles
-import Libc
+import SystemLibc
 
 /// Large parts of the heap that the program does not use. Call `discard`, and then `release`, once.
 package struct FreeMemory: Sendable {

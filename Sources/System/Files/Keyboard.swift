@@ -11,7 +11,7 @@
 // READ NEXT  ThisProcess.swift
 
 internal import CFiles
-import Libc
+import SystemLibc
 
 package enum Keyboard {
     package enum Input: Equatable, Sendable {
@@ -31,7 +31,7 @@ package enum Keyboard {
         var bytes = [UInt8](repeating: 0, count: limit)
         while true {
             // SAFETY: read writes at most `count` bytes into the array and keeps no pointer.
-            let count = unsafe Libc.read(STDIN_FILENO, &bytes, bytes.count)
+            let count = unsafe SystemLibc.read(STDIN_FILENO, &bytes, bytes.count)
             if count > 0 { return .bytes(Array(bytes.prefix(count))) }
             if count < 0, errno == EAGAIN, waitUntilReady(STDIN_FILENO, POLLIN) { continue }
             return count < 0 && errno == EINTR ? .interrupted : .end

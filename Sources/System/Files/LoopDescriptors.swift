@@ -3,7 +3,7 @@
 // They're in this module because Linux and macOS open them differently (portable.c).
 
 import CFiles
-import Libc
+import SystemLibc
 
 /// Lets any thread wake an event loop. It's an eventfd on Linux, and a pipe on macOS.
 package final class WakeupDescriptor: Sendable {

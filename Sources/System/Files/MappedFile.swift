@@ -23,8 +23,8 @@
 package import Bytes
 import CFiles
 package import Disk
-import Libc
 import Synchronization
+import SystemLibc
 
 /// The bytes of an open file as read-only memory.
 ///

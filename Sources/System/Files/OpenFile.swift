@@ -14,8 +14,8 @@
 package import Bytes
 import CFiles
 package import Disk
-import Libc
 import Synchronization
+import SystemLibc
 
 package final class OpenFile: DiskFile, Sendable {
     /// The most buffers that one vectored write accepts (IOV_MAX).
@@ -105,7 +105,7 @@ package final class OpenFile: DiskFile, Sendable {
             // SAFETY: write reads only the rest of the view, which is valid during this call.
             let transferred = try retrying(.write, path) {
                 unsafe bytes.dropFirst(done).withUnsafeBytes { rest in
-                    unsafe Libc.write(descriptor, rest.baseAddress, min(rest.count, Self.maxBytesPerCall))
+                    unsafe SystemLibc.write(descriptor, rest.baseAddress, min(rest.count, Self.maxBytesPerCall))
                 }
             }
             precondition(transferred > 0, "Files-S2: the system wrote 0 bytes without an error")

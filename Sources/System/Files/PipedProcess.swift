@@ -9,7 +9,7 @@
 import Bytes
 internal import CFiles
 package import Disk
-import Libc
+import SystemLibc
 
 /// A running child process and the pipes to it.
 package final class PipedProcess {

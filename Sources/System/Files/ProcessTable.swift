@@ -8,7 +8,7 @@
 import Bytes
 import CFiles
 import Disk
-import Libc
+import SystemLibc
 
 #if os(Linux)
     enum ProcessTable {

@@ -10,7 +10,7 @@
 
 package import Bytes
 internal import CFiles
-import Libc
+import SystemLibc
 
 package enum StandardStream: Int32, Sendable {
     case output = 1
@@ -24,7 +24,7 @@ package enum StandardStream: Int32, Sendable {
         while done < bytes.count {
             let rest = bytes.dropFirst(done)
             // SAFETY: write reads `rest` only during the call.
-            let count = unsafe rest.withUnsafeBytes { unsafe Libc.write(rawValue, $0.baseAddress, $0.count) }
+            let count = unsafe rest.withUnsafeBytes { unsafe SystemLibc.write(rawValue, $0.baseAddress, $0.count) }
             if count > 0 {
                 done += count
             } else if errno == EAGAIN {

@@ -8,7 +8,7 @@
 // READ NEXT  StandardStreams.swift
 
 import CFiles
-import Libc
+import SystemLibc
 
 package enum SystemClock {
     /// Nanoseconds since an arbitrary moment. Never decreases.

@@ -6,7 +6,7 @@
 // READ NEXT  FreeMemory.swift
 
 import Disk
-import Libc
+import SystemLibc
 
 extension DiskError {
     /// `number` is the value of `errno` after the call.

@@ -12,7 +12,7 @@
 
 package import Bytes
 import CFiles
-import Libc
+import SystemLibc
 
 package enum ThisProcess {
     package static var id: Int32 { getpid() }
@@ -185,7 +185,7 @@ package enum ThisProcess {
     /// Exits immediately. Buffered output is not written. `exit` of the C library would first clean up OpenSSL, and
     /// crash if another thread is still using it.
     package static func exit(_ code: Int32) -> Never {
-        Libc._exit(code)
+        SystemLibc._exit(code)
     }
 
     /// Ends the process with the signal that it has received. Call this after cleaning up.

@@ -13,7 +13,7 @@
 // READ NEXT  Digests.swift
 
 internal import COpenSSL
-internal import Libc
+internal import SystemLibc
 
 /// Generates a key pair and a self-signed certificate.
 package enum SelfSigned {

@@ -25,8 +25,8 @@
 
 import Bytes
 internal import COpenSSL
-internal import Libc
 internal import Synchronization
+internal import SystemLibc
 
 /// Paths of PEM files. An empty path means that there is no such file, as with etcd's flags.
 package struct TLSFiles: Hashable, Sendable {

@@ -27,8 +27,8 @@ package import Bytes
 package import Disk
 import Files
 package import Identifiers
-import Libc
 import Synchronization
+import SystemLibc
 package import Trace
 
 /// Where traces are written, and their size limits.

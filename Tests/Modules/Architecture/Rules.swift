@@ -48,7 +48,7 @@ enum Rules {
 
     /// Modules of the toolchain that all modules may import.
     private static let standard: Set<String> = ["Swift", "_Concurrency", "Synchronization", "Testing"]
-    /// The C library, whose name depends on the platform. Only the Libc module imports it.
+    /// The C library, whose name depends on the platform. Only the SystemLibc module imports it.
     private static let system: Set<String> = ["Glibc", "Musl", "Darwin"]
     /// The one file that may import Foundation, so that other packages can pass `Data` to the client. None of our
     /// binaries include it.
@@ -92,7 +92,7 @@ enum Rules {
             }
             if importer.imports.contains(module) || standard.contains(module) { return nil }
             if module.hasPrefix("Foundation"), file.path == dataBridgeFile { return nil }
-            if system.contains(module), importer.name == "Libc" { return nil }
+            if system.contains(module), importer.name == "SystemLibc" { return nil }
             return violation("A1", file, index, "Package.swift does not let \(importer.name) import \(module)")
         }
     }

@@ -18,7 +18,8 @@ struct RulesTests {
         target("Base/CChecksum"), target("Base/Bytes", "CChecksum"), target("Base/Trace"), target("Wire/Protobuf"),
         target("Wire/EtcdAPI", "Protobuf"), target("Storage/Backend"),
         target("Storage/MVCC", "EtcdAPI", "Protobuf", "Trace"),
-        target("System/COpenSSL"), target("System/Libc"), target("System/Files"), target("System/TLS", "COpenSSL"),
+        target("System/COpenSSL"), target("System/SystemLibc"), target("System/Files"),
+        target("System/TLS", "COpenSSL"),
         target("Net/HTTP", "TLS"),
     ]
     static let table = ModuleTable(targets)
@@ -80,7 +81,7 @@ struct RulesTests {
             ("Sources/Storage/MVCC/A.swift", "package import Protobuf"),
             ("Sources/Storage/MVCC/A.swift", "// import Backend"),
             ("Sources/Storage/MVCC/A.swift", "import struct Trace.Event"),
-            ("Sources/System/Libc/A.swift", "import Glibc"),
+            ("Sources/System/SystemLibc/A.swift", "import Glibc"),
             ("Sources/System/TLS/A.swift", "import COpenSSL"),
             ("Sources/Net/HTTP/A.swift", "import TLS"),
             ("Tests/Modules/Net/HTTPTests/A.swift", "import Foundation"),

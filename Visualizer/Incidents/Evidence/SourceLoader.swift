@@ -19,8 +19,8 @@ import CommandTree
 import Disk
 import EtcdCaller
 import Files
+import GzipCoding
 import TraceModel
-import Zlib
 
 package struct EvidenceError: Error, CustomStringConvertible {
     package let description: String

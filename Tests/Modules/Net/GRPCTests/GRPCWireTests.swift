@@ -2,9 +2,9 @@
 
 internal import Bytes
 internal import GRPC
+internal import GzipCoding
 internal import HTTP2Session
 internal import Testing
-internal import Zlib
 
 @Suite struct GRPCStatusTests {
     @Test(

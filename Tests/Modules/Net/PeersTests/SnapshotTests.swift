@@ -3,6 +3,7 @@
 import Bytes
 import EventLoop
 import Foundation
+import GzipCoding
 import HTTP
 import Identifiers
 import Peers
@@ -11,7 +12,6 @@ import RaftMessages
 import RawClient
 import Testing
 import Trace
-import Zlib
 
 /// A fake database that generates each part on demand. No two parts are the same.
 private final class Source: SnapshotSource {

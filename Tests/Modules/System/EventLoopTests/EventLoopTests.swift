@@ -5,8 +5,8 @@
 internal import Bytes
 internal import EventLoop
 internal import Files
-internal import Libc
 internal import Synchronization
+internal import SystemLibc
 internal import Testing
 
 @Suite struct TimerTests {

@@ -7,8 +7,8 @@
 
 import Bytes
 import Crypt
+import GzipCoding
 import YAML
-import Zlib
 
 extension Decoder {
     static var libraries: [Decoder] {

@@ -1,4 +1,4 @@
-// Libc.swift: the C library, under the same name on Linux and macOS.
+// SystemLibc.swift: the C library, under the same name on Linux and macOS.
 //
 // Swift calls it Glibc on one and Darwin on the other. The System layer imports this module instead, which re-exports
 // the right one and evens out the declarations that differ. Differences in behavior are handled in portable.c,

@@ -2,9 +2,9 @@
 
 import Bytes
 import Foundation
+import GzipCoding
 import TestSupport
 import Testing
-import Zlib
 
 @Suite("gzip")
 struct GzipTests {
