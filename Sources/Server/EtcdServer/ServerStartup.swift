@@ -76,7 +76,7 @@ extension EtcdServer {
         if settings.locksMemory, !ThisProcess.lockMemory() {
             throw StartupError(
                 "--memory-mlock: the system does not allow this process to lock its memory. Raise the limit with LimitMEMLOCK= in "
-                    + "the unit file, or with `ulimit -l unlimited`")
+                    + "the unit file, or with `ulimit -l unlimited`. macOS doesn't support this flag")
         }
 
         // Open the ports before touching the data. Early clients wait in the kernel's backlog until we're ready.

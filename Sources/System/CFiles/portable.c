@@ -7,10 +7,13 @@
 //     pipe2, SOCK_CLOEXEC   fcntl afterwards       a program started in between inherits the descriptor
 //     eventfd               a pipe                 one more descriptor
 //     semaphores            a condition variable   more system calls (threads.c)
-//     PR_SET_PDEATHSIG      a watchdog process     one more process (process.c)
+//     PR_SET_PDEATHSIG      a watchdog process     one shell per start, until we exit (process.c)
 //     a subreaper           a process group        a daemon can escape (keeper.c)
 //
 // The replacements work on Linux too. Our tests select them there with PORTABLE_SYSTEM_CALLS=1 in the environment.
+// Don't set that in production: the WAL locks would no longer exclude a process that uses Linux's. macOS has its own
+// versions of the first three, but we prefer code that we can test.
+//
 // Calls that only exist on macOS are in platform.c.
 
 #define _GNU_SOURCE

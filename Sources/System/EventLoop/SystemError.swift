@@ -41,7 +41,7 @@ package struct SystemError: Error, Hashable, Sendable, CustomStringConvertible {
         case UV_EACCES.rawValue:
             "This user has no permission: choose a port above 1023, or a directory that is writable"
         case UV_EADDRNOTAVAIL.rawValue:
-            "No interface of this machine has that address: check it with `ip addr`"
+            "No interface of this machine has that address: check it with `ip addr` or `ifconfig`"
         case UV_EMFILE.rawValue, UV_ENFILE.rawValue:
             "The process has too many open files: raise the limit (`ulimit -n`)"
         case UV_ECONNREFUSED.rawValue:

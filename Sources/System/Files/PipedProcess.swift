@@ -2,7 +2,7 @@
 //
 // We can't trust the child to behave. It may exit, hang, stop reading or print forever, so we poll its stdin, stdout
 // and stderr together, with a deadline, and limit how much output we buffer. It may also start processes of its own. A
-// supervisor process (keeper.c) kills them all when this object is released or we exit.
+// supervisor process (keeper.c) kills them when this object is released or we exit. On macOS, a daemon can escape it.
 //
 // READ NEXT  SystemClock.swift
 

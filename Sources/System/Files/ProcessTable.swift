@@ -82,8 +82,8 @@ import SystemLibc
             return Array(processes.prefix(max(0, Int(count))))
         }
 
-        /// A process's arguments, each followed by a zero byte, between its executable's path and its environment. Nil
-        /// if it has exited or belongs to another user.
+        /// A process's arguments, each followed by a zero byte, along with their count, its executable's path and its
+        /// environment. Nil if it has exited or belongs to another user.
         static func commandLine(of process: Int32) -> String? {
             var query = [CTL_KERN, KERN_PROCARGS2, process]
             var size = 0

@@ -70,6 +70,7 @@ struct Etcd {
         do throws(GatewayCommand.Failure) {
             let command = try GatewayCommand(arguments)
             guard command.isComplete else { return printOutput(GatewayCommand.usage) }
+            _ = ThisProcess.raiseFileLimit()
             try command.run(ServerLog())
         } catch {
             printError("Error: \(error)\nTry 'etcd gateway --help'.\n")

@@ -79,7 +79,8 @@ struct MemberProcess: Sendable {
             throw PlaygroundError(
                 """
                 \(name) cannot start: another process is using port \(port), where it listens for \(audience).
-                `ss -ltnp sport = :\(port)` shows which one. Stop that process, or use another --tag.
+                `ss -ltnp sport = :\(port)` or `lsof -i :\(port)` shows which one. \
+                Stop that process, or use another --tag.
                 """)
         }
         let command = command + flags

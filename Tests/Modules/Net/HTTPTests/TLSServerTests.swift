@@ -127,7 +127,7 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
         #expect(reply.hasPrefix("HTTP/1.0 400 Bad Request\r\n") && reply.contains("use https://"))
         #expect(test.server.counters[.plainOnTLSPort] == 1)
         #expect(test.events[0].description.contains("https://"))
-        #expect(test.talk("\u{16}\u{3}\u{1}\u{0}\u{5}hello") != "now\n")
+        #expect(!test.talk("\u{16}\u{3}\u{1}\u{0}\u{5}hello").contains("HTTP/"))
         #expect(test.loop.run { test.server.counters[.handshakeFailed] == 1 })
     }
 

@@ -5,6 +5,7 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import Protobuf
+import TestSupport
 import Testing
 
 private func put(_ key: String) -> RequestOp {
@@ -123,7 +124,7 @@ struct RequestCheckTests {
     }
 
     @Test("the limit on operations includes nested transactions")
-    func limitsNestedOperations() throws {
+    func limitsNestedOperations() async throws {
         func puts(_ count: Int) -> [RequestOp] { (0..<count).map { put("key \($0)") } }
         #expect(try check(puts(128)) == nil)
         #expect(try check(puts(129)) == .tooManyOperations)
@@ -141,7 +142,10 @@ struct RequestCheckTests {
         // Each of a hundred levels would hash this key.
         let long = String(repeating: "k", count: 100_000)
         #expect(try check([txn([put(long)])]) == nil)
-        #expect(try check((0..<100).reduce([put(long)]) { inner, _ in [txn(inner)] }) == .tooManyOperations)
+        let deepError = try await withLargeStack {
+            try check((0..<100).reduce([put(long)]) { inner, _ in [txn(inner)] })
+        }
+        #expect(deepError == .tooManyOperations)
         #expect(try check([RequestOp()]) == .keyNotFound)
         #expect(try check([put("")]) == .emptyKey)
         #expect(try check([], else: [txn([put("")])]) == .emptyKey)

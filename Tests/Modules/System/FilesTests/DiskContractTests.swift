@@ -28,7 +28,8 @@ struct DiskContractTests {
         try DiskContract<SimulatedDisk>.checks[number].check(DiskContract(disk: disk, root: "/root"))
     }
 
-    @Test("random calls have the same results on both disks", arguments: 0..<40)
+    /// The simulated disk imitates the errors that Linux returns for invalid calls.
+    @Test("random calls have the same results on both disks", .needsLinux, arguments: 0..<40)
     func differential(seed: Int) throws {
         let directory = try TemporaryDirectory()
         let simulated = SimulatedDisk(random: RandomGenerator(seed: 0))

@@ -6,7 +6,6 @@
 import Bytes
 import Diagrams
 import Foundation
-import FoundationXML
 import Graphviz
 import Identifiers
 import Simulation
@@ -14,6 +13,10 @@ import TestSupport
 import Testing
 import Trace
 import TraceModel
+
+#if canImport(FoundationXML)
+    import FoundationXML
+#endif
 
 /// Runs scenarios and turns their traces into histories and diagrams. Each call runs its scenario afresh.
 enum ScenarioCache {

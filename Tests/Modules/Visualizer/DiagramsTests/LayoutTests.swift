@@ -3,7 +3,6 @@
 import Bytes
 import Diagrams
 import Foundation
-import FoundationXML
 import Graphviz
 import Identifiers
 import Simulation
@@ -11,6 +10,10 @@ import TestSupport
 import Testing
 import Trace
 import TraceModel
+
+#if canImport(FoundationXML)
+    import FoundationXML
+#endif
 
 @Suite("Layout", .serialized)
 struct LayoutTests {

@@ -10,6 +10,9 @@
 import Diagrams
 import Testing
 
+/// On macOS, Foundation has a type with the same name.
+typealias Point = Diagrams.Point
+
 /// What the text in a diagram covers.
 struct TextOverlaps {
     /// A piece of text and the area that its letters cover.

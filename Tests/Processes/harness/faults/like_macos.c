@@ -1,4 +1,4 @@
-// like_macos.c: a preloaded library that gives a Linux process a Mac's limits, for the `like_macos` fixture.
+// like_macos.c: a preloaded library that gives a Linux process a Mac's limits (see fixtures.py).
 //
 // It also takes away fallocate, which a Mac lacks. If the server fails to select the replacements in portable.c, it
 // crashes instead of passing the test with the Linux versions.
