@@ -44,13 +44,13 @@ def poor_sentences(steps):
     problems = []
     seen_templates = set()
     for step in steps:
-        caption = step["words"]
+        caption = step["text"]
         reason = step["reason"]
 
         # "cause" is the index of the step that led to this one, or negative if there's none. "from" is this step's own
         # index.
         cause = steps[step["cause"]] if step["cause"] >= 0 else None
-        if step["cause"] >= step["from"]:
+        if step["cause"] >= step["startStep"]:
             problems.append(f"`{caption}` has a cause that comes later: `{reason}`")
 
         # Most sentences differ only in their numbers, so we check each template once.
@@ -59,10 +59,10 @@ def poor_sentences(steps):
         seen_templates.add(template)
 
         # Each possible flaw, with the condition that detects it.
-        is_message = step["kind"] and cause and cause["kind"] == step["kind"]
+        is_message = step["messageKind"] and cause and cause["messageKind"] == step["messageKind"]
         mistakes = {
             "names a kind of event": any(kind in f"{caption} {reason}" for kind in KINDS),
-            "repeats the event": reason == caption != "" or is_message and " sends to " in cause["words"],
+            "repeats the event": reason == caption != "" or is_message and " sends to " in cause["text"],
             "is a label, not a clause": re.search(
                 r"->|·|disk: |^n\d (crash|process|election timeout|no contact)\b", reason
             ),
@@ -70,7 +70,7 @@ def poor_sentences(steps):
             and not re.match(r"\S+ (\w+s|can|cannot|no longer has) |\S+ \w+s(:|$)", caption),
             "blames a message for a campaign": "candidate" in caption
             and re.search("heartbeat|leads term|is leader in term|has sent", reason),
-            "has the sign of an error": step["sign"] in "!✕" and step["ink"] == "success",
+            "has the sign of an error": step["symbol"] in "!✕" and step["colorClass"] == "success",
             "is a watch event without its write": " sends watcher " in caption
             and cause
             and not re.search("writes|deletes", reason),

@@ -48,7 +48,7 @@ def browser(page, chromium):
 
 def outputs(animation):
     """Returns what each command printed, skipping the `timeout n1` that starts every run."""
-    return ["\n".join(output["text"] for output in line["outputs"]) for line in animation["lines"][1:]]
+    return ["\n".join(output["text"] for output in line["outputs"]) for line in animation["commands"][1:]]
 
 
 def steps_of(browser, story):
@@ -571,7 +571,7 @@ def test_wrong_addresses_commands_and_traps_get_a_message(browser):
         assert words in browser.text("#problem:not([hidden])"), f"#{address}: {browser.text('#problem')}"
     # SandboxTests has more wrong lines. These numbers do not fit into the 32 bits of an `Int` in a browser.
     lines = ["x", "lease grant 99999999999", "slow-disk n1 99999999999", "drop n1 n2 99999999999"]
-    for line in browser.run(lines, gap=10)["lines"][1:]:
+    for line in browser.run(lines, gap=10)["commands"][1:]:
         assert line["outputs"] and line["outputs"][0]["isError"], f"`{line['text']}` prints {line['outputs']}"
     browser.visit("sandbox&do=0:timeout+n1&at=1000")
     browser.evaluate("site.player.simulator.animation = () => site.player.simulator.ask('trace no-such-demo 1')")
@@ -679,13 +679,14 @@ def test_random_commands_lose_a_write_only_without_a_rule(browser):
         animation = browser.run(
             script, gap=generator.choice([70, 250, 600]), style=style, seed=generator.getrandbits(53)
         )
-        assert animation["isPrinted"] and not animation["losses"], f"{script}: {animation['losses']}"
+        assert animation["isPrinted"] and not animation["lostWrites"], f"{script}: {animation['lostWrites']}"
         acknowledged += outputs(animation).count("OK")
     assert acknowledged > 5, f"only {acknowledged} writes were confirmed"
 
     # Without the majority rule, some script must, which shows that we can detect a loss.
     assert any(
-        browser.run(random_script(commands), gap=250, style="manual", without="majority")["losses"] for _ in range(20)
+        browser.run(random_script(commands), gap=250, style="manual", without="majority")["lostWrites"]
+        for _ in range(20)
     ), "no loss is found without a rule"
 
 
@@ -700,7 +701,8 @@ def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
         errors = browser.evaluate(f"""site.player.simulator.animation({run}, 0, 12000)
             .then((animation) => animation.chapter.tables.timers
             .filter((timer) => animation.runsOut(timer))
-            .map((timer) => 100 * timer.ticks - animation.timeOf(timer.until) + animation.timeOf(timer.from)))""")
+            .map((timer) =>
+                    100 * timer.ticks - animation.timeOf(timer.endStep) + animation.timeOf(timer.startStep)))""")
         assert len(errors) >= 3 and all(0 <= error <= 100 for error in errors), (
             f"{style}: the timers are wrong by {errors} ms"
         )

@@ -201,7 +201,7 @@ def test_a_replay_has_both_futures_and_the_trace_confirms_the_story():
     assert ["without" in title.lower() for title in titles if "compare-logs" in title] == [True, False], (
         f"the futures are {titles}"
     )
-    assert contents["difference"] > 0 and not any(future["remarks"] for future in contents["recordings"]), (
+    assert contents["firstDifference"] > 0 and not any(future["footnotes"] for future in contents["recordings"]), (
         f"{contents}"[:600]
     )
 

@@ -60,9 +60,9 @@ def simulate_disk(browser, actions, rest=FLUSH_MS, members=1):
     """Runs the actions, and returns the data behind n1's disk view `rest` ms after the last one.
 
     "records" (the WAL) and "pages" (the database) are lists of pieces. A piece has its "start" and "end" in the file,
-    its bytes as "hex", and decoded "fields" whose "range" is relative to the piece. "meta" is the current meta page's
-    number, and "failure" says why n1 refused to start. We add each frame's time as "times", and each command's last
-    output as "outputs".
+    its bytes as "hex", and decoded "fields" whose "range" is relative to the piece. "currentMeta" is the current meta
+    page's number, and "startupError" says why n1 refused to start. We add each frame's time as "times", and each
+    command's last output as "outputs".
     """
     # Elect n1 and open its disk view before the first action.
     run = {
@@ -72,16 +72,16 @@ def simulate_disk(browser, actions, rest=FLUSH_MS, members=1):
     return browser.evaluate(f"""site.player.simulator.animation({json.dumps(run)}, {actions[-1][0]}, {rest})
         .then((animation) => ({{
         ...animation.scene(animation.end).disk, index: [...animation.scene(animation.end).disk.index],
-        times: animation.sandbox.frames.map(({{ time }}) => time),
+        times: animation.sandbox.diskFrames.map(({{ time }}) => time),
         outputs: Object.fromEntries(
-            animation.sandbox.lines.map(({{ text, outputs }}) => [text, outputs.at(-1)?.text ?? null])) }}))""")
+            animation.sandbox.commands.map(({{ text, outputs }}) => [text, outputs.at(-1)?.text ?? null])) }}))""")
 
 
 def write_data_directory(disk):
     """Reassembles the disk view's WAL and database into a real data directory, and returns its path."""
     member = pathlib.Path(tempfile.mkdtemp(dir=work_directory()), "member")
     for path, pieces, tail_bytes in [
-        (member / "wal" / disk["log"], disk["records"], WAL_TAIL_BYTES),
+        (member / "wal" / disk["walSegment"], disk["records"], WAL_TAIL_BYTES),
         (member / "snap/db", disk["pages"], 0),
     ]:
         # Each piece must start where the previous one ends.
@@ -148,7 +148,7 @@ def test_the_pages_and_the_index_are_those_of_db_pages_and_db_keys(browser):
             sum(int(field_values(node, "elements")[0]) for node in nodes),
         ]
         assert nodes and re.search(rf"{kind}\W+{counts[0]}\W+{counts[1]}\W", table), f"{counts} in {table}"
-    assert re.search(rf"all\W+{field_values(disk['pages'][disk['meta']], 'pages used')[0]}\W", table), table
+    assert re.search(rf"all\W+{field_values(disk['pages'][disk['currentMeta']], 'pages used')[0]}\W", table), table
 
     # `db keys` lists every put and tombstone in revision order, which must match the view's key index.
     rows = sorted(
@@ -177,7 +177,9 @@ def test_a_corrupt_member_fails_with_the_same_error_as_a_real_server(browser, da
     assert server.process.wait(60) == 1
 
     # The server logs JSON, so look for the message in its escaped form, without the quotes.
-    assert disk["failure"] and json.dumps(disk["failure"])[1:-1] in server.tail(), f"{disk['failure']}\n{server.tail()}"
+    assert disk["startupError"] and json.dumps(disk["startupError"])[1:-1] in server.tail(), (
+        f"{disk['startupError']}\n{server.tail()}"
+    )
 
 
 def test_a_member_survives_a_lost_meta_page_but_does_not_notice_a_changed_value(browser):
@@ -197,7 +199,7 @@ def test_a_member_survives_a_lost_meta_page_but_does_not_notice_a_changed_value(
     # Without its current meta page, n1 falls back to the older one and replays the WAL. But no checksum covers a value,
     # so flipping its lowest bit silently turns "1" into "0".
     for corruption, value in [
-        (f"zero n1 db {SECTORS_PER_PAGE * disk['meta']}", "1"),
+        (f"zero n1 db {SECTORS_PER_PAGE * disk['currentMeta']}", "1"),
         (f"flip n1 db {value_offset}", "0"),
     ]:
         assert (
@@ -210,7 +212,9 @@ def test_a_member_survives_a_lost_meta_page_but_does_not_notice_a_changed_value(
 
 def test_a_wiped_member_is_refused_by_a_cluster_that_knows_it(browser):
     disk = simulate_disk(browser, schedule(["put x 1", "wipe n1", "start n1"]), rest=0, members=3)
-    assert (disk["records"], disk["pages"]) == ([], []) and "has already been bootstrapped" in disk["failure"], disk
+    assert (disk["records"], disk["pages"]) == ([], []) and "has already been bootstrapped" in disk["startupError"], (
+        disk
+    )
 
 
 def test_no_power_cut_between_two_disk_writes_loses_an_acknowledged_put(browser):
@@ -232,11 +236,13 @@ def test_no_power_cut_between_two_disk_writes_loses_an_acknowledged_put(browser)
                 ],
                 rest=REPLY_MS,
             )
-            assert not disk["failure"] and disk["outputs"]["get a"] is not None, f"at {time}: {disk['failure']}"
+            assert not disk["startupError"] and disk["outputs"]["get a"] is not None, (
+                f"at {time}: {disk['startupError']}"
+            )
             assert disk["outputs"]["fill a 2000"] != "OK" or disk["outputs"]["get a"] == "a\n" + 2000 * "z", (
                 f"lost at {time}"
             )
-            repairs += bool(disk["repair"])
+            repairs += bool(disk["repairMessage"])
     assert repairs > 0, "no write was torn"
 
 
@@ -270,7 +276,7 @@ def test_a_corrupt_field_never_crashes_the_simulator(browser):
             browser,
             [*writes, *schedule([f"flip n1 {file} {offset}", "start n1", "timeout n1", "put y 2"], CORRUPTION_MS, 70)],
             rest=REPLY_MS,
-        )["failure"]
+        )["startupError"]
         for file, offset in count_offsets + generator.sample(field_offsets, 60 if IS_LONG else 8)
     ]
 

@@ -71,9 +71,9 @@ def test_each_revision_is_shown_or_counted_in_text_picture_and_replay(recording)
 
     # An empty store is at revision 1, so there's one write fewer than the newest revision.
     assert len(shown) + omitted == newest - 1, f"{len(shown)} are shown and {omitted} counted, of {newest - 1}"
-    assert replay_steps[0]["sentence"].startswith("kubectl creates Deployment"), "the startup is not folded"
+    assert replay_steps[0]["caption"].startswith("kubectl creates Deployment"), "the startup is not folded"
     assert shown == [step["revision"] for step in replay_steps], "the replay has other revisions than the text"
-    assert all(step["sentence"] in text for step in replay_steps), "the replay has other sentences than the text"
+    assert all(step["caption"] in text for step in replay_steps), "the replay has other sentences than the text"
     drawn = re.findall(r">(\d+)</text>", render(recording, "--format=svg"))
     assert list(map(int, drawn)) == shown, "the picture has other revisions than the text"
     assert all(
@@ -95,7 +95,7 @@ def test_a_conflict_is_shown_only_if_it_was_recorded_or_as_a_supposition(recordi
 @pytest.mark.etcd
 @pytest.mark.parametrize("kind", ["real", "ours"])
 def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recording, kind):
-    kubectl_revisions = [step["revision"] for step in steps(recording) if step["sentence"].startswith("kubectl")]
+    kubectl_revisions = [step["revision"] for step in steps(recording) if step["caption"].startswith("kubectl")]
     revisions_flag = f"--revisions={kubectl_revisions[1]}-"
     directory = os.path.join(work_directory(), kind)
     subprocess.run(
@@ -115,7 +115,7 @@ def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recordi
         f"{kind}:\n{text}"
     )
     assert "from nginx:1.27 to nginx:1.28" in text, f"{kind}: the value before the compaction is missing"
-    assert "\x1b" not in text and "not an object" in steps(url)[-1]["sentence"], "a hostile key is not escaped"
+    assert "\x1b" not in text and "not an object" in steps(url)[-1]["caption"], "a hostile key is not escaped"
 
     # The stopped server's data directory must give the same steps as its endpoint did.
     remote = steps(url, "--keys=/registry/deployments,/registry/pods")
@@ -133,10 +133,10 @@ def test_keys_and_clicks_move_through_the_revisions(recording):
     with Browser() as browser:
         browser.load(page.as_uri(), "Boolean(document.querySelector('.what'))")
         browser.press("ArrowRight")
-        assert browser.text(".what") == expected[1]["sentence"], "the arrow key does not lead to the second step"
+        assert browser.text(".what") == expected[1]["caption"], "the arrow key does not lead to the second step"
         assert str(expected[1]["revision"]) in browser.text("mark"), "the object does not show its resourceVersion"
         browser.click(".why .link")
-        assert browser.text(".what") == expected[0]["sentence"], "the link does not lead to the trigger"
+        assert browser.text(".what") == expected[0]["caption"], "the link does not lead to the trigger"
 
 
 @pytest.mark.browser
@@ -212,11 +212,11 @@ def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
     shown = steps(url)
     checked = 0
     for step in shown:
-        lane = next((lane for lane in USERS if step["sentence"].removeprefix("the ").startswith(lane)), None)
+        lane = next((lane for lane in USERS if step["caption"].removeprefix("the ").startswith(lane)), None)
         if lane is None or "/default/" not in step["key"]:
             continue
         _, _, resource, *_, name = step["key"].split("/")
-        deletes = re.search(" (deletes|marks|ends) ", step["sentence"])
+        deletes = re.search(" (deletes|marks|ends) ", step["caption"])
         # The request that creates an object need not name it.
         users = {
             request["user"]["username"]
@@ -225,7 +225,7 @@ def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
             and request["objectRef"].get("name", name) == name
             and (request["verb"] == "delete" or not deletes)
         }
-        assert any(user.endswith(USERS[lane]) for user in users), f"`{step['sentence']}`, but the audit log has {users}"
+        assert any(user.endswith(USERS[lane]) for user in users), f"`{step['caption']}`, but the audit log has {users}"
         checked += 1
 
     text = render(url)

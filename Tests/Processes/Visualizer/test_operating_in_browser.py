@@ -39,7 +39,7 @@ def printed(browser, lines):
     # Seven `status` commands pass the time. We skip their output and that of the initial `timeout n1`.
     animation = browser.run(["status"] * 7 + lines, style="operated")
     assert animation["isPrinted"]
-    outputs = ["\n".join(output["text"] for output in line["outputs"]) for line in animation["lines"][8:]]
+    outputs = ["\n".join(output["text"] for output in line["outputs"]) for line in animation["commands"][8:]]
     return outputs, animation["inventories"]
 
 
@@ -63,7 +63,7 @@ def test_the_commands_for_members_print_what_etcdctl_prints(browser):
     animation = browser.run([line.format("n2") for line in lines], members=1, style="operated")
     server = Server("real").start()
     added_id = ""
-    for line, ours in zip(lines, animation["lines"][1:]):
+    for line, ours in zip(lines, animation["commands"][1:]):
         result = subprocess.run(
             [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *line.format(added_id).split()],
             capture_output=True,
@@ -115,7 +115,7 @@ def test_a_restore_gives_the_ids_that_etcd_gives(browser):
             capture_output=True,
             text=True,
         ).stderr
-        assert all(machine["id"] in log and machine["cluster"] in log for machine in inventory["machines"]), (
+        assert all(machine["id"] in log and machine["clusterID"] in log for machine in inventory["machines"]), (
             f"{inventory}: {log}"
         )
 
@@ -159,7 +159,7 @@ def test_mistakes_get_the_words_of_the_tools_and_of_the_server(browser):
     ]
     for (line, words), output in zip(cases, printed(browser, [line for line, _ in cases])[0]):
         assert words in output, f"{line}: {output}"
-    refused = browser.run(["stop n3", "start n3 --force-new-cluster"], style="manual")["lines"][-1]["outputs"]
+    refused = browser.run(["stop n3", "start n3 --force-new-cluster"], style="manual")["commands"][-1]["outputs"]
     assert "as Raft assumes" in refused[0]["text"], "a challenge about a rule of Raft can be won without that rule"
 
 
@@ -172,7 +172,7 @@ def test_the_advice_for_a_wiped_majority_works(browser, style):
         "start n1 --initial-cluster-state=existing",
     ]
     lines = ["status", "put x 1", "wipe n1", "wipe n2", "start n1", *advice, "status", "status", "get x --endpoints=n1"]
-    outputs = [line["outputs"] for line in browser.run(lines, style=style)["lines"]]
+    outputs = [line["outputs"] for line in browser.run(lines, style=style)["commands"]]
 
     # Output 5 belongs to the first `start n1`, which fails and gives the advice.
     assert "--force-new-cluster" in outputs[5][0]["text"] and outputs[-1][0]["text"] == "x\n1", outputs
@@ -194,7 +194,7 @@ def test_members_that_are_all_wiped_found_an_empty_cluster_also_if_one_starts_la
         "get x z --endpoints=n3",
     ]
     animation = browser.run(lines)
-    assert [output["text"] for output in animation["lines"][-1]["outputs"]] == ["y\n2"], animation["lines"]
+    assert [output["text"] for output in animation["commands"][-1]["outputs"]] == ["y\n2"], animation["commands"]
     assert animation["reusesIndexes"], "the entries of the new log would get the labels of the old one"
 
 

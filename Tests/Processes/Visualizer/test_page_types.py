@@ -88,5 +88,5 @@ def test_the_sandbox_data_matches_its_types():
     with ClusterPage() as browser:
         request = f"site.player.simulator.askAt({json.dumps(run)}, {actions[-1][0]}, 500, 'animation')"
         data = json.loads(browser.begin(page).evaluate(request))
-    assert data["pieces"] and data["inventories"][-1]["files"], "the run doesn't cover the disk or the backup"
+    assert data["pieces"] and data["inventories"][-1]["backups"], "the run doesn't cover the disk or the backup"
     check(declaration("SandboxData", "SandboxData", data), table_declaration(data["replay"]))

@@ -53,7 +53,7 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
         browser.press("Home")
         browser.search("text", words)
         replay_moments.request(browser, "--from", directory, "--color", "never")
-    major = browser.evaluate("viewer.pane.chapter.steps.filter((step) => step.isMajor).map((step) => step.words)")
+    major = browser.evaluate("viewer.pane.chapter.steps.filter((step) => step.isMajor).map((step) => step.text)")
     events = printed("timeline", "--details", "--from", directory, "--width", 500)
     assert [plain(words) for words in major] == replay_moments.timeline(events), "the sentences"
 

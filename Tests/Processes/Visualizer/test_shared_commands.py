@@ -62,7 +62,7 @@ def assert_printed(steps, outputs):
 
 def simulate(sandbox, commands, **timing):
     """Returns the animation's line for each command."""
-    return [line for line in sandbox.run(commands, **timing)["lines"] if not line["isAutomatic"]][1:]
+    return [line for line in sandbox.run(commands, **timing)["commands"] if not line["isAutomatic"]][1:]
 
 
 def test_the_sandbox_follows_the_script(sandbox):

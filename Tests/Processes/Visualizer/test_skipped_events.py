@@ -142,7 +142,7 @@ def test_a_skipped_event_changes_nothing_but_its_consequences():
 def test_the_replay_contains_the_original_and_the_changed_run():
     text = visualizer("demo", "leader-dies", "--skip-event", "n1-crash-1", "--format", "html").stdout
 
-    # Decode the table of contents that's embedded in the page. "difference" is where the two runs diverge.
+    # Decode the table of contents that's embedded in the page. "firstDifference" is where the two runs diverge.
     contents = json.JSONDecoder().raw_decode(text[text.index('{"title":') :])[0]
-    assert len(contents["recordings"]) == 2 and contents["difference"] > 0, f"the page has {str(contents)[:300]}"
+    assert len(contents["recordings"]) == 2 and contents["firstDifference"] > 0, f"the page has {str(contents)[:300]}"
     assert "without n1-crash-1" in json.dumps(contents["recordings"][1]), "the second future should be the changed one"

@@ -213,7 +213,7 @@ def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_disti
         facts = Facts(printed("replay", "--keys", "/registry/pods", *prompt.traces))
         shown = {row["keys"] for row in facts["watchers"]} | {row["key"] for row in facts["revisions"]}
         assert len(shown) == 4 and all(key.startswith(prefixes[0]) for key in shown), f"the replay shows {shown}"
-        events = [step for step in facts["steps"] if f"sends watcher {watcher} " in step["words"]]
+        events = [step for step in facts["steps"] if f"sends watcher {watcher} " in step["text"]]
         assert events and all(f"writes {prefixes[0]}" in step["reason"] for step in events), (
             f"the causes of watch events: {events}"
         )
@@ -383,19 +383,17 @@ def check_times(steps, truth):
     for step in steps:
         member = step["member"]
         when = step["wall"]
-        description = f"`{step['words']}` because `{step['reason']}`"
+        description = f"`{step['text']}` because `{step['reason']}`"
 
         # A step that announces a fault must come when that fault began.
         for kind, words in EVENTS.items():
-            if step["words"].startswith(f"{member} {words}"):
+            if step["text"].startswith(f"{member} {words}"):
                 shown.append((member, kind, when))
-                assert truth.began(member, kind, when), (
-                    f"`{step['words']}` at {when}, but the faults are {truth.faults}"
-                )
+                assert truth.began(member, kind, when), f"`{step['text']}` at {when}, but the faults are {truth.faults}"
 
         # A fault that's given as a reason must be active. If a member timed out on a silent leader, a crash anywhere in
         # that silence counts, and the fault must be on one of those two members.
-        if step["reason"] and not step["opening"].startswith("It is delayed"):
+        if step["reason"] and not step["reasonPrefix"].startswith("It is delayed"):
             silence = re.search(r"leader (n\d) for ([\d.]+) s", step["reason"])
             for kind, culprit in named_faults(step["reason"]):
                 since = when - (float(silence[2]) if silence and kind == "crash" else 0)
@@ -440,7 +438,7 @@ def check_replay(facts, prompt):
     for row in facts["roles"]:
         name = row["member"]
         role = row["role"]
-        when = steps[row["from"]]["wall"]
+        when = steps[row["startStep"]]["wall"]
         if role == "leader":
             check_leader(name, row["term"], truth, leaders)
         elif kind := {"down": "crash", "paused": "pause"}.get(role):
@@ -449,16 +447,16 @@ def check_replay(facts, prompt):
     # Without a snapshot, nothing was compacted, so a complete log starts at index 1.
     has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
     for row in facts["logs"]:
-        assert not row["isWhole"] or row["first"] == 1 or has_snapshots, (
+        assert not row["isComplete"] or row["first"] == 1 or has_snapshots, (
             f"the log of {row['member']} does not begin at {row['first']}"
         )
         assert row["commit"] <= row["last"], (
-            f"a log seems to lack committed entries: {row} at `{steps[row['from']]['words']}`"
+            f"a log seems to lack committed entries: {row} at `{steps[row['startStep']]['text']}`"
         )
 
     # An applied entry, which captions write as term/index, must be in a majority of the WALs.
     for entry in {
-        tuple(map(int, step["words"].split()[-1].split("/"))) for step in steps if " applies entry " in step["words"]
+        tuple(map(int, step["text"].split()[-1].split("/"))) for step in steps if " applies entry " in step["text"]
     }:
         # Each member creates the entries of the first term itself, and may apply them before it has stored them.
         assert entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), (

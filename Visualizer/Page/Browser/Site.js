@@ -29,8 +29,8 @@ import { stories } from "Stories.js";
 import { StoryPlayer } from "StoryPlayer.js";
 
 /**
- * The page's heading. The kicker is the label in front of the title.
- * @typedef {{ kicker: string, title: string }} Heading
+ * The page's heading. The prefix is a label such as "Challenge 2".
+ * @typedef {{ titlePrefix: string, title: string }} Heading
  */
 
 /**
@@ -76,8 +76,8 @@ function route() {
 
   try {
     if (!part) throw new Error(`this page has no part “${names[0].slice(0, 40)}”`);
-    const { kicker, title } = openPart(part.name, fields);
-    byID("kicker").textContent = kicker;
+    const { titlePrefix, title } = openPart(part.name, fields);
+    byID("kicker").textContent = titlePrefix;
     byID("title").textContent = title;
     document.title = part.name === "sandbox" ? "Sandbox: a cluster in a tab" : title;
   } catch (error) {
@@ -120,14 +120,14 @@ function openPart(name, fields) {
       if (name === "stories") showStoryList();
       else showChallengeList();
       player.state = "ready";
-      return { kicker: "", title: "A cluster in a tab" };
+      return { titlePrefix: "", title: "A cluster in a tab" };
     case "licenses":
       player.state = "ready";
-      return { kicker: "", title: "Licenses" };
+      return { titlePrefix: "", title: "Licenses" };
     case "editor":
       storyEditor.value = fields.get("text") ?? exampleStory;
       player.state = "ready";
-      return { kicker: "For teachers", title: "Write your own story" };
+      return { titlePrefix: "For teachers", title: "Write your own story" };
     case "story":
     case "slides":
       return openStory(name, fields);
@@ -135,7 +135,7 @@ function openPart(name, fields) {
       return openChallenge(fields);
     default:
       sandbox.open(fields, null);
-      return { kicker: "Sandbox", title: "Click a member, a link or a message" };
+      return { titlePrefix: "Sandbox", title: "Click a member, a link or a message" };
   }
 }
 
@@ -153,15 +153,15 @@ function openStory(partName, fields) {
   if (partName === "slides") showSlides(story, player);
   else storyPlayer.open(story, fields.get("step") ?? "1");
 
-  const kicker = isBuiltIn ? `Story ${stories.indexOf(story) + 1} of ${stories.length}` : "";
-  return { kicker, title: story.title };
+  const titlePrefix = isBuiltIn ? `Story ${stories.indexOf(story) + 1} of ${stories.length}` : "";
+  return { titlePrefix, title: story.title };
 }
 
 /** @param {URLSearchParams} fields */
 function openChallenge(fields) {
   const challenge = findByName(challenges, fields.get("challenge") ?? "", "challenge");
   sandbox.open(fields, withSeed(challenge, fields));
-  return { kicker: `Challenge ${challenges.indexOf(challenge) + 1}`, title: challenge.title };
+  return { titlePrefix: `Challenge ${challenges.indexOf(challenge) + 1}`, title: challenge.title };
 }
 
 /**

@@ -3,10 +3,10 @@
 // The replay page can jump to any step, but a copy of the whole state for each step would be far too large. So we store
 // facts instead. A fact is a table row that holds for a range of steps, like these about a member's role:
 //
-//     from  until  member  role       term
-//       12     40       0  follower      1       each fact ends when the next one about this member starts
-//       40     57       0  candidate     2
-//       57      -       0  leader        2       this one still holds at the end
+//     startStep  endStep  member  role       term
+//            12       40       0  follower      1   each fact ends when the next one about this member starts
+//            40       57       0  candidate     2
+//            57        -       0  leader        2   this one still holds at the end
 //
 // Since every table has this form, one function can split them into chapters and one decoder (ChapterFacts.js) can read
 // them. Strings repeat a lot, so a chapter lists each one once and the rows refer to it by index.
@@ -34,9 +34,9 @@ enum FactValue: Hashable, Sendable {
 /// A list of facts. Every fact must have the same columns in the same order.
 struct FactTable: Sendable {
     private struct Row: Sendable {
-        let from: Int
+        let startStep: Int
         /// The first step at which the fact no longer holds.
-        var until: Int
+        var endStep: Int
         let cells: [FactValue]
     }
 
@@ -49,7 +49,7 @@ struct FactTable: Sendable {
         var subitem = 0
     }
 
-    /// The `until` of a fact that does not end.
+    /// The `endStep` of a fact that does not end.
     private static let openEnded = Int(Int32.max)
 
     private var columns: [String] = []
@@ -58,9 +58,9 @@ struct FactTable: Sendable {
     private var openRows: [Subject: Int] = [:]
 
     /// Adds a fact whose end is known.
-    mutating func add(from: Int, until: Int, _ cells: KeyValuePairs<String, FactValue>) {
+    mutating func add(from startStep: Int, until endStep: Int, _ cells: KeyValuePairs<String, FactValue>) {
         if columns.isEmpty { columns = cells.map(\.key) }
-        rows.append(Row(from: from, until: until, cells: cells.map(\.value)))
+        rows.append(Row(startStep: startStep, endStep: endStep, cells: cells.map(\.value)))
     }
 
     /// Records a fact that holds from `step` on, and ends the subject's previous one. Does nothing if they're equal.
@@ -73,7 +73,7 @@ struct FactTable: Sendable {
 
     /// Ends the subject's current fact, if it has one.
     mutating func end(_ subject: Subject, at step: Int) {
-        if let row = openRows.removeValue(forKey: subject) { rows[row].until = step }
+        if let row = openRows.removeValue(forKey: subject) { rows[row].endStep = step }
     }
 
     /// Ends all of a member's current facts, or only those that `shouldEnd` selects.
@@ -90,14 +90,14 @@ struct FactTable: Sendable {
         }
 
         json.beginObject()
-        json.field("columns", texts: ["from", "until"] + columns)
+        json.field("columns", texts: ["startStep", "endStep"] + columns)
         json.field("textColumns", texts: textColumns)
         json.key("rows")
         json.beginArray()
-        for row in rows where row.from < steps.upperBound && row.until > steps.lowerBound {
+        for row in rows where row.startStep < steps.upperBound && row.endStep > steps.lowerBound {
             json.beginArray()
-            json.number(row.from)
-            json.number(row.until)
+            json.number(row.startStep)
+            json.number(row.endStep)
             for cell in row.cells {
                 if case .text(let text) = cell { json.number(strings.index(of: text)) } else { json.cell(cell) }
             }

@@ -49,7 +49,7 @@ struct HeadlineFacts: Sendable {
         for headline in headlines {
             facts.add(
                 from: headline.step, until: headline.step + 1,
-                ["words": .text(headline.text), "grantsVote": FactValue(headline.grantsVote)])
+                ["text": .text(headline.text), "grantsVote": FactValue(headline.grantsVote)])
         }
         return facts
     }

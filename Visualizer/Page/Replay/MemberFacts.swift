@@ -92,7 +92,7 @@ struct MemberFacts: Sendable {
                 "member": FactValue(step.member),
                 "first": FactValue(replica.first),
                 "last": FactValue(replica.last),
-                "isWhole": FactValue(replica.isLogStartKnown),
+                "isComplete": FactValue(replica.isLogStartKnown),
                 "commit": valueIfKnown(replica.commit),
                 "durable": isInferred ? unknown : valueIfKnown(replica.durable),
                 "applied": isInferred ? unknown : valueIfKnown(replica.applied),

@@ -45,6 +45,6 @@ struct QuestionFacts: Sendable {
 
         facts.add(
             from: questionStep, until: step.number + 1,
-            ["words": .text(question), "isYes": FactValue(decision.isYes), "explanation": .text(explanation)])
+            ["text": .text(question), "isYes": FactValue(decision.isYes), "explanation": .text(explanation)])
     }
 }

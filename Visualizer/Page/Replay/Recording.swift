@@ -97,26 +97,26 @@ struct Recording: Sendable {
                 "epoch": FactValue(record.epoch),
                 "sequence": FactValue(record.sequence),
                 "time": .number(context.time(of: step.event)),
-                "words": .text(narration.text),
-                "sign": .text(narration.symbol),
+                "text": .text(narration.text),
+                "symbol": .text(narration.symbol),
                 "hasGenericSymbol": FactValue(narration.hasGenericSymbol),
-                "ink": .text(narration.color.cssClass),
+                "colorClass": .text(narration.color.cssClass),
                 "isMajor": FactValue(narration.isMajor),
                 "cause": FactValue(context.step(of: reason?.cause)),
-                "opening": .text(reason?.opening ?? ""),
+                "reasonPrefix": .text(reason?.opening ?? ""),
                 "reason": .text(reason?.clause ?? ""),
                 "isInferred": FactValue(reason?.isInferred ?? false),
-                "landmark": .text(landmark(step)),
+                "category": .text(category(of: step)),
                 "term": FactValue(record.event.terms.last ?? .zero),
                 "key": .text(record.event.key.map(ReplayContext.text) ?? ""),
-                "kind": .text(message.map(context.narrator.group) ?? ""),
+                "messageKind": .text(message.map(context.narrator.group) ?? ""),
                 "event": .text(record.event.kind.name.description),
                 "peer": FactValue(peer),
             ])
     }
 
     /// Which of the page's jump buttons stops at this step. Empty for most steps.
-    private func landmark(_ step: ReplayStep) -> String {
+    private func category(of step: ReplayStep) -> String {
         switch step.occurrence.milestone {
         case .campaign: "election"
         case .end: "crash"
@@ -140,9 +140,9 @@ struct Recording: Sendable {
             [
                 "member": FactValue(step.member),
                 "receiver": FactValue(context.column(of: content.to)),
-                "leaves": FactValue(departureStep ?? step.number),
-                "arrives": FactValue(arrivalStep),
-                "fate": .text("\(message.delivery)"),
+                "departureStep": FactValue(departureStep ?? step.number),
+                "arrivalStep": FactValue(arrivalStep),
+                "delivery": .text("\(message.delivery)"),
                 "kind": .text(context.narrator.group(of: content)),
                 "isRejection": FactValue(content.reject),
                 "isResponse": FactValue(context.narrator.isResponse(content)),
@@ -152,7 +152,7 @@ struct Recording: Sendable {
                 "index": FactValue(content.index),
                 "entries": FactValue(content.entries),
                 "isForRead": FactValue(content.round != 0),
-                "hasLeft": FactValue(departureStep != nil),
+                "isSent": FactValue(departureStep != nil),
                 "commit": FactValue(content.commit),
                 "logTerm": FactValue(content.logTerm),
                 "hint": FactValue(content.rejectHint),
@@ -180,12 +180,12 @@ struct Recording: Sendable {
     /// Writes this run's fields in the replay's table of contents.
     func writeSummary(to json: inout JSONWriter) {
         json.field("title", .text(title ?? ""))
-        json.field("count", FactValue(stepCount))
+        json.field("stepCount", FactValue(stepCount))
         json.field("end", .number(time(ofStep: max(0, stepCount - 1))))
         json.field("hasTimes", FactValue(context.history.hasTimes))
         json.field("members", texts: context.names.members.map { context.names[$0] })
-        json.field("inferred", .list(context.names.members.filter(context.history.isInferred).map(context.column)))
-        json.field("remarks", texts: context.narrator.footnotes)
+        json.field("inferredMembers", .list(context.names.members.filter(context.history.isInferred).map(context.column)))
+        json.field("footnotes", texts: context.narrator.footnotes)
 
         json.list("timeline", stepCount == 0 ? [] : timeline.items) { json, item in
             json.field("kind", item.kind.rawValue)

@@ -75,10 +75,10 @@ package struct Replay: Sendable {
     private func writeContents(to json: inout JSONWriter) {
         json.beginObject()
         json.field("title", .text(title))
-        json.field("predicts", FactValue(predicts))
+        json.field("isQuiz", FactValue(predicts))
         json.field("chapterLength", FactValue(Self.chapterLength))
         if recordings.count == 2 {
-            json.field("difference", FactValue(recordings[0].firstDifference(from: recordings[1])))
+            json.field("firstDifference", FactValue(recordings[0].firstDifference(from: recordings[1])))
         }
 
         json.key("recordings")

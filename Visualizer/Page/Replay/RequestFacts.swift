@@ -22,7 +22,7 @@ struct RequestFacts: Sendable {
     private var requests = FactTable()
     private var latencySegments = FactTable()
 
-    var tables: [NamedTable] { [NamedTable("requests", requests), NamedTable("parts", latencySegments)] }
+    var tables: [NamedTable] { [NamedTable("requests", requests), NamedTable("latencyPhases", latencySegments)] }
 
     init(_ context: ReplayContext) {
         let history = context.history
@@ -84,11 +84,11 @@ struct RequestFacts: Sendable {
                 "number": FactValue(Int(clamping: history.sequences[arrival])),
                 "command": .text(context.narrator.command(request)),
                 "key": .text(ReplayContext.text(ofKey: request.key)),
-                "picture": .text(request.method == .range ? "read" : "write"),
-                "isFollowed": FactValue(isFollowed),
+                "diagramKind": .text(request.method == .range ? "read" : "write"),
+                "hasAllSteps": FactValue(isFollowed),
                 "steps": .list(steps),
-                "reply": FactValue(context.step(of: reply)),
-                "total": .text(latency > 0 ? Waterfall.formatDuration(latency) : ""),
+                "replyStep": FactValue(context.step(of: reply)),
+                "latency": .text(latency > 0 ? Waterfall.formatDuration(latency) : ""),
             ])
         if let waterfall, latency > 0 { addSegments(of: waterfall, from: arrivalStep, until: until) }
     }
@@ -102,7 +102,7 @@ struct RequestFacts: Sendable {
                     "name": .text(segment.name),
                     "nanoseconds": .number(segment.nanoseconds),
                     "duration": .text(Waterfall.formatDuration(segment.nanoseconds)),
-                    "ink": .text(segment.textColor.cssClass),
+                    "colorClass": .text(segment.textColor.cssClass),
                 ])
         }
     }

@@ -24,7 +24,7 @@ struct RingFacts: Sendable {
         [
             NamedTable("timers", timers),
             NamedTable("votes", votes),
-            NamedTable("cuts", cutLinks),
+            NamedTable("cutLinks", cutLinks),
             NamedTable("delays", delays),
             NamedTable("progress", progress),
             NamedTable("headlines", headlines.facts),

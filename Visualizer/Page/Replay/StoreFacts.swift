@@ -77,8 +77,8 @@ struct StoreFacts: Sendable {
             [
                 "member": FactValue(step.member),
                 "revision": FactValue(keyspace.revision),
-                "compacted": FactValue(keyspace.compacted),
-                "unknownKeys": FactValue(keyspace.unknownKeys),
+                "compactedRevision": FactValue(keyspace.compacted),
+                "unknownKeyCount": FactValue(keyspace.unknownKeys),
                 "untracedFirst": .list(keyspace.untraced.map { Int(clamping: $0.lowerBound.rawValue) }),
                 "untracedLast": .list(keyspace.untraced.map { Int(clamping: $0.upperBound.rawValue) }),
             ])
@@ -122,7 +122,7 @@ struct StoreFacts: Sendable {
                 "member": FactValue(step.member),
                 "name": .text("\(subject.item).\(subject.subitem)"),
                 "keys": .text(context.narrator.keys(of: created)),
-                "changes": FactValue(watcher.changes),
+                "eventCount": FactValue(watcher.changes),
                 "revision": FactValue(watcher.revision),
                 "isSynced": FactValue(watcher.isSynced),
             ])

@@ -49,7 +49,7 @@ extension Sandbox {
         return jsonObject { json in
             json.key("replay")
             json.raw(json: Replay(request).json)
-            json.list("columns", request.names.members) { json, id in
+            json.list("members", request.names.members) { json, id in
                 json.field("id", "\(id)")
                 json.field("name", cluster.name(of: id))
             }
@@ -58,11 +58,11 @@ extension Sandbox {
             json.field("latency", Self.latency)
             diskAnimation.write(to: &json)
             writeLines(to: &json)
-            json.list("labels", entryLabels) { json, label in
+            json.list("entryLabels", entryLabels) { json, label in
                 json.field("entry", "\(label.position.term)/\(label.position.index)")
                 json.field("text", label.text)
             }
-            json.list("losses", losses) { json, loss in
+            json.list("lostWrites", losses) { json, loss in
                 json.field("time", loss.time)
                 json.field("text", loss.message)
             }
@@ -70,7 +70,7 @@ extension Sandbox {
     }
 
     private func writeLines(to json: inout JSONWriter) {
-        json.list("lines", lines) { json, line in
+        json.list("commands", lines) { json, line in
             json.field("text", line.text)
             json.field("time", line.time)
             json.field("member", line.member.map(cluster.name) ?? "")

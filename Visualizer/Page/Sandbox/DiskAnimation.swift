@@ -134,7 +134,7 @@ struct DiskAnimation {
 
     /// Writes the frames, followed by one copy of each piece that they refer to.
     func write(to json: inout JSONWriter) {
-        json.list("frames", frames) { json, frame in
+        json.list("diskFrames", frames) { json, frame in
             json.field("time", frame.time)
             json.key("disk")
             json.raw(json: frame.json)
@@ -160,18 +160,18 @@ struct DiskAnimation {
         }
 
         let repairMessage = member.isUp ? member.repairMessage : nil
-        json.field("failure", member.failure ?? "")
-        json.field("repair", repairMessage ?? "")
+        json.field("startupError", member.failure ?? "")
+        json.field("repairMessage", repairMessage ?? "")
 
         let wal = WALMap(SimulatedMember.logPath, on: disk)
         if let name = wal.segments.last?.name, let file = readFile(joinPath(SimulatedMember.logPath, name)) {
-            json.field("log", name)
+            json.field("walSegment", name)
             json.numbers("records", addRecords(of: wal, in: file))
         }
         if let file = readFile(SimulatedMember.databasePath) {
             withExtendedLifetime(file) { write(database: file, to: &json) }
         }
-        json.numbers("unsynced", unsyncedPieceIDs)
+        json.numbers("unsyncedIDs", unsyncedPieceIDs)
     }
 
     // MARK: - Pieces
@@ -257,8 +257,8 @@ struct DiskAnimation {
         let allIDs = pages.map(\.pieceID)
         let currentIDs = pages.filter { tree.nodes[$0.number] != nil }.map(\.pieceID)
         json.numbers("pages", allIDs)
-        json.numbers("current", currentIDs)
-        json.field("problem", tree.problems.first ?? "")
+        json.numbers("currentPageIDs", currentIDs)
+        json.field("databaseError", tree.problems.first ?? "")
 
         // Forget commits whose meta page has been overwritten, and remember the current one the first time we see it.
         let metaIDs = Array(allIDs.prefix(Self.metaPageCount))
@@ -278,9 +278,9 @@ struct DiskAnimation {
             replacedIDs = unreachableIDs.filter { olderCommit.treePages.contains($0) }
         }
 
-        json.field("meta", currentMeta)
-        json.numbers("new", newIDs)
-        json.numbers("replaced", replacedIDs)
+        json.field("currentMeta", currentMeta)
+        json.numbers("newPageIDs", newIDs)
+        json.numbers("replacedPageIDs", replacedIDs)
     }
 
     /// Adds the database's pages to the frame. A node that overflows into further pages becomes a single piece.

@@ -4,14 +4,14 @@
  * One write to a Kubernetes object.
  * @typedef {object} KubernetesStep
  * @property {number | null} revision Null if etcd rejected the write.
- * @property {string} sentence
- * @property {string | null} remark
+ * @property {string} caption
+ * @property {string | null} detail
  * @property {"recorded" | "inferred" | "unknown"} certainty How well we know who wrote it.
- * @property {string} reason The evidence for that.
- * @property {number | null} trigger The revision that the writer reacted to.
+ * @property {string} evidence The evidence for that.
+ * @property {number | null} triggerRevision The revision that the writer reacted to.
  * @property {number | null} triggerStep The index of that revision's step, if the story includes it.
  * @property {string} key
- * @property {number | null} previous The key's previous revision.
+ * @property {number | null} previousRevision The key's previous revision.
  * @property {boolean} isDeletion
  * @property {[path: string, before: string | null, after: string | null][]} fields What changed.
  * @property {string | null} yaml The object, or null if it can't be decoded.

@@ -7,8 +7,8 @@
  * @typedef {object} LiveData
  * @property {ReplayData} replay
  * @property {number} now
- * @property {number} first The start of the interval for which `replay` has every event.
- * @property {number} last The end of that interval.
+ * @property {number} windowStart The start of the interval for which `replay` has every event.
+ * @property {number} windowEnd The end of that interval.
  * @property {number} deletedUntil Trace files from before this time have been deleted.
  */
 

@@ -30,9 +30,9 @@
  * The table of contents.
  * @typedef {object} Contents
  * @property {string} title
- * @property {Flag} predicts Whether the user has to predict votes and commits before seeing them.
+ * @property {Flag} isQuiz Whether the user has to predict votes and commits before seeing them.
  * @property {number} chapterLength The maximum number of steps in a chapter.
- * @property {StepNumber} [difference] The first step at which two recordings differ. Absent if there's only one.
+ * @property {StepNumber} [firstDifference] The first step at which two recordings differ. Absent if there's only one.
  * @property {Recording[]} recordings One run, or two that are shown side by side.
  */
 
@@ -40,12 +40,12 @@
  * The summary of one run.
  * @typedef {object} Recording
  * @property {string} title
- * @property {number} count The number of steps.
+ * @property {number} stepCount The number of steps.
  * @property {number} end The time of the last step.
  * @property {Flag} hasTimes Whether the trace has timestamps. If not, all times are logical.
  * @property {string[]} members The members' names.
- * @property {MemberIndex[]} inferred The members whose state was inferred rather than recorded.
- * @property {string[]} remarks Caveats to show with the run.
+ * @property {MemberIndex[]} inferredMembers The members whose state was inferred rather than recorded.
+ * @property {string[]} footnotes Caveats to show with the run.
  * @property {TimelineItem[]} timeline
  * @property {number[]} chapterTimes The start time of each chapter.
  */
@@ -58,7 +58,7 @@
  * @property {number} end
  * @property {string} member A member's name, or empty.
  * @property {string[]} texts Labels, longest first. For a call: the command, the result and the latency.
- * @property {"" | "leader" | "follower" | "leaderless" | "away" | "flag" | "ok" | "failed" | "open"} style
+ * @property {"" | "leader" | "follower" | "leaderless" | "inactive" | "milestone" | "ok" | "failed" | "open"} style
  * @property {number} number The term of a role, or the episode number of an episode or a call.
  * @property {1} [isUnknown] Set on a role if the traces don't show the member's state.
  * @property {1} [namesLeader] Set on a note that says who leads which term.
@@ -94,7 +94,7 @@
  * @property {MemberFact<{ first: number, last: number }>[]} conflicts Entries that differ from the leader's.
  * @property {TimerFact[]} timers
  * @property {MemberFact<{ candidate: MemberIndex }>[]} votes
- * @property {MemberFact<{ peer: MemberIndex }>[]} cuts Cut links.
+ * @property {MemberFact<{ peer: MemberIndex }>[]} cutLinks Cut links.
  * @property {MemberFact<{ milliseconds: number }>[]} delays Injected network delays.
  * @property {ProgressFact[]} progress
  * @property {HeadlineFact[]} headlines
@@ -106,13 +106,15 @@
 
 /**
  * The decoded tables of a full replay.
- * @typedef {Omit<RingTables, "steps"> & { steps: Step[], requests: RequestFact[], parts: LatencyFact[] }} Tables
+ * @typedef {Omit<RingTables, "steps"> & DetailTables} Tables
  */
 
+/** @typedef {{ steps: StepFact[], requests: RequestFact[], latencyPhases: LatencyFact[] }} DetailTables */
+
 /**
- * A row that holds from step `from` up to, but not including, step `until`.
+ * A row that holds from `startStep` up to, but not including, `endStep`.
  * @template Columns
- * @typedef {{ from: StepNumber, until: StepNumber } & Columns} Fact
+ * @typedef {{ startStep: StepNumber, endStep: StepNumber } & Columns} Fact
  */
 
 /**
@@ -122,29 +124,34 @@
  */
 
 /**
- * A step without its description. `from` is its number, and `event` is the name of its trace event.
+ * A step without its description. `startStep` is its number, and `event` is the name of its trace event.
  * @typedef {MemberFact<{ time: number, event: string }>} BriefStep
  */
 
-/** @typedef {BriefStep & StepDetails} Step */
+/** @typedef {BriefStep & StepDetails} StepFact */
+
+/**
+ * A step as the views use it. ChapterFacts.js adds its number.
+ * @typedef {StepFact & { number: StepNumber }} Step
+ */
 
 /**
  * @typedef {object} StepDetails
  * @property {number} epoch Identifies the trace record, together with `member` and `sequence`.
  * @property {number} sequence
- * @property {string} words The sentence that describes the event.
- * @property {string} sign Its symbol.
+ * @property {string} text The sentence that describes the event.
+ * @property {string} symbol Its symbol.
  * @property {Flag} hasGenericSymbol Whether this kind of event has no symbol of its own, and just gets a dot.
- * @property {string} ink The CSS class for its color.
+ * @property {string} colorClass The CSS class for its color.
  * @property {Flag} isMajor Whether it's shown by default.
  * @property {StepNumber} cause
- * @property {string} opening The words that introduce `reason`.
+ * @property {string} reasonPrefix The words that introduce `reason`.
  * @property {string} reason A description of the cause, or empty.
  * @property {Flag} isInferred Whether the cause was inferred from the order of events.
- * @property {"" | "election" | "crash" | "commit" | "error"} landmark The jump button that stops here.
+ * @property {"" | "election" | "crash" | "commit" | "error"} category The jump button that stops here.
  * @property {number} term The term that the event mentions, or 0.
  * @property {string} key The key that it mentions, or empty.
- * @property {MessageKind | ""} kind Empty unless the event is about a message.
+ * @property {MessageKind | ""} messageKind Empty unless the event is about a message.
  * @property {MemberIndex} peer The other end of that message.
  */
 
@@ -163,10 +170,10 @@
 /**
  * @typedef {object} MessageColumns
  * @property {MemberIndex} receiver
- * @property {StepNumber} leaves When it leaves the sender, which may first have to wait for an fsync.
- * @property {Flag} hasLeft Whether it ever leaves.
- * @property {StepNumber} arrives
- * @property {"received" | "lost" | "neverSent" | "notRecorded"} fate
+ * @property {StepNumber} departureStep When it leaves the sender, which may first have to wait for an fsync.
+ * @property {Flag} isSent Whether it ever leaves.
+ * @property {StepNumber} arrivalStep
+ * @property {"received" | "lost" | "neverSent" | "notRecorded"} delivery
  * @property {MessageKind} kind
  * @property {MessageType} type
  * @property {string} label
@@ -206,7 +213,7 @@
  * @typedef {object} LogColumns
  * @property {number} first
  * @property {number} last
- * @property {Flag} isWhole Whether the trace shows the entire log.
+ * @property {Flag} isComplete Whether the trace shows the entire log.
  * @property {number} commit
  * @property {number} durable
  * @property {number} applied
@@ -239,12 +246,12 @@
 
 /**
  * The ring's caption for an important step.
- * @typedef {Fact<{ words: string, grantsVote: Flag }>} HeadlineFact
+ * @typedef {Fact<{ text: string, grantsVote: Flag }>} HeadlineFact
  */
 
 /**
  * A decision for the user to predict.
- * @typedef {Fact<{ words: string, isYes: Flag, explanation: string }>} QuestionFact
+ * @typedef {Fact<{ text: string, isYes: Flag, explanation: string }>} QuestionFact
  */
 
 /**
@@ -255,8 +262,8 @@
 /**
  * @typedef {object} StoreColumns
  * @property {number} revision
- * @property {number} compacted
- * @property {number} unknownKeys How many keys it started with that no event describes.
+ * @property {number} compactedRevision
+ * @property {number} unknownKeyCount How many keys it started with that no event describes.
  * @property {number[]} untracedFirst The first revision of each range that no event describes.
  * @property {number[]} untracedLast The last revision of each of those ranges.
  */
@@ -287,7 +294,7 @@
  * @typedef {object} WatcherColumns
  * @property {string} name
  * @property {string} keys A description of the watched range.
- * @property {number} changes How many events it has been sent.
+ * @property {number} eventCount How many events it has been sent.
  * @property {number} revision
  * @property {Flag} isSynced
  */
@@ -302,16 +309,16 @@
  * @property {number} number The value of `--request` that selects it.
  * @property {string} command
  * @property {string} key
- * @property {"read" | "write"} picture The diagram that can draw it.
- * @property {Flag} isFollowed Whether `steps` has its whole path, and not just the arrival and the reply.
+ * @property {"read" | "write"} diagramKind The diagram that can draw it.
+ * @property {Flag} hasAllSteps Whether `steps` has its whole path, and not just the arrival and the reply.
  * @property {StepNumber[]} steps
- * @property {StepNumber} reply
- * @property {string} total Its formatted latency, or empty.
+ * @property {StepNumber} replyStep
+ * @property {string} latency Its formatted latency, or empty.
  */
 
 /**
- * One phase of the request that has the same `from`.
- * @typedef {Fact<{ name: string, nanoseconds: number, duration: string, ink: string }>} LatencyFact
+ * One phase of the request that has the same `startStep`.
+ * @typedef {Fact<{ name: string, nanoseconds: number, duration: string, colorClass: string }>} LatencyFact
  */
 
 export {};

@@ -7,16 +7,16 @@
 /**
  * @typedef {object} SandboxData
  * @property {ReplayData} replay
- * @property {{ id: string, name: string }[]} columns The ID and machine name of each member in the replay.
+ * @property {{ id: string, name: string }[]} members The ID and machine name of each member in the replay.
  * @property {number} end How far the simulation has run.
  * @property {number} latency The one-way network latency.
- * @property {CommandLine[]} lines
- * @property {{ entry: string, text: string }[]} labels Labels for log entries. `entry` has the form "term/index".
- * @property {{ time: number, text: string }[]} losses The first acknowledged write that was lost, if any.
+ * @property {CommandLine[]} commands
+ * @property {{ entry: string, text: string }[]} entryLabels Labels for log entries. `entry` has the form "term/index".
+ * @property {{ time: number, text: string }[]} lostWrites The first acknowledged write that was lost, if any.
  * @property {Flag} reusesIndexes Whether a log has started over, after a restore or with a wiped disk.
  * @property {InventoryData[]} inventories One for each change, once operator commands are in use.
  * @property {StoredWrite[]} writes
- * @property {{ time: number, disk: DiskData | { member: "" } }[]} frames The open disk after each change.
+ * @property {{ time: number, disk: DiskData | { member: "" } }[]} diskFrames The open disk after each change.
  * @property {PieceData[]} pieces
  */
 
@@ -52,7 +52,7 @@
  * @property {number} time
  * @property {MachineData[]} machines
  * @property {ClusterHealthData[]} clusters
- * @property {StoreData[]} files The saved snapshots.
+ * @property {StoreData[]} backups The saved snapshots.
  */
 
 /**
@@ -65,7 +65,7 @@
 
 /**
  * A machine, with its member ID and cluster ID.
- * @typedef {StoreData & { id: string, cluster: string, condition: Condition }} MachineData
+ * @typedef {StoreData & { id: string, clusterID: string, condition: Condition }} MachineData
  */
 
 /**
@@ -75,14 +75,14 @@
 
 /**
  * @typedef {object} ClusterHealthData
- * @property {string} cluster The cluster ID.
- * @property {string} source The leader's name if it's up to date, and otherwise empty.
+ * @property {string} clusterID The cluster ID.
+ * @property {string} upToDateLeader The leader's name if it's up to date, and otherwise empty.
  * @property {MemberHealth[]} members
  */
 
 /**
  * A member works if it's running, reachable and able to write to its disk.
- * @typedef {{ name: string, isLearner: Flag, works: Flag }} MemberHealth
+ * @typedef {{ name: string, isLearner: Flag, isHealthy: Flag }} MemberHealth
  */
 
 /**
@@ -94,17 +94,17 @@
  * A member's files at one moment. The arrays hold piece IDs. A missing or corrupt file leaves fields out.
  * @typedef {object} DiskData
  * @property {string} member
- * @property {string} failure Why the member couldn't start, or empty.
- * @property {string} repair How it repaired its WAL on startup, or empty.
- * @property {number[]} unsynced The pieces that a power failure could lose.
- * @property {string} [log] The name of the last WAL segment.
+ * @property {string} startupError Why the member couldn't start, or empty.
+ * @property {string} repairMessage How it repaired its WAL on startup, or empty.
+ * @property {number[]} unsyncedIDs The pieces that a power failure could lose.
+ * @property {string} [walSegment] The name of the last WAL segment.
  * @property {number[]} [records]
  * @property {number[]} [pages]
- * @property {string} [problem] The first inconsistency in the database, or empty.
- * @property {0 | 1} [meta] The current meta page.
- * @property {number[]} [current] The pages in its tree.
- * @property {number[]} [new] The pages written since it became current.
- * @property {number[]} [replaced] The pages that only the older tree uses.
+ * @property {string} [databaseError] The first inconsistency in the database, or empty.
+ * @property {0 | 1} [currentMeta] The current meta page.
+ * @property {number[]} [currentPageIDs] The pages in its tree.
+ * @property {number[]} [newPageIDs] The pages written since it became current.
+ * @property {number[]} [replacedPageIDs] The pages that only the older tree uses.
  */
 
 /**

@@ -11,11 +11,11 @@
  * @property {SceneMember[]} members
  * @property {Packet[]} packets
  * @property {Call[]} calls The client's recent requests, with their output so far.
- * @property {Link[]} cuts
+ * @property {Link[]} cutLinks
  * @property {(Replay.ProgressFact & { leader: string, follower: string })[]} progress
  * @property {SceneDisk} [disk] The open disk (DiskAnimation.js).
  * @property {ClusterHealth[]} [clusters] Present once there's an inventory (MachineAnimation.js).
- * @property {Store[]} [files] The saved snapshots.
+ * @property {Store[]} [backups] The saved snapshots.
  * @property {string | false} [recoveryCommand] A restore or a forced start that was just typed.
  * @property {boolean} [isConcealed] Whether a repair challenge is hiding the members' state.
  * @property {string[]} [targets] What to highlight (Highlights.js).
@@ -50,7 +50,7 @@
  * @property {Replay.TimerFact & { pausedAt: number }} [countdown] What `timer` is computed from.
  * @property {number | false} [leaseEnd] What `lease` is computed from.
  * @property {string} [id]
- * @property {string} [cluster]
+ * @property {string} [clusterID]
  * @property {Sandbox.Condition} [condition]
  * @property {string | false} [clusterLabel] The abbreviated cluster ID.
  * @property {boolean} [hasMultipleClusters] Whether the machines belong to different clusters.
@@ -69,11 +69,11 @@
  * @property {string} key Identifies it from frame to frame.
  * @property {string} from A member's name, or empty for the client.
  * @property {string} to
- * @property {number} ready When it's created. It may wait for an fsync until `start`.
+ * @property {number} createdAt When it's created. It may wait for an fsync until `start`.
  * @property {number} start
  * @property {number} end
- * @property {"dot" | "ask" | "answer" | "no" | "entry" | "call"} kind How it's drawn.
- * @property {string} word Its label, which is also how stories refer to it.
+ * @property {"dot" | "request" | "response" | "rejection" | "entry" | "call"} kind How it's drawn.
+ * @property {string} label Its label, which is also how stories refer to it.
  * @property {string} title Its tooltip.
  * @property {Replay.MessageFact & { snapshotTerm?: number }} [message] Only Raft messages have this and the rest.
  * @property {Replay.MessageType} [type]
@@ -106,15 +106,15 @@
 
 /**
  * A cluster's members, with the number of voters it has, that work, and that a quorum needs.
- * @typedef {Sandbox.ClusterHealthData & { voters: number, working: number, needed: number, hasMajority: boolean }}
+ * @typedef {Sandbox.ClusterHealthData & { voters: number, working: number, needed: number, hasQuorum: boolean }}
  *   ClusterHealth
  */
 
-/** @typedef {{ time: number, machines: Machine[], clusters: ClusterHealth[], files: Store[] }} Inventory */
+/** @typedef {{ time: number, machines: Machine[], clusters: ClusterHealth[], backups: Store[] }} Inventory */
 
 /**
- * `former` is the piece that this one overwrote.
- * @typedef {{ isSynced: boolean, former?: Sandbox.PieceData }} PieceState
+ * `overwritten` is the piece that this one overwrote.
+ * @typedef {{ isSynced: boolean, overwritten?: Sandbox.PieceData }} PieceState
  */
 
 /** @typedef {"current" | "older" | "new" | "replaced" | "free" | "damaged"} PageRole */
@@ -122,8 +122,8 @@
 /** @typedef {Sandbox.RecordData & PieceState} DiskRecord */
 
 /**
- * `shade` picks the color. It lags behind `role` until the meta page is fsynced.
- * @typedef {Sandbox.PageData & PieceState & { role: PageRole, shade: PageRole }} DiskPage
+ * `colorRole` picks the color. It lags behind `role` until the meta page is fsynced.
+ * @typedef {Sandbox.PageData & PieceState & { role: PageRole, colorRole: PageRole }} DiskPage
  */
 
 /** @typedef {DiskRecord | DiskPage} Piece */
@@ -139,24 +139,24 @@
 
 /**
  * @typedef {object} DiskHistory
- * @property {{ words: string, why?: string }} change The caption for the latest change.
- * @property {number} [before] The time of the previous frame.
- * @property {number} [next] The time of the next frame.
- * @property {number} since The time of the oldest frame.
+ * @property {{ text: string, reason?: string }} change The caption for the latest change.
+ * @property {number} [previousFrameTime] The time of the previous frame.
+ * @property {number} [nextFrameTime] The time of the next frame.
+ * @property {number} firstFrameTime The time of the oldest frame.
  */
 
 /**
  * How a scene is drawn.
  * @typedef {object} DisplayOptions
- * @property {("roles" | "terms" | "timers" | "logs" | "client")[]} hides
- * @property {string[]} [mutes] Packets with these labels are drawn as dots.
+ * @property {("roles" | "terms" | "timers" | "logs" | "client")[]} hiddenParts
+ * @property {string[]} [minimizedLabels] Packets with these labels are drawn as dots.
  * @property {boolean} [showsRevisions] Show revisions in place of log entries.
  * @property {boolean} [showsClusters]
  * @property {boolean} [asksForMember] Whether clicking a member answers a question.
  * @property {number[]} [indexes] The columns of the log table (LogTable.js).
- * @property {string | null} [matches] The leader whose match indexes that table shows.
- * @property {DiskPart[]} [parts]
- * @property {string | null} [opens] The name of the piece whose bytes are shown.
+ * @property {string | null} [matchIndexLeader] The leader whose match indexes that table shows.
+ * @property {DiskPart[]} [diskParts]
+ * @property {string | null} [openPieceName] The name of the piece whose bytes are shown.
  */
 
 /** @typedef {"log" | "database" | "copies" | "index" | "lookup" | "memory" | "values"} DiskPart */
@@ -168,7 +168,7 @@
 
 /**
  * What happened, and why.
- * @typedef {{ words: string, opening?: string, reason?: string }} Caption
+ * @typedef {{ text: string, reasonPrefix?: string, reason?: string }} Caption
  */
 
 export {};

@@ -108,6 +108,6 @@
  * @property {string} [dead] The machine whose original member must never vote again.
  */
 
-/** @typedef {{ state: "open" | "solved" | "failed", words?: string }} Verdict */
+/** @typedef {{ state: "open" | "solved" | "failed", text?: string }} Verdict */
 
 export {};

@@ -245,8 +245,8 @@ final class LivePage: HTTPService {
             json.key("replay")
             json.raw(json: cluster.replay(of: history, outline: outline, isRingOnly: isRingOnly).json)
             json.field("now", pageTime(now))
-            json.field("first", pageTime(history.detailedRange.lowerBound))
-            json.field("last", pageTime(history.detailedRange.upperBound))
+            json.field("windowStart", pageTime(history.detailedRange.lowerBound))
+            json.field("windowEnd", pageTime(history.detailedRange.upperBound))
             json.field("deletedUntil", pageTime(reader.deletedUntil ?? runStart))
         }
     }

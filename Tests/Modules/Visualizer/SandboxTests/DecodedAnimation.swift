@@ -38,7 +38,7 @@ struct DecodedAnimation {
     init(_ sandbox: Sandbox) throws {
         let json = try JSONSerialization.jsonObject(with: Data(sandbox.animation.utf8))
         let animation = try #require(json as? [String: Any])
-        let printed = try #require(animation["lines"] as? [[String: Any]]).map {
+        let printed = try #require(animation["commands"] as? [[String: Any]]).map {
             $0["outputs"] as? [[String: Any]] ?? []
         }
         outputs = printed.map { $0.compactMap { $0["text"] as? String }.joined(separator: "\n") }
@@ -50,7 +50,7 @@ struct DecodedAnimation {
         names = try #require((replay[0]["recordings"] as? [[String: Any]])?.first?["members"] as? [String])
         let texts = try #require(replay[1]["texts"] as? [String])
         let encodedTables = try #require(replay[1]["tables"] as? [String: [String: Any]])
-        for name in ["steps", "roles", "cuts", "entries", "headlines"] {
+        for name in ["steps", "roles", "cutLinks", "entries", "headlines"] {
             let columns = try #require(encodedTables[name]?["columns"] as? [String])
             let textColumns = try #require(encodedTables[name]?["textColumns"] as? [String])
             tables[name] = try #require(encodedTables[name]?["rows"] as? [[Any]]).map { row in
@@ -66,11 +66,11 @@ struct DecodedAnimation {
 
     private var steps: [Fact] { tables["steps", default: []] }
     var lastStep: Int { steps.count - 1 }
-    var sentences: [String] { tables["headlines", default: []].compactMap { $0.texts["words"] } }
+    var sentences: [String] { tables["headlines", default: []].compactMap { $0.texts["text"] } }
 
     /// Returns the rows of a table that are in effect at `step`.
     private func facts(_ table: String, at step: Int) -> [Fact] {
-        tables[table, default: []].filter { $0["from"] <= step && step < $0["until"] }
+        tables[table, default: []].filter { $0["startStep"] <= step && step < $0["endStep"] }
     }
 
     /// The role of each member.
@@ -79,7 +79,7 @@ struct DecodedAnimation {
     }
 
     func peers(cutFrom name: String, at step: Int) -> [String] {
-        facts("cuts", at: step).filter { names[$0["member"]] == name }.map { names[$0["peer"]] }.sorted()
+        facts("cutLinks", at: step).filter { names[$0["member"]] == name }.map { names[$0["peer"]] }.sorted()
     }
 
     /// The terms of the entries that are drawn with a crown, which marks the empty entry of a new leader.
@@ -95,13 +95,13 @@ struct DecodedAnimation {
         let headlines = tables["headlines", default: []]
         if headlines.isEmpty { return ["there are no sentences to check"] }
         return headlines.indices.flatMap { number -> [String] in
-            let step = headlines[number]["from"]
-            let words = headlines[number].texts["words"] ?? ""
+            let step = headlines[number]["startStep"]
+            let words = headlines[number].texts["text"] ?? ""
             let event = steps[step].texts["event"]
 
             // Several steps can share a timestamp. Check the last step of the instant when the caption appears, and the
             // last step before the next caption's instant.
-            let nextCaptionTime = number + 1 < headlines.count ? steps[headlines[number + 1]["from"]]["time"] : Int.max
+            let nextCaptionTime = number + 1 < headlines.count ? steps[headlines[number + 1]["startStep"]]["time"] : Int.max
             let first = steps[step...].prefix { $0["time"] == steps[step]["time"] }.endIndex - 1
             let last = steps[step...].prefix { $0["time"] < nextCaptionTime }.endIndex - 1
             return [first, last].filter { !agrees(words, about: event, at: $0) }.map {
@@ -112,7 +112,7 @@ struct DecodedAnimation {
 
     /// Whether a caption matches the roles and links at `step`. Captions have the form "MEMBERS VERB [from MEMBERS]".
     private func agrees(_ sentence: String, about event: String?, at step: Int) -> Bool {
-        if sentence == "All links are restored" { return facts("cuts", at: step).isEmpty }
+        if sentence == "All links are restored" { return facts("cutLinks", at: step).isEmpty }
         let words = sentence.split(separator: " ").map(String.init)
         let subjects = words.prefix { names.contains($0) }
         let objects = words.drop { $0 != "from" }.dropFirst()

@@ -115,7 +115,7 @@ package struct TimelineStrip: Sendable {
     }
 
     private static func style(of state: MemberState) -> String {
-        if state.presence != .running || state.impairment == .stalled { return "away" }
+        if state.presence != .running || state.impairment == .stalled { return "inactive" }
         if state.leads { return "leader" }
         return state.leader == .none ? "leaderless" : "follower"
     }
@@ -142,7 +142,7 @@ package struct TimelineStrip: Sendable {
     private mutating func addNotes(from timeline: Timeline) {
         for note in timeline.notes.sorted(by: { $0.time < $1.time }) where note.appearsInStrip {
             let moment = Interval(note.time, note.time, ())
-            var item = Item(.note, moment, [note.text], style: note.rank == .flag ? "flag" : "")
+            var item = Item(.note, moment, [note.text], style: note.rank == .flag ? "milestone" : "")
             item.namesLeader = note.namesLeader
             item.endsWithLatency = note.endsWithLatency
             items.append(item)

@@ -57,10 +57,10 @@ function setPlaying(isPlaying) {
  */
 function showCaption(step) {
   // A non-breaking space keeps an empty line from collapsing.
-  const remark = step.remark ?? "\u00a0";
+  const remark = step.detail ?? "\u00a0";
   const paragraphs = [
-    element("p", { class: `what ${step.revision ? "" : "failure"}` }, step.sentence),
-    element("p", { class: "why" }, `The writer is ${step.certainty}. ${step.reason.replaceAll("`", "")}`),
+    element("p", { class: `what ${step.revision ? "" : "failure"}` }, step.caption),
+    element("p", { class: "why" }, `The writer is ${step.certainty}. ${step.evidence.replaceAll("`", "")}`),
     element("p", { class: "why" }, describeTrigger(step), remark),
   ];
   fill(
@@ -74,9 +74,9 @@ function showCaption(step) {
  * Names the watch event that the writer reacted to, if any, and links to its step if the story includes it.
  * @param {KubernetesStep} step
  */
-function describeTrigger({ trigger, triggerStep }) {
-  if (!trigger) return [];
-  const label = `the watch event for revision ${trigger}`;
+function describeTrigger({ triggerRevision, triggerStep }) {
+  if (!triggerRevision) return [];
+  const label = `the watch event for revision ${triggerRevision}`;
   const reference = triggerStep === null
     ? label
     : element("button", { class: "link", onclick: () => goToStep(triggerStep) }, label);
@@ -87,7 +87,7 @@ function describeTrigger({ trigger, triggerStep }) {
 function showChangedFields(step) {
   const newVersion = step.isDeletion ? "deleted" : step.revision;
   const versionChange = step.revision
-    ? `mod_revision, and so resourceVersion: ${step.previous ?? "none"} → ${newVersion}`
+    ? `mod_revision, and so resourceVersion: ${step.previousRevision ?? "none"} → ${newVersion}`
     : "Nothing changes.";
   const rows = step.fields.map(([path, before, after]) => {
     const oldValue = element("span", { class: "quiet" }, before ?? "none", " → ");

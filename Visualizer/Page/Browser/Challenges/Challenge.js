@@ -204,8 +204,8 @@ export class Challenge {
     const previousState = this.verdict?.state;
     const goal = this.task?.goal;
     if (!goal) {
-      const loss = animation.sandbox.losses.find(({ time }) => time <= now);
-      this.verdict = { state: loss ? "solved" : "open", words: loss?.text };
+      const loss = animation.sandbox.lostWrites.find(({ time }) => time <= now);
+      this.verdict = { state: loss ? "solved" : "open", text: loss?.text };
     } else if (!this.canReuseVerdict(animation, now)) {
       this.verdict = gradeRepair(goal, animation.inventories, this.sandbox.begin, now);
       this.lastGraded = { animation, time: now };
@@ -233,8 +233,8 @@ export class Challenge {
    * @param {SandboxData} data
    * @returns {Scene}
    */
-  visiblePart(scene, { lines }) {
-    this.isConcealed = this.verdict?.state === "open" && !lines.some((line) => revealsStatus(line, scene.time));
+  visiblePart(scene, { commands }) {
+    this.isConcealed = this.verdict?.state === "open" && !commands.some((line) => revealsStatus(line, scene.time));
 
     // Leave out the requests that set up the challenge, and status reports, which the user reads at the prompt.
     const calls = scene.calls.filter(({ time, text, outputs }) => {
@@ -266,11 +266,11 @@ export class Challenge {
    */
   message(progress) {
     const { rule, hints, lesson, task: repairTask } = required(this.task);
-    const { state, words } = required(this.verdict);
-    if (state === "failed") return `*That went wrong.* ${words}`;
+    const { state, text } = required(this.verdict);
+    if (state === "failed") return `*That went wrong.* ${text}`;
     if (state === "solved") {
       const headline = this.isRepair ? "Solved." : "Solved. You've shown why Raft needs this rule.";
-      return `*${headline}* ${words} ${lesson}`;
+      return `*${headline}* ${text} ${lesson}`;
     }
 
     if (this.isRuleOn) return `*The rule is on:* “${rule}” Whatever you do now, you can't lose an acknowledged write.`;
@@ -297,7 +297,7 @@ export class Challenge {
     // though, so if the goal is to recover values, we show it once the user makes an attempt of their own.
     const isRecoveringValues = goal.values !== undefined && progress === null;
     if (this.isConcealed && !isRecoveringValues) return "";
-    return `Not yet: ${this.verdict.words}`;
+    return `Not yet: ${this.verdict.text}`;
   }
 
   /** @param {number | null} progress */

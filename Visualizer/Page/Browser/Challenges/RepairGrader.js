@@ -54,15 +54,15 @@ export function gradeRepair(goal, allInventories, start, now) {
     checkForLongOutage(goal, outages) ??
     checkForRevivedMember(goal, inventories) ??
     checkForDestroyedValue(goal, served, current);
-  if (failure) return { state: "failed", words: failure };
+  if (failure) return { state: "failed", text: failure };
 
-  if (outages.at(-1)?.isOngoing) return { state: "open", words: "Clients cannot write." };
+  if (outages.at(-1)?.isOngoing) return { state: "open", text: "Clients cannot write." };
   const remainingWork = checkMembership(goal, current) ?? checkData(goal, served, current);
-  if (remainingWork) return { state: "open", words: remainingWork };
+  if (remainingWork) return { state: "open", text: remainingWork };
 
   const repair = describeRepair(goal, inventories);
   const downtime = describeDowntime(outages, initial);
-  return { state: "solved", words: `${repair}. ${downtime}, and no acknowledged write was lost.` };
+  return { state: "solved", text: `${repair}. ${downtime}, and no acknowledged write was lost.` };
 }
 
 /**
@@ -70,8 +70,8 @@ export function gradeRepair(goal, allInventories, start, now) {
  * @param {Inventory} inventory
  */
 function servingLeaders(inventory) {
-  const serving = inventory.clusters.filter(({ source, hasMajority }) => source && hasMajority);
-  return serving.map(({ source }) => required(findMachine(inventory, source)));
+  const serving = inventory.clusters.filter(({ upToDateLeader, hasQuorum }) => upToDateLeader && hasQuorum);
+  return serving.map(({ upToDateLeader }) => required(findMachine(inventory, upToDateLeader)));
 }
 
 /**
@@ -140,7 +140,7 @@ function checkForRevivedMember({ dead }, inventories) {
   const originalID = findMachine(inventories[0], dead)?.id;
   for (const inventory of inventories) {
     const members = inventory.clusters.flatMap((cluster) => cluster.members);
-    const isWorking = members.some(({ name, works }) => name === dead && works);
+    const isWorking = members.some(({ name, isHealthy }) => name === dead && isHealthy);
     if (isWorking && findMachine(inventory, dead)?.id === originalID) {
       return `${dead} came back as the same member. Its old disk cannot be trusted, so replace the member.`;
     }
@@ -155,13 +155,13 @@ function checkForRevivedMember({ dead }, inventories) {
  * @param {Store[]} served
  * @param {Inventory} current
  */
-function checkForDestroyedValue({ values = {} }, served, { machines, files }) {
+function checkForDestroyedValue({ values = {} }, served, { machines, backups }) {
   // We need the goal's values, and the original ones that clients haven't changed since.
   const latest = required(served.at(-1));
   const goalValues = Object.entries(values).map(([key, value]) => ({ key, value }));
   const unchangedValues = served[0].keys.filter(({ key, value }) => valueOf(latest, key) === value);
 
-  const survivingWrites = [...machines, ...files].flatMap(({ writes }) => writes);
+  const survivingWrites = [...machines, ...backups].flatMap(({ writes }) => writes);
   for (const { key, value } of [...goalValues, ...unchangedValues]) {
     if (!survivingWrites.some((write) => write.key === key && write.value === value)) {
       return `The last value of \`${key}\` is gone: no member has it in its history, and no backup has it.`;
@@ -180,8 +180,8 @@ function checkForDestroyedValue({ values = {} }, served, { machines, files }) {
 function checkMembership({ voters }, { clusters }) {
   if (clusters.length !== 1) return `There are ${clusters.length} clusters.`;
   const { members, working } = clusters[0];
-  for (const { name, works, isLearner } of members) {
-    if (!works) return `${name} is a member, but isn't working.`;
+  for (const { name, isHealthy, isLearner } of members) {
+    if (!isHealthy) return `${name} is a member, but isn't working.`;
     if (isLearner) return `${name} is a member, but isn't a voter.`;
   }
   if (working !== voters) return `The cluster should have ${voters} voters, but has ${working}.`;
@@ -261,8 +261,8 @@ function describeDowntime(outages, initial) {
 /** @param {Outage} outage */
 function describeCause({ onset }) {
   if (onset.clusters.length === 0) return "no member was running";
-  const { hasMajority, working, voters, needed } = onset.clusters[0];
-  if (hasMajority) return "the cluster had no leader";
+  const { hasQuorum, working, voters, needed } = onset.clusters[0];
+  if (hasQuorum) return "the cluster had no leader";
   return `${working} of ${voters} voters were working, but ${needed} were needed`;
 }
 

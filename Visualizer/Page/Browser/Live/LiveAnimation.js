@@ -46,7 +46,7 @@ export class LiveAnimation extends ClusterAnimation {
   receivedAt = performance.now();
 
   /** @param {LiveData} data */
-  constructor({ replay, now, first, last, deletedUntil }) {
+  constructor({ replay, now, windowStart, windowEnd, deletedUntil }) {
     const [contents, chapter] = replay;
     const [recording] = contents.recordings;
 
@@ -60,8 +60,8 @@ export class LiveAnimation extends ClusterAnimation {
     this.replay = replay;
     this.intervals = intervals;
     this.now = now;
-    this.windowStart = first;
-    this.windowEnd = last;
+    this.windowStart = windowStart;
+    this.windowEnd = windowEnd;
     this.deletedUntil = deletedUntil;
 
     // Playback slows down for each notable packet, so it would never get through a load if they all counted.
@@ -101,7 +101,7 @@ export class LiveAnimation extends ClusterAnimation {
         // A client's request leaves early and its reply arrives late, so the member's work still falls between them.
         const isRequest = from === "";
         const departure = isRequest ? start - minTransitTime : start;
-        packets.push({ ...packet, ready: departure, start: departure, end: departure + minTransitTime });
+        packets.push({ ...packet, createdAt: departure, start: departure, end: departure + minTransitTime });
       } else if (end - start > slowMessageTime && !isRoutine && !this.isUnderLoad(start)) {
         // This Raft message really is slow, as after a `delay` command, so it can be shown as it is.
         packets.push(packet);
@@ -113,7 +113,7 @@ export class LiveAnimation extends ClusterAnimation {
         packets.push({ ...packet, kind: "dot", end: Math.max(end, start + minTransitTime) });
       }
     }
-    this.packets = packets.sort((left, right) => left.ready - right.ready);
+    this.packets = packets.sort((left, right) => left.createdAt - right.createdAt);
   }
 
   /**
@@ -135,7 +135,9 @@ export class LiveAnimation extends ClusterAnimation {
       members.push({ ...member, keys, ...deletedState, isUnrecorded: Boolean(role.isUnknown) });
     }
 
-    const packets = scene.packets.map((packet) => isBlocked(packet, scene.cuts) ? { ...packet, isLost: true } : packet);
+    const packets = scene.packets.map((packet) =>
+      isBlocked(packet, scene.cutLinks) ? { ...packet, isLost: true } : packet
+    );
     return { ...scene, members, packets };
   }
 
@@ -156,7 +158,7 @@ export class LiveAnimation extends ClusterAnimation {
     if (call && (time < call.end || call.style === "open")) {
       const [command] = call.texts;
       const reason = `Waiting for ${call.member || "a member"} to reply`;
-      return { words: `A client sends “${command}”`, opening: "", reason };
+      return { text: `A client sends “${command}”`, reasonPrefix: "", reason };
     }
 
     const context = [call ? describeLatency(call, note) : describePreviousMilestone(notes, note)];
@@ -164,7 +166,7 @@ export class LiveAnimation extends ClusterAnimation {
     if (!call && !outage && !note.namesLeader) context.push(this.describeLeader(time));
     if (outage) context.push("Writes are unavailable");
     else if (this.isUnderLoad(time)) context.push("The cluster is under load");
-    return { words: note.texts[0], opening: "", reason: context.filter(Boolean).join(". ") };
+    return { text: note.texts[0], reasonPrefix: "", reason: context.filter(Boolean).join(". ") };
   }
 
   /**
@@ -215,11 +217,11 @@ function oldestSharedRevision(members) {
 /**
  * Returns whether a packet is a Raft message that's on a cut link and never arrives.
  * @param {Packet} packet
- * @param {Link[]} cuts
+ * @param {Link[]} cutLinks
  */
-function isBlocked({ from, to, message }, cuts) {
-  if (!message || message.arrives >= 0) return false;
-  return cuts.some((cut) => cut.includes(from) && cut.includes(to));
+function isBlocked({ from, to, message }, cutLinks) {
+  if (!message || message.arrivalStep >= 0) return false;
+  return cutLinks.some((cut) => cut.includes(from) && cut.includes(to));
 }
 
 /**
@@ -239,7 +241,7 @@ function describeLatency({ style, member, texts }, note) {
  * @param {TimelineItem} latestNote
  */
 function describePreviousMilestone(notes, latestNote) {
-  const milestone = notes.findLast(({ style }) => style === "flag");
+  const milestone = notes.findLast(({ style }) => style === "milestone");
   if (!milestone || milestone === latestNote) return null;
   if (latestNote.start - milestone.start >= relatedMilestoneTime) return null;
   return `Earlier, at ${formatSeconds(milestone.start)}: ${milestone.texts[0]}`;

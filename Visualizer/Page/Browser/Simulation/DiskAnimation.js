@@ -55,7 +55,7 @@ export class DiskAnimation extends ClusterAnimation {
    * @param {number} time
    */
   frameIndexAt(time) {
-    return countBefore(this.sandbox.frames, (frame) => frame.time > time) - 1;
+    return countBefore(this.sandbox.diskFrames, (frame) => frame.time > time) - 1;
   }
 
   /**
@@ -63,7 +63,7 @@ export class DiskAnimation extends ClusterAnimation {
    * @param {number} frameIndex
    */
   diskDataAt(frameIndex) {
-    const disk = this.sandbox.frames[frameIndex]?.disk;
+    const disk = this.sandbox.diskFrames[frameIndex]?.disk;
     return disk?.member ? /** @type {DiskData} */ (disk) : null;
   }
 
@@ -91,7 +91,7 @@ export class DiskAnimation extends ClusterAnimation {
    */
   advance(time, seconds, speedup = 1) {
     const normalTime = super.advance(time, seconds, speedup);
-    const nextFrame = this.sandbox.frames[this.frameIndexAt(time) + 1];
+    const nextFrame = this.sandbox.diskFrames[this.frameIndexAt(time) + 1];
 
     // Slow down once the change is less than a second away at the slower rate.
     const isAboutToChange = nextFrame?.disk.member && nextFrame.time - time < diskChangeRate;
@@ -105,7 +105,7 @@ export class DiskAnimation extends ClusterAnimation {
    * @returns {SceneDisk}
    */
   diskWithHistory(data, frameIndex) {
-    const { frames } = this.sandbox;
+    const { diskFrames } = this.sandbox;
     const disk = this.resolve(data);
 
     // Collect the frames since this member's disk was opened, newest first.
@@ -118,20 +118,20 @@ export class DiskAnimation extends ClusterAnimation {
     this.linkOverwrittenPieces(disk.records, history.map(({ records }) => records ?? []));
     this.linkOverwrittenPieces(disk.pages, history.map(({ pages }) => pages ?? []));
 
-    const { members } = super.scene(frames[frameIndex].time);
+    const { members } = super.scene(diskFrames[frameIndex].time);
     const isUp = members.some(({ name, role }) => name === disk.member && role !== "down");
     const previous = history.length > 0 ? this.resolve(history[0]) : null;
     return {
       ...disk,
       change: changeBetween(previous, disk, !isUp),
-      before: this.diskDataAt(frameIndex - 1) ? frames[frameIndex - 1].time : undefined,
-      next: frames[frameIndex + 1]?.time,
-      since: frames[0].time,
+      previousFrameTime: this.diskDataAt(frameIndex - 1) ? diskFrames[frameIndex - 1].time : undefined,
+      nextFrameTime: diskFrames[frameIndex + 1]?.time,
+      firstFrameTime: diskFrames[0].time,
     };
   }
 
   /**
-   * Sets each piece's `former` to whatever was at its offset just before it was written.
+   * Sets each piece's `overwritten` to whatever was at its offset just before it was written.
    * @param {Piece[]} pieces The pieces of one file.
    * @param {number[][]} history That file's piece IDs in earlier frames, newest first.
    */
@@ -139,7 +139,7 @@ export class DiskAnimation extends ClusterAnimation {
     for (const piece of pieces) {
       const idsBeforeWrite = history.find((ids) => !ids.includes(piece.id)) ?? [];
       const piecesBeforeWrite = idsBeforeWrite.map((id) => this.piecesByID.get(id));
-      piece.former = piecesBeforeWrite.find((former) => former?.start === piece.start);
+      piece.overwritten = piecesBeforeWrite.find((overwritten) => overwritten?.start === piece.start);
     }
   }
 
@@ -151,16 +151,16 @@ export class DiskAnimation extends ClusterAnimation {
   resolve(data) {
     const records = (data.records ?? []).map((id) => {
       const record = /** @type {RecordData} */ (this.piecesByID.get(id));
-      return { ...record, isSynced: !data.unsynced.includes(id) };
+      return { ...record, isSynced: !data.unsyncedIDs.includes(id) };
     });
     const pages = (data.pages ?? []).map((id) => {
       const page = /** @type {PageData} */ (this.piecesByID.get(id));
       const role = roleOf(page, data);
-      return { ...page, isSynced: !data.unsynced.includes(id), role, shade: role };
+      return { ...page, isSynced: !data.unsyncedIDs.includes(id), role, colorRole: role };
     });
     markCorruptChildren(pages);
-    if (data.meta !== undefined && pages[data.meta]?.isSynced === false) {
-      shadeUnfinishedCommit(pages, pages[1 - data.meta]);
+    if (data.currentMeta !== undefined && pages[data.currentMeta]?.isSynced === false) {
+      colorUnfinishedCommit(pages, pages[1 - data.currentMeta]);
     }
     return { ...data, records, pages, index: revisionsByKey(pages) };
   }
@@ -175,11 +175,11 @@ export class DiskAnimation extends ClusterAnimation {
 function roleOf({ id, type, page, transaction }, disk) {
   if (type === "meta") {
     if (transaction === undefined) return "damaged";
-    return page === disk.meta ? "current" : "older";
+    return page === disk.currentMeta ? "current" : "older";
   }
-  if (disk.current?.includes(id)) return "current";
-  if (disk.new?.includes(id)) return "new";
-  if (disk.replaced?.includes(id)) return "replaced";
+  if (disk.currentPageIDs?.includes(id)) return "current";
+  if (disk.newPageIDs?.includes(id)) return "new";
+  if (disk.replacedPageIDs?.includes(id)) return "replaced";
   return "free";
 }
 
@@ -192,7 +192,7 @@ function markCorruptChildren(pages) {
   for (const page of pages) {
     if (page.role !== "current" && page.page >= metaPageCount && referenced.includes(page.page)) {
       page.role = "damaged";
-      page.shade = "damaged";
+      page.colorRole = "damaged";
     }
   }
 }
@@ -203,7 +203,7 @@ function markCorruptChildren(pages) {
  * @param {DiskPage[]} pages
  * @param {DiskPage} olderMeta
  */
-function shadeUnfinishedCommit(pages, olderMeta) {
+function colorUnfinishedCommit(pages, olderMeta) {
   // A loop over a set also visits the elements that it adds, so this walks the whole tree.
   const olderTree = new Set([olderMeta]);
   for (const parent of olderTree) {
@@ -213,7 +213,7 @@ function shadeUnfinishedCommit(pages, olderMeta) {
   }
 
   for (const page of pages) {
-    if (page.role !== "free" && page.role !== "damaged") page.shade = olderTree.has(page) ? "current" : "new";
+    if (page.role !== "free" && page.role !== "damaged") page.colorRole = olderTree.has(page) ? "current" : "new";
   }
 }
 

@@ -41,12 +41,12 @@ export class MachineAnimation extends DiskAnimation {
    * @param {SandboxData} sandbox
    */
   constructor(chapter, sandbox) {
-    super(chapter, sandbox.columns.map(({ name }) => name), sandbox);
-    this.inventories = sandbox.inventories.map(({ time, machines, clusters, files }) => ({
+    super(chapter, sandbox.members.map(({ name }) => name), sandbox);
+    this.inventories = sandbox.inventories.map(({ time, machines, clusters, backups }) => ({
       time,
       machines: machines.map((machine) => ({ ...machine, ...contentsOf(machine, sandbox.writes) })),
       clusters: clusters.map(countVoters),
-      files: files.map((file) => ({ ...file, ...contentsOf(file, sandbox.writes) })),
+      backups: backups.map((file) => ({ ...file, ...contentsOf(file, sandbox.writes) })),
     }));
   }
 
@@ -63,7 +63,7 @@ export class MachineAnimation extends DiskAnimation {
    * @param {number} step
    */
   member(name, facts, step) {
-    const { id } = this.sandbox.columns[facts.roles[0].member];
+    const { id } = this.sandbox.members[facts.roles[0].member];
     return { ...super.member(name, facts, step), id };
   }
 
@@ -96,20 +96,20 @@ export class MachineAnimation extends DiskAnimation {
     const inventory = this.inventories.findLast((candidate) => candidate.time <= time);
     if (!inventory) return scene;
 
-    const { machines, clusters, files } = inventory;
+    const { machines, clusters, backups } = inventory;
     const machinesWithDisks = machines.filter(({ condition }) => condition !== "diskLost");
-    const hasMultipleClusters = new Set(machinesWithDisks.map(({ cluster }) => cluster)).size > 1;
+    const hasMultipleClusters = new Set(machinesWithDisks.map(({ clusterID }) => clusterID)).size > 1;
     const members = this.arrangeInRing(machines.map((machine) => memberOn(machine, scene)));
     for (const member of members) member.hasMultipleClusters = hasMultipleClusters;
 
-    const commands = this.sandbox.lines.filter((line) => line.time <= time);
+    const commands = this.sandbox.commands.filter((line) => line.time <= time);
     const recovery = commands.findLast((line) => recoveryPattern.test(line.text));
-    if (!recovery) return { ...scene, members, clusters, files };
+    if (!recovery) return { ...scene, members, clusters, backups };
 
     // Requests from before the recovery went to a cluster that no longer exists, so their results would mislead.
     const calls = scene.calls.filter((call) => call.time >= recovery.time);
     const isLatestCommand = commands[commands.length - 1].time - recovery.time <= recoveryWindow;
-    return { ...scene, members, calls, clusters, files, recoveryCommand: isLatestCommand && recovery.text };
+    return { ...scene, members, calls, clusters, backups, recoveryCommand: isLatestCommand && recovery.text };
   }
 
   /**
@@ -162,11 +162,11 @@ export function concealMembers(scene) {
  * @returns {SceneMember}
  */
 function memberOn(machine, scene) {
-  const { id, condition, cluster } = machine;
+  const { id, condition, clusterID } = machine;
   const isTraced = id !== "" && (condition === "" || condition === "removed");
   const tracedState = isTraced ? scene.members.find((member) => member.id === id) : undefined;
   const belongsToCluster = id !== "" && condition !== "diskLost";
-  return { ...(tracedState ?? emptyState), ...machine, clusterLabel: belongsToCluster && shortID(cluster) };
+  return { ...(tracedState ?? emptyState), ...machine, clusterLabel: belongsToCluster && shortID(clusterID) };
 }
 
 /**
@@ -190,9 +190,9 @@ function contentsOf(store, allWrites) {
  * @param {ClusterHealthData} health
  * @returns {ClusterHealth}
  */
-function countVoters({ cluster, members, source }) {
+function countVoters({ clusterID, members, upToDateLeader }) {
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const working = voters.filter(({ works }) => works).length;
+  const working = voters.filter(({ isHealthy }) => isHealthy).length;
   const needed = Math.floor(voters.length / 2) + 1;
-  return { cluster, members, source, voters: voters.length, working, needed, hasMajority: working >= needed };
+  return { clusterID, members, upToDateLeader, voters: voters.length, working, needed, hasQuorum: working >= needed };
 }

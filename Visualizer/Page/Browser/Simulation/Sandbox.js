@@ -380,7 +380,7 @@ export class Sandbox extends ClusterView {
       this.captionPacer.draw(scene, introduction);
     }
 
-    this.prompt.draw(promptRows(animation.sandbox.lines.slice(this.opening.length), time));
+    this.prompt.draw(promptRows(animation.sandbox.commands.slice(this.opening.length), time));
     challenge.draw();
   }
 }
@@ -414,7 +414,7 @@ function challengeFields({ name, seed }, restoresRule) {
 function displayOptionsFor({ style }) {
   if (style === "operated") return { ...operatorDisplay, showsRevisions: true };
   const hasManualTimeouts = style === "manual" || style === "stepwise";
-  return { hides: hasManualTimeouts ? ["timers"] : [], showsRevisions: false };
+  return { hiddenParts: hasManualTimeouts ? ["timers"] : [], showsRevisions: false };
 }
 
 /**

@@ -35,13 +35,16 @@ import { withLeader } from "Setups.js";
  * Hides the Raft details that the first story hasn't introduced yet.
  * @type {DisplayOptions}
  */
-const overviewDisplay = { hides: ["terms", "timers", "logs"], mutes: ["", "commit", "still leader?", "yes", "vote?"] };
+const overviewDisplay = {
+  hiddenParts: ["terms", "timers", "logs"],
+  minimizedLabels: ["", "commit", "still leader?", "yes", "vote?"],
+};
 
 /**
  * Hides log replication, so that terms, timers and votes stand out.
  * @type {DisplayOptions}
  */
-const electionDisplay = { hides: ["logs", "client"], mutes: ["", "commit", "got it"] };
+const electionDisplay = { hiddenParts: ["logs", "client"], minimizedLabels: ["", "commit", "got it"] };
 
 /**
  * Crashes servers in clusters of different sizes, to show why a write needs a majority.
@@ -50,7 +53,7 @@ const electionDisplay = { hides: ["logs", "client"], mutes: ["", "commit", "got 
 const oneServer = [
   {
     setup: { ...withLeader(1), actions: [] },
-    display: { hides: [...overviewDisplay.hides, "roles"] },
+    display: { hiddenParts: [...overviewDisplay.hiddenParts, "roles"] },
     claim: stores("n1", ""),
     say: "This is [a server|n1] that stores keys and values. It isn't just an animation: real database code is " +
       "running in your browser.",
@@ -234,7 +237,7 @@ const election = [
 const lifeOfAWrite = [
   {
     setup: { ...withLeader(3), actions: [[0, "timeout n1"], [700, "slow-disk n3 700"]] },
-    display: { hides: ["timers"] },
+    display: { hiddenParts: ["timers"] },
     after: 50,
     claim: logLength("all", 1),
     say: "Each member keeps a *Raft log*, a numbered list of entries. A new leader appends an empty one, " +
@@ -306,7 +309,7 @@ const lifeOfAWrite = [
   },
   {
     setup: withLeader(3),
-    display: { hides: ["timers"] },
+    display: { hiddenParts: ["timers"] },
     enter: ["isolate n1", "put y 2"],
     until: flies("y=2"),
     claim: both(logs("n1", "y=2"), isLost("y=2")),

@@ -207,9 +207,9 @@ function describeLatestRequest(calls) {
 
 /** @param {Packet[]} packets */
 function describePackets(packets) {
-  const labeled = packets.filter(({ word }) => word);
+  const labeled = packets.filter(({ label }) => label);
   if (labeled.length === 0) return "no labeled message";
-  return labeled.map(({ word, from }) => `“${word}” from ${from || "the client"}`).join(", ");
+  return labeled.map(({ label, from }) => `“${label}” from ${from || "the client"}`).join(", ");
 }
 
 /**

@@ -39,7 +39,11 @@ function putReachedRevision(expected) {
 const revisionsAndWatches = [
   {
     setup: withLeader(3),
-    display: { hides: ["timers", "terms"], mutes: ["commit", "got it", "still leader?", "yes"], showsRevisions: true },
+    display: {
+      hiddenParts: ["timers", "terms"],
+      minimizedLabels: ["commit", "got it", "still leader?", "yes"],
+      showsRevisions: true,
+    },
     after: 100,
     claim: revision("all", 1),
     say: "etcd numbers every change to its data with a counter called the *revision*. An empty store starts at " +
@@ -123,7 +127,7 @@ withLeasedKey.actions.push([1300, "put boss A --lease=last"]);
 const leases = [
   {
     setup: withLeader(3),
-    display: { hides: ["timers"], mutes: leadershipCheckLabels },
+    display: { hiddenParts: ["timers"], minimizedLabels: leadershipCheckLabels },
     after: 100,
     claim: stores("all", ""),
     say: "An application wants to announce that it's the boss. But if it crashes, who takes the announcement down?",
@@ -177,7 +181,7 @@ const leases = [
   },
   {
     setup: withLeasedKey,
-    display: { mutes: leadershipCheckLabels },
+    display: { minimizedLabels: leadershipCheckLabels },
     until: lease(0, 1500),
     say: "Let's try that again. This time, the lease is down to its last [second and a half|n1 note].",
   },

@@ -50,7 +50,7 @@ const replicationLabels = ["commit", "got it"];
 const whoMayLead = [
   {
     setup: withLeader({ style: "manual" }),
-    display: { hides: ["timers"], mutes: ["commit"] },
+    display: { hiddenParts: ["timers"], minimizedLabels: ["commit"] },
     enter: ["isolate n3", "put x 1"],
     until: both(printed("OK"), quiet),
     claim: both(printed("OK"), eachOf(["n1", "n2"], (name) => logs(name, "x=1", "committed")), not(logs("n3", "x=1"))),
@@ -111,7 +111,7 @@ withLaggingFollower.actions.push([1400, "kill n1"], [1400, "heal"], [1600, "time
 const logRepair = [
   {
     setup: { ...withLaggingFollower, start: 2000 },
-    display: { hides: ["timers", "client"], mutes: ["commit"] },
+    display: { hiddenParts: ["timers", "client"], minimizedLabels: ["commit"] },
     until: is("n2", "leader", 4),
     linger: 15,
     claim: both(holds("n2", 2, 5), logLength("n3", 1)),
@@ -159,7 +159,11 @@ const logRepair = [
 const figure8 = [
   {
     setup: withLeader({ members: 5, style: "stepwise" }),
-    display: { indexes: [6, 7, 8], hides: ["timers"], mutes: [...replicationLabels, "vote?", "yes", "no"] },
+    display: {
+      indexes: [6, 7, 8],
+      hiddenParts: ["timers"],
+      minimizedLabels: [...replicationLabels, "vote?", "yes", "no"],
+    },
     enter: ["partition n1 n2", "put x 1"],
     until: both(logs("n2", "x=1", "stored"), quiet),
     claim: both(
@@ -196,12 +200,12 @@ const figure8 = [
     until: knows("n1", "n3", 7, 9),
     linger: 40,
     claim: both(knows("n1", "n2", 8, 9), knows("n1", "n3", 7, 9), logs("n1", "x=1", "stored")),
-    display: { matches: "n1" },
+    display: { matchIndexLeader: "n1" },
     say: "n1 knows [from `matchIndex`|n2 n3 match] that a majority has entry 7, but it " +
       "[doesn't commit it|n1 entry 7], because it's from an *earlier term*. Why so cautious?",
   },
   {
-    display: { matches: null },
+    display: { matchIndexLeader: null },
     enter: ["drop n1 n3", "kill n1", "start n4", "start n5", 300, "timeout n5", 300, "timeout n5"],
     until: is("n5", "leader", 5),
     linger: 40,
@@ -229,7 +233,7 @@ const figure8 = [
       choices: { Yes: voted("n3", "n5"), No: flies("no", "n3") },
     },
     enter: ["kill n1", "start n4", "start n5", 300, "timeout n5", 300, "timeout n5"],
-    display: { mutes: ["vote?"], matches: null },
+    display: { minimizedLabels: ["vote?"], matchIndexLeader: null },
     until: flies("no", "n2"),
     claim: both(is("n5", "candidate", 5), eachOf(["n2", "n3"], (name) => both(flies("no", name), stores(name, "x=1")))),
     say: "Now n2 and n3 [reject n5|message no], so `x=1` is safe. Hence the rule: a leader only counts replicas for " +
@@ -244,7 +248,7 @@ const figure8 = [
 const preVote = [
   {
     setup: withLeader(3),
-    display: { hides: ["logs", "client"], mutes: ["", ...replicationLabels] },
+    display: { hiddenParts: ["logs", "client"], minimizedLabels: ["", ...replicationLabels] },
     enter: ["isolate n3"],
     until: flies("vote?", "n3"),
     claim: both(is("n3", "candidate", 3), isLost("vote?"), is("n1", "leader", 2)),
@@ -275,7 +279,7 @@ const preVote = [
   },
   {
     setup: withLeader({ style: "etcd" }),
-    display: { hides: ["logs", "client"], mutes: ["", ...replicationLabels] },
+    display: { hiddenParts: ["logs", "client"], minimizedLabels: ["", ...replicationLabels] },
     enter: ["isolate n3"],
     until: flies("would you?", "n3"),
     claim: both(is("n3", "pre-candidate", 2), carries("would you?", "term", 3)),
@@ -343,7 +347,7 @@ const onlyN1Lags = both(holds("n2", 2, 6), holds("n3", 2, 6), not(holds("n1", 2,
 const cloudflare = [
   {
     setup: ledByN3("legacy"),
-    display: { mutes: ["", ...replicationLabels] },
+    display: { minimizedLabels: ["", ...replicationLabels] },
     enter: ["put db alive"],
     until: both(printed("OK"), quiet),
     claim: both(printed("OK"), is("n3", "leader", 2)),
@@ -411,7 +415,7 @@ const cloudflare = [
   },
   {
     setup: ledByN3("etcd"),
-    display: { mutes: ["", ...replicationLabels] },
+    display: { minimizedLabels: ["", ...replicationLabels] },
     enter: ["cut n1 n3"],
     after: 3500,
     until: quiet,
@@ -446,7 +450,7 @@ const cloudflare = [
 const snapshotCatchUp = [
   {
     setup: withLeader({ style: "forgetful" }),
-    display: { hides: ["timers"], mutes: ["commit"] },
+    display: { hiddenParts: ["timers"], minimizedLabels: ["commit"] },
     enter: ["kill n3", "put a 1"],
     until: both(printed("OK"), quiet),
     claim: both(stores("all", "a=1"), not(logs("n3", "a=1"))),

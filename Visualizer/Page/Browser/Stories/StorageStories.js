@@ -71,7 +71,7 @@ const putSurvived = printed("z\n3", "get");
 const walAndPowerLoss = [
   {
     setup: withOpenDisk(),
-    display: { parts: memoryAndDisk },
+    display: { diskParts: memoryAndDisk },
     claim: synced("empty"),
     say: "A member keeps data in memory and in two files. The *write-ahead log* (WAL) is a list of " +
       "[*records*|piece members, piece empty]. Each row is a *sector*: 512 bytes that a good disk writes " +
@@ -91,14 +91,14 @@ const walAndPowerLoss = [
       "[reply OK|reply].",
   },
   {
-    display: { opens: "put x" },
+    display: { openPieceName: "put x" },
     after: 600,
     claim: both(hasField("put x", "key", "x"), hasField("put x", "value", "1"), hasField("put x", "checksum")),
     say: "These are the record's actual bytes. [The key `x` and value `1`|field key, field value] follow a length " +
       "and [a *checksum*|field checksum] computed from the data. You can click any other record to inspect it.",
   },
   {
-    display: { opens: null },
+    display: { openPieceName: null },
     enter: ["put y 2"],
     until: printed("OK"),
     claim: both(printed("OK"), synced("put y"), stores("n1", "x=1 y=2"), hasRevisions("y", "")),
@@ -144,7 +144,7 @@ const walAndPowerLoss = [
       "and starts up. That's safe, because the write was [never acknowledged|reply].",
   },
   {
-    display: { opens: "damaged" },
+    display: { openPieceName: "damaged" },
     enter: ["flip n1 log 457"],
     after: 50,
     claim: both(isDown, hasField("damaged", "key", "x"), hasField("damaged", "value", "0")),
@@ -160,7 +160,7 @@ const walAndPowerLoss = [
         "It won't start": isDown,
       },
     },
-    display: { opens: null, parts: ["memory", "log"] },
+    display: { openPieceName: null, diskParts: ["memory", "log"] },
     enter: ["start n1"],
     after: 50,
     claim: both(isDown, failedToStart, hasPiece("damaged")),
@@ -177,7 +177,7 @@ const walAndPowerLoss = [
       enter: ["kill n1", 200, "start n1", "timeout n1", 600, "get z"],
     },
     setup: withOpenDisk(),
-    display: { parts: memoryAndDisk },
+    display: { diskParts: memoryAndDisk },
     enter: ["put z 3"],
     until: not(waits("get")),
     claim: not(both(putWasAcknowledged, not(putSurvived))),
@@ -209,13 +209,13 @@ const pathToLeaf = "branch buckets leaf";
 const copyOnWriteTree = [
   {
     setup: withOpenDisk(largePuts("abcdefghi")),
-    display: { parts: ["database", "lookup"] },
+    display: { diskParts: ["database", "lookup"] },
     claim: hasPages("current", `${pathToLeaf} leaf leaf`),
     say: "The backend database is a single file of 4\u00a0KiB *pages* that form a *B+tree*. Its " +
       "[*leaves*|pages leaf] hold the key-value pairs, sorted by revision.",
   },
   {
-    display: { parts: ["database", "lookup", "index"] },
+    display: { diskParts: ["database", "lookup", "index"] },
     enter: ["get e"],
     until: printed("e\nzzz"),
     claim: both(hasRevisions("e", "6"), leafHas(1, "e")),
@@ -227,7 +227,7 @@ const copyOnWriteTree = [
       say: "A leaf has room for three of these large values. Where will the next one, `j`, go?",
       choices: { "Into a longer third leaf": leafHas(2, "j"), "Into a fourth leaf": leafHas(3, "j") },
     },
-    display: { parts: ["database", "lookup"] },
+    display: { diskParts: ["database", "lookup"] },
     enter: ["fill j 1200"],
     until: both(hasRevisions("j", "11"), pagesSynced),
     claim: leafHas(3, "j"),
@@ -235,7 +235,7 @@ const copyOnWriteTree = [
       "[another key|from 11]. A branch can hold over a hundred keys, so even a large tree is shallow.",
   },
   {
-    display: { parts: ["database", "copies"] },
+    display: { diskParts: ["database", "copies"] },
     claim: both(metaPageIs(0, "current"), metaPageIs(1, "older"), not(hasPages("replaced", ""))),
     say: "Two [*meta pages*|piece page 0, piece page 1] each point to a root. Every update to the file is a numbered " +
       "*transaction*, and the higher number is current. The other page points to the tree before the split.",
@@ -326,7 +326,7 @@ function afterCommit(...claims) {
 const reclaimingSpace = [
   {
     setup: withOpenDisk(largePuts("abcdef"), largePuts("ghi")),
-    display: { parts: ["database", "index"] },
+    display: { diskParts: ["database", "index"] },
     claim: both(fileSize(64), hasRevisions("a", "2"), hasRevisions("i", "10")),
     say: "This database holds nine large values in a [64\u00a0KiB|size] file. The leaves are sorted by revision, and " +
       "the *index* maps each key to its revisions.",

@@ -77,7 +77,7 @@ export class CaptionPacer {
    */
   draw({ time, disk }, introduction) {
     const caption = disk
-      ? { words: disk.change.words, opening: "", reason: disk.change.why ?? "" }
+      ? { text: disk.change.text, reasonPrefix: "", reason: disk.change.reason ?? "" }
       : this.schedule[this.nextIndex(time) - 1]?.caption;
     const node = byID("told");
     const hasChanged = showCaption(node, caption, introduction);
@@ -93,7 +93,7 @@ export class CaptionPacer {
  * @param {BriefStep & HeadlineFact} headline
  * @param {ClusterAnimation} animation
  */
-function isRedundant({ event, grantsVote, from: step, member }, { chapter }) {
+function isRedundant({ event, grantsVote, startStep: step, member }, { chapter }) {
   if (event === "leader-known" || event === "entries-appended" || grantsVote) return true;
   return event === "commit-advanced" && chapter.at(step, "roles", member)[0].role !== "leader";
 }

@@ -1,8 +1,8 @@
 // LogTable.js: shows all the members' Raft logs in one table, aligned by index as in the Raft paper's figures.
 //
 // The ring normally draws each log next to its member, which makes them hard to compare. A story can ask for this table
-// instead, by listing three log `indexes` in its display options. The ring then shrinks to make room. If `matches`
-// names a leader, an extra column shows how much of each follower's log that leader knows to match its own.
+// instead, by listing three log `indexes` in its display options. The ring then shrinks to make room. If
+// `matchIndexLeader` is set, an extra column shows how much of each follower's log that leader knows to match its own.
 //
 //                     index 4    index 5    index 6    matchIndex
 //     n1  leader      x=1        x=2
@@ -32,16 +32,16 @@ const sideBySideAspectRatio = 1.3;
 const sideBySide = {
   width: 1180,
   height: 375,
-  centre: { x: 370, y: 200, rx: 165, ry: 160 },
+  center: { x: 370, y: 200, rx: 165, ry: 160 },
   tableOrigin: { x: 595, y: 0 },
-  client: { x: 165, y: 45, textX: 120, textY: 48, anchor: "end", letters: 12 },
+  client: { x: 165, y: 45, textX: 120, textY: 48, anchor: "end", maxTextLength: 12 },
 };
 const stacked = {
   width: tableWidth,
   height: 740,
-  centre: { x: 310, y: 195, rx: 190, ry: 135 },
+  center: { x: 310, y: 195, rx: 190, ry: 135 },
   tableOrigin: { x: 0, y: 365 },
-  client: { x: 150, y: 35, textX: 108, textY: 38, anchor: "end", letters: 10 },
+  client: { x: 150, y: 35, textX: 108, textY: 38, anchor: "end", maxTextLength: 10 },
 };
 
 export class RingWithTable extends RingWithQuorumBar {
@@ -62,7 +62,7 @@ export class RingWithTable extends RingWithQuorumBar {
   layoutOf(scene) {
     if (!this.display.indexes) return super.layoutOf(scene);
 
-    const { x, y, rx, ry } = this.arrangement.centre;
+    const { x, y, rx, ry } = this.arrangement.center;
     const places = scene.members.map((_, index) => {
       const angle = 2 * Math.PI * index / scene.members.length;
       return { x: x + rx * Math.sin(angle), y: y - ry * Math.cos(angle), cardX: 0, cardY: 0 };
@@ -92,7 +92,7 @@ export class RingWithTable extends RingWithQuorumBar {
     const { x, y } = this.arrangement.tableOrigin;
     set(this.table, { transform: `translate(${x} ${y})` });
 
-    const leader = this.display.matches;
+    const leader = this.display.matchIndexLeader;
     const progress = leader ? progressOf(scene, leader) : [];
     const state = JSON.stringify([progress, scene.members.map(({ role, term, entries }) => [role, term, entries])]);
     if (state === this.drawnTable) return;

@@ -150,7 +150,7 @@ export class Player {
    */
   showDetails(animation, time) {
     const currentStep = animation.stepAt(time);
-    const majorStep = animation.chapter.steps.findLast((step) => step.from <= currentStep && step.isMajor);
+    const majorStep = animation.chapter.steps.findLast((step) => step.number <= currentStep && step.isMajor);
 
     const iframe = element("iframe", { srcdoc: replayHTML(animation.replay), title: "The replay of this run" });
     iframe.addEventListener("load", () => {
@@ -159,7 +159,7 @@ export class Player {
       // The dialog has its own button for returning to the ring, so hide the replay's.
       required(replayWindow.document.getElementById("view")).style.display = "none";
       replayWindow.viewer.change({ view: "details", theme: document.documentElement.dataset.theme ?? "" });
-      replayWindow.viewer.go(majorStep?.from ?? currentStep);
+      replayWindow.viewer.go(majorStep?.number ?? currentStep);
     });
     this.detailsDialog.append(iframe);
     this.detailsDialog.showModal();

@@ -47,8 +47,8 @@ export class RingWithQuorumBar extends RingWithDisk {
   }
 
   /** @param {Scene} scene */
-  drawQuorumBar({ clusters, files, recoveryCommand, isConcealed }) {
-    const state = JSON.stringify([clusters, files, recoveryCommand, isConcealed]);
+  drawQuorumBar({ clusters, backups, recoveryCommand, isConcealed }) {
+    const state = JSON.stringify([clusters, backups, recoveryCommand, isConcealed]);
     if (state === this.drawnQuorumBar) return;
     this.drawnQuorumBar = state;
     this.quorumBar.hidden = !clusters;
@@ -62,7 +62,7 @@ export class RingWithQuorumBar extends RingWithDisk {
     } else {
       health = clusters.map(clusterCard);
     }
-    fill(this.quorumBar, recoveryCommand && commandCard(recoveryCommand), health, files?.map(snapshotCard));
+    fill(this.quorumBar, recoveryCommand && commandCard(recoveryCommand), health, backups?.map(snapshotCard));
   }
 }
 
@@ -79,23 +79,23 @@ function commandCard(command) {
  * Draws a cluster's members and its quorum. Learners come last, since they don't vote.
  * @param {ClusterHealth} health
  */
-function clusterCard({ cluster, members, voters, working, needed, hasMajority }) {
+function clusterCard({ clusterID, members, voters, working, needed, hasQuorum }) {
   const voterBadges = members.filter(({ isLearner }) => !isLearner).map(memberBadge);
   const learnerBadges = members.filter(({ isLearner }) => isLearner).map(memberBadge);
   const count = `${working} of ${voters} ${working === 1 ? "works" : "work"}`;
   return element(
     "p",
-    { class: `tally ${hasMajority ? "" : "is-stuck"}` },
-    element("small", {}, "cluster ", element("code", {}, shortID(cluster))),
+    { class: `tally ${hasQuorum ? "" : "is-stuck"}` },
+    element("small", {}, "cluster ", element("code", {}, shortID(clusterID))),
     element("span", { class: "seats" }, voterBadges, learnerBadges),
     element("span", {}, element("b", {}, count), `, ${needed} needed`),
   );
 }
 
 /** @param {MemberHealth} member */
-function memberBadge({ name, isLearner, works }) {
-  const classes = `${isLearner ? "is-learner" : ""} ${works ? "" : "is-absent"}`;
-  const description = `${isLearner ? "learner" : "voter"} ${name}${works ? "" : " isn't working"}`;
+function memberBadge({ name, isLearner, isHealthy }) {
+  const classes = `${isLearner ? "is-learner" : ""} ${isHealthy ? "" : "is-absent"}`;
+  const description = `${isLearner ? "learner" : "voter"} ${name}${isHealthy ? "" : " isn't working"}`;
   return element("i", { class: classes, role: "img", "aria-label": description }, name);
 }
 

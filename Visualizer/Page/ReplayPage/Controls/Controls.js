@@ -15,7 +15,7 @@ import { currentRequest } from "RequestView.js";
 
 const messageKinds = ["vote", "append", "heartbeat", "snapshot", "read", "other"];
 /** The kinds of events that the user can jump to. Each has a button with the same ID. */
-const landmarks = ["election", "crash", "commit", "error"];
+const jumpCategories = ["election", "crash", "commit", "error"];
 const zoomLimits = { min: -16, max: 10 };
 
 /** @param {Viewer} viewer */
@@ -41,9 +41,9 @@ function connectNavigation(viewer) {
   onClick("step", ({ shiftKey }) => takeStep(viewer, 1, shiftKey));
   onClick("last", () => viewer.go(viewer.pane.last));
   onClick("play", () => viewer.play(!viewer.isPlaying));
-  onClick("difference", () => viewer.go(required(viewer.contents.difference)));
-  for (const landmark of landmarks) {
-    onClick(landmark, ({ shiftKey }) => jumpToLandmark(viewer, landmark, shiftKey ? -1 : 1));
+  onClick("difference", () => viewer.go(required(viewer.contents.firstDifference)));
+  for (const category of jumpCategories) {
+    onClick(category, ({ shiftKey }) => jumpToCategory(viewer, category, shiftKey ? -1 : 1));
   }
 
   const chapterMenu = asInstance(byID("chapter"), HTMLSelectElement);
@@ -61,17 +61,17 @@ function connectNavigation(viewer) {
  */
 function takeStep(viewer, direction, includesHidden) {
   if (includesHidden) viewer.go(viewer.step + direction);
-  else viewer.go(viewer.pane.nextStop(viewer.step, direction)?.from ?? viewer.step);
+  else viewer.go(viewer.pane.nextStop(viewer.step, direction)?.number ?? viewer.step);
 }
 
 /**
  * @param {Viewer} viewer
- * @param {string} landmark
+ * @param {string} category
  * @param {Direction} direction
  */
-function jumpToLandmark(viewer, landmark, direction) {
-  const isFound = viewer.seek(direction, (step) => step.landmark === landmark && viewer.pane.shows(step.member));
-  if (!isFound) viewer.showNotice(`These traces have no ${direction < 0 ? "earlier" : "later"} ${landmark}.`);
+function jumpToCategory(viewer, category, direction) {
+  const isFound = viewer.seek(direction, (step) => step.category === category && viewer.pane.shows(step.member));
+  if (!isFound) viewer.showNotice(`These traces have no ${direction < 0 ? "earlier" : "later"} ${category}.`);
 }
 
 /** @param {Viewer} viewer */
@@ -131,7 +131,7 @@ function updateSettings(viewer) {
   byID("follow").hidden = !key;
 
   byID("other").hidden = contents.recordings.length < 2;
-  byID("difference").hidden = contents.difference === undefined || contents.difference < 0;
+  byID("difference").hidden = contents.firstDifference === undefined || contents.firstDifference < 0;
   byID("title").textContent = contents.title;
   document.title = contents.title;
 }

@@ -17,12 +17,12 @@ import { asInstance, byID } from "Elements.js";
  * @type {Record<string, (query: string, step: Step, chapter: ChapterFacts) => boolean>}
  */
 const matchers = {
-  text: (query, step) => step.words.toLowerCase().includes(query.toLowerCase()),
+  text: (query, step) => step.text.toLowerCase().includes(query.toLowerCase()),
   key: (query, step) => step.key.startsWith(query),
   term: (query, step) => step.term > 0 && step.term === Number(query),
   // A request is identified by the sequence number of the event in which it arrived.
   request: (query, step, chapter) =>
-    step.sequence === Number(query) && chapter.tables.requests.some(({ from }) => from === step.from),
+    step.sequence === Number(query) && chapter.tables.requests.some(({ startStep }) => startStep === step.number),
 };
 
 /** @param {Viewer} viewer */
@@ -54,7 +54,7 @@ function search(viewer, kind, query, direction) {
     settings.request = -1;
   } else if (kind === "request") {
     settings.key = "";
-    settings.request = found.from;
+    settings.request = found.number;
   }
-  viewer.go(found.from);
+  viewer.go(found.number);
 }

@@ -34,7 +34,7 @@ function readURL(viewer) {
   if (!viewer.panes[viewer.settings.side]) viewer.settings.side = 0;
 
   // By default, a comparison of two recordings opens at their first difference.
-  const defaultStep = viewer.contents.difference ?? 0;
+  const defaultStep = viewer.contents.firstDifference ?? 0;
   const event = parseField(fields.get("event"), defaultStep + 1);
 
   // Set the step first, or `go` would stop at any unanswered question on the way.

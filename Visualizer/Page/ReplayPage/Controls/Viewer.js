@@ -66,7 +66,7 @@ export class Viewer {
   #frames = new FrameLoop();
 
   /** Whether the user is being asked for predictions. */
-  predicts;
+  isQuiz;
   /** @type {Map<StepNumber, boolean>} Whether each prediction was right, by its question's step. */
   answers = new Map();
   /** @type {Verdict | null} Feedback on the latest prediction, shown until the next move. */
@@ -83,7 +83,7 @@ export class Viewer {
    */
   constructor(contents, readChapter) {
     this.contents = contents;
-    this.predicts = Boolean(contents.predicts);
+    this.isQuiz = Boolean(contents.isQuiz);
     let chapterCount = 0;
     for (const [side, recording] of contents.recordings.entries()) {
       const firstChapter = chapterCount;
@@ -99,7 +99,7 @@ export class Viewer {
 
   /** Comparisons and predictions are only available in the detailed view. */
   get hasOverview() {
-    return this.panes.length === 1 && !this.predicts;
+    return this.panes.length === 1 && !this.isQuiz;
   }
 
   get showsOverview() {
@@ -144,7 +144,7 @@ export class Viewer {
    */
   go(step) {
     const target = clamp(step, 0, this.pane.last);
-    this.step = this.#firstOpenQuestion(this.step, target - 1)?.from ?? target;
+    this.step = this.#firstOpenQuestion(this.step, target - 1)?.startStep ?? target;
     this.progress = 0;
     this.verdict = null;
     this.notice = "";
@@ -160,7 +160,7 @@ export class Viewer {
    */
   seek(direction, matches) {
     const found = this.pane.find(this.step, direction, matches);
-    if (found) this.go(found.from);
+    if (found) this.go(found.number);
     return Boolean(found);
   }
 
@@ -178,13 +178,13 @@ export class Viewer {
    * @param {HistoryPane} pane
    */
   #stepIn(pane) {
-    const { difference = -1 } = this.contents;
-    const hasDiverged = difference >= 0 && this.step > difference;
+    const { firstDifference = -1 } = this.contents;
+    const hasDiverged = firstDifference >= 0 && this.step > firstDifference;
     if (pane === this.pane || !hasDiverged) return Math.min(this.step, pane.last);
 
     // Once the recordings diverge, their step numbers no longer correspond, so we match them up by time.
     const { time } = required(this.pane.stepAt(this.step));
-    return Math.min(pane.last, Math.max(difference, pane.lastStepAt(time)));
+    return Math.min(pane.last, Math.max(firstDifference, pane.lastStepAt(time)));
   }
 
   // Predictions
@@ -201,14 +201,14 @@ export class Viewer {
    * @returns {QuestionFact | undefined}
    */
   #firstOpenQuestion(first, last) {
-    if (!this.predicts || this.pane.isEmpty) return undefined;
+    if (!this.isQuiz || this.pane.isEmpty) return undefined;
     let step = first;
     while (step <= last) {
       const chapter = this.pane.chapterAt(step);
-      const open = chapter.tables.questions.filter(({ from }) =>
-        first <= from && from <= last && !this.answers.has(from)
+      const open = chapter.tables.questions.filter(({ startStep }) =>
+        first <= startStep && startStep <= last && !this.answers.has(startStep)
       );
-      if (open.length > 0) return open.sort((left, right) => left.from - right.from)[0];
+      if (open.length > 0) return open.sort((left, right) => left.startStep - right.startStep)[0];
       step = chapter.last + 1;
     }
     return undefined;
@@ -222,8 +222,8 @@ export class Viewer {
     const { question } = this;
     if (!question) return;
     const isRight = isYes === Boolean(question.isYes);
-    this.answers.set(question.from, isRight);
-    this.go(question.until - 1);
+    this.answers.set(question.startStep, isRight);
+    this.go(question.endStep - 1);
     this.verdict = { isRight, explanation: question.explanation };
     this.draw();
   }
@@ -250,7 +250,7 @@ export class Viewer {
 
     // Until we reach the next step, only the sequence diagram moves, so there's no need to redraw the rest.
     this.progress += (seconds * this.speed) / this.pane.secondsTo(next);
-    if (this.progress >= 1) this.go(next.from);
+    if (this.progress >= 1) this.go(next.number);
     else this.pane.drawMembers();
   }
 }

@@ -3,7 +3,7 @@
 // A step is one trace event. Long runs are split into chapters so that the page doesn't have to decode them all at
 // once. A chapter consists of tables of facts (FactTable.swift), and each fact holds for a range of steps:
 //
-//     roles:   { from: 40, until: 212, member: 0, role: "leader", term: 2 }
+//     roles:   { startStep: 40, endStep: 212, member: 0, role: "leader", term: 2 }
 //
 // To draw a step, a view just asks which facts hold at that step. Scanning 100,000 rows takes about a millisecond, so
 // the tables aren't indexed.
@@ -29,8 +29,8 @@ export class ChapterFacts {
   constructor({ tables, texts }) {
     const decoded = Object.entries(tables).map(([name, table]) => [name, decodeTable(table, texts)]);
     this.tables = Object.fromEntries(decoded);
-    this.steps = this.tables.steps;
-    this.first = this.steps[0]?.from ?? 0;
+    this.steps = this.tables.steps.map((fact) => Object.assign(fact, { number: fact.startStep }));
+    this.first = this.steps[0]?.number ?? 0;
     this.last = this.first + this.steps.length - 1;
   }
 
@@ -44,7 +44,7 @@ export class ChapterFacts {
    */
   at(step, table, member) {
     return this.tables[table].filter((fact) => {
-      if (step < fact.from || step >= fact.until) return false;
+      if (step < fact.startStep || step >= fact.endStep) return false;
       return member === undefined || ("member" in fact && fact.member === member);
     });
   }
@@ -58,7 +58,7 @@ export class ChapterFacts {
    * @returns {Tables[Name][number][]}
    */
   during(first, last, table) {
-    return this.tables[table].filter((fact) => fact.from <= last && first < fact.until);
+    return this.tables[table].filter((fact) => fact.startStep <= last && first < fact.endStep);
   }
 
   /**
@@ -66,7 +66,7 @@ export class ChapterFacts {
    * @param {string} key
    */
   stepsAbout(key) {
-    const numbers = new Set(this.steps.filter((step) => step.key === key).map((step) => step.from));
+    const numbers = new Set(this.steps.filter((step) => step.key === key).map((step) => step.number));
     for (const request of this.tables.requests) {
       if (request.key === key) request.steps.forEach((number) => numbers.add(number));
     }

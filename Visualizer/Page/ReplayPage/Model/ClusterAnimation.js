@@ -36,7 +36,7 @@ import { callsOf, packetsOf, typicalLatency } from "Packets.js";
  * @typedef {Omit<SceneMember, "timer" | "lease">} MemberState
  */
 
-/** @typedef {{ step: number, members: MemberState[] } & Pick<Scene, "cuts" | "progress">} StepState */
+/** @typedef {{ step: number, members: MemberState[] } & Pick<Scene, "cutLinks" | "progress">} StepState */
 
 const memberTables = /** @type {const} */ ([
   "roles",
@@ -105,14 +105,14 @@ export class ClusterAnimation {
     this.start = this.timeOf(chapter.first);
     this.end = sandbox?.end ?? this.timeOf(chapter.last);
     this.latency = sandbox?.latency ?? typicalLatency(this);
-    this.#entryLabels = new Map(sandbox?.labels.map(({ entry, text }) => [entry, text]));
+    this.#entryLabels = new Map(sandbox?.entryLabels.map(({ entry, text }) => [entry, text]));
     this.#tick = sandbox ? defaultTick : this.#estimateTick();
 
     this.calls = findCalls(this);
     this.packets = packetsOf(this);
     this.notablePackets = this.packets.filter((packet) => !packet.isRoutine);
     this.headlines = chapter.tables.headlines.map((headline) => ({
-      ...chapter.steps[headline.from - chapter.first],
+      ...chapter.steps[headline.startStep - chapter.first],
       ...headline,
     }));
   }
@@ -150,7 +150,7 @@ export class ClusterAnimation {
    * @returns {Headline | undefined}
    */
   headlineAt(number) {
-    return this.headlines[countBefore(this.headlines, (headline) => headline.from > number) - 1];
+    return this.headlines[countBefore(this.headlines, (headline) => headline.number > number) - 1];
   }
 
   /**
@@ -160,7 +160,7 @@ export class ClusterAnimation {
    * @param {number} speedup Multiplies the idle speed.
    */
   advance(time, seconds, speedup = 1) {
-    const nextIndex = countBefore(this.notablePackets, (packet) => packet.ready > time);
+    const nextIndex = countBefore(this.notablePackets, (packet) => packet.createdAt > time);
     const recent = this.notablePackets.slice(Math.max(0, nextIndex - maxPacingPackets), nextIndex);
 
     // If notable packets are in flight or about to leave, the fastest sets the speed. We count it as taking at least
@@ -173,7 +173,7 @@ export class ClusterAnimation {
     }
 
     // At idle speed, a single frame could skip a whole packet. So we stop wherever one is created or leaves its sender.
-    const nextCreation = this.notablePackets[nextIndex]?.ready ?? Infinity;
+    const nextCreation = this.notablePackets[nextIndex]?.createdAt ?? Infinity;
     const departures = recent.map((packet) => packet.start).filter((start) => start > time);
     return Math.min(time + rate * seconds, nextCreation, ...departures);
   }
@@ -188,7 +188,7 @@ export class ClusterAnimation {
     if (this.#stepState?.step !== step) this.#stepState = this.#stateAt(step);
     const state = this.#stepState;
 
-    const packetCount = countBefore(this.packets, (packet) => packet.ready > time);
+    const packetCount = countBefore(this.packets, (packet) => packet.createdAt > time);
     const recentPackets = this.packets.slice(Math.max(0, packetCount - maxScenePackets), packetCount);
     const packets = recentPackets.filter((packet) => time < packet.end);
 
@@ -205,7 +205,7 @@ export class ClusterAnimation {
       ...call,
       outputs: call.outputs.filter((output) => output.time <= time),
     }));
-    return { time, members, packets, calls, cuts: state.cuts, progress: state.progress };
+    return { time, members, packets, calls, cutLinks: state.cutLinks, progress: state.progress };
   }
 
   /**
@@ -226,13 +226,13 @@ export class ClusterAnimation {
     }
 
     /** @type {Link[]} */
-    const cuts = this.chapter.at(step, "cuts").map((cut) => [this.names[cut.member], this.names[cut.peer]]);
+    const cutLinks = this.chapter.at(step, "cutLinks").map((cut) => [this.names[cut.member], this.names[cut.peer]]);
     const progress = this.chapter.at(step, "progress").map((fact) => ({
       ...fact,
       leader: this.names[fact.member],
       follower: this.names[fact.peer],
     }));
-    return { step, members, cuts, progress };
+    return { step, members, cutLinks, progress };
   }
 
   /**
@@ -264,8 +264,8 @@ export class ClusterAnimation {
         state: entryState(entry, log),
       })),
       lastIndex: Math.min(log.last, lastSurvivingIndex),
-      isPartial: !log.isWhole,
-      snapshot: log.isWhole ? log.first - 1 : 0,
+      isPartial: !log.isComplete,
+      snapshot: log.isComplete ? log.first - 1 : 0,
       vote: this.names[facts.votes[0]?.candidate],
       revision: facts.stores[0]?.revision,
       keys: liveKeys(facts.revisions),
@@ -274,7 +274,7 @@ export class ClusterAnimation {
       delay: facts.delays[0]?.milliseconds,
       isUnrecorded: !this.sandbox && facts.unrecorded.length > 0,
       isWriting: role !== "down" && log.durable >= 0 && log.durable < log.last,
-      countdown: timer && { ...timer, pausedAt: role === "paused" ? this.timeOf(roleFact.from) : Infinity },
+      countdown: timer && { ...timer, pausedAt: role === "paused" ? this.timeOf(roleFact.startStep) : Infinity },
       // Steps don't say which lease was renewed, so we can only track a lease if it's the only one.
       leaseEnd: role === "leader" && facts.leases.length === 1 && this.#leaseExpiry(facts.leases[0], roleFact, step),
     };
@@ -299,7 +299,7 @@ export class ClusterAnimation {
    * @param {Replay.StepNumber} currentStep
    */
   #leaseExpiry(lease, leadership, currentStep) {
-    for (let number = currentStep; number >= Math.max(leadership.from, this.chapter.first); number--) {
+    for (let number = currentStep; number >= Math.max(leadership.startStep, this.chapter.first); number--) {
       const step = this.step(number);
       const restartsTTL = step?.event === "lease-granted" || step?.event === "lease-renewed";
       if (restartsTTL && step.member === leadership.member) return this.timeOf(number) + 1000 * lease.ttl;
@@ -314,7 +314,7 @@ export class ClusterAnimation {
    */
   #remainingTimeout(timer, time) {
     // If the timer is going to fire, we use its actual duration, so that it reaches 0 at exactly that moment.
-    const duration = this.runsOut(timer) ? this.#elapsed(timer, this.timeOf(timer.until)) : timer.ticks * this.#tick;
+    const duration = this.runsOut(timer) ? this.#elapsed(timer, this.timeOf(timer.endStep)) : timer.ticks * this.#tick;
     const elapsed = this.#elapsed(timer, Math.min(time, timer.pausedAt));
     return clamp(1 - elapsed / (duration || 1), 0, 1);
   }
@@ -326,12 +326,12 @@ export class ClusterAnimation {
    */
   #elapsed(timer, time) {
     let timePaused = 0;
-    for (const { role, member, from, until } of this.chapter.tables.roles) {
-      if (role === "paused" && member === timer.member && from > timer.from) {
-        timePaused += Math.max(0, Math.min(time, this.timeOf(until)) - this.timeOf(from));
+    for (const { role, member, startStep, endStep } of this.chapter.tables.roles) {
+      if (role === "paused" && member === timer.member && startStep > timer.startStep) {
+        timePaused += Math.max(0, Math.min(time, this.timeOf(endStep)) - this.timeOf(startStep));
       }
     }
-    return time - this.timeOf(timer.from) - timePaused;
+    return time - this.timeOf(timer.startStep) - timePaused;
   }
 
   /**
@@ -339,13 +339,15 @@ export class ClusterAnimation {
    * @param {Replay.TimerFact} timer
    */
   runsOut(timer) {
-    return this.step(timer.until)?.event === "timeout-fired";
+    return this.step(timer.endStep)?.event === "timeout-fired";
   }
 
   /** Traces don't record the tick length, so we estimate it from the timers that fired. It's at least the default. */
   #estimateTick() {
-    const fired = this.chapter.tables.timers.filter((timer) => this.runsOut(timer) && timer.from >= this.chapter.first);
-    const estimates = fired.map((timer) => (this.timeOf(timer.until) - this.timeOf(timer.from)) / timer.ticks);
+    const fired = this.chapter.tables.timers.filter((timer) =>
+      this.runsOut(timer) && timer.startStep >= this.chapter.first
+    );
+    const estimates = fired.map((timer) => (this.timeOf(timer.endStep) - this.timeOf(timer.startStep)) / timer.ticks);
     return Math.max(defaultTick, median(estimates) ?? 0);
   }
 }

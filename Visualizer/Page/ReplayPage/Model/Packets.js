@@ -2,7 +2,7 @@
 //
 // A packet has a shape, a short label and three times, in milliseconds:
 //
-//     ready                  start                 end
+//     createdAt              start                 end
 //       |  waits for an fsync  |  in flight ------>  |
 //
 // Most messages carry no news: heartbeats, for example, or a repeated acknowledgment. These routine packets are drawn
@@ -17,10 +17,10 @@ import { median } from "Numbers.js";
 /** @import { MessageFact } from "Types/ReplayData.js" */
 /** @import { Call, Output, Packet } from "Types/Scene.js" */
 
-/** @typedef {Pick<Packet, "kind" | "word" | "term">} Appearance */
+/** @typedef {Pick<Packet, "kind" | "label" | "term">} Appearance */
 
 /** @type {Appearance} */
-const dot = { kind: "dot", word: "" };
+const dot = { kind: "dot", label: "" };
 
 /** The minimum transit time of a dot, in milliseconds. A real heartbeat would fall between two frames. */
 const minDotTransit = 50;
@@ -36,8 +36,8 @@ const unknownMember = "(unknown)";
  * @param {ClusterAnimation} animation
  * @param {MessageFact} message
  */
-function injectedDelay(animation, { from, member, receiver }) {
-  const delays = animation.chapter.at(from, "delays").filter((fact) => [member, receiver].includes(fact.member));
+function injectedDelay(animation, { startStep, member, receiver }) {
+  const delays = animation.chapter.at(startStep, "delays").filter((fact) => [member, receiver].includes(fact.member));
   return delays.reduce((sum, { milliseconds }) => sum + milliseconds, 0);
 }
 
@@ -48,8 +48,8 @@ function injectedDelay(animation, { from, member, receiver }) {
 export function typicalLatency(animation) {
   const latencies = [];
   for (const message of animation.chapter.tables.messages) {
-    if (message.arrives < 0) continue;
-    const transit = animation.timeOf(message.arrives) - animation.timeOf(message.leaves);
+    if (message.arrivalStep < 0) continue;
+    const transit = animation.timeOf(message.arrivalStep) - animation.timeOf(message.departureStep);
     const latency = transit - injectedDelay(animation, message);
     if (latency > 0) latencies.push(latency);
   }
@@ -63,20 +63,20 @@ export function typicalLatency(animation) {
  */
 export function callsOf(animation) {
   const { sandbox, chapter, names, latency } = animation;
-  if (sandbox) return sandbox.lines.filter((line) => line.member);
+  if (sandbox) return sandbox.commands.filter((line) => line.member);
 
   // A trace is recorded at the member, so the client sent each request a little earlier and got the reply later.
-  return chapter.tables.requests.map(({ command, member, from, reply }) => {
+  return chapter.tables.requests.map(({ command, member, startStep, replyStep }) => {
     /** @type {Output[]} */
     const outputs = [];
-    const replyStep = animation.step(reply);
-    if (replyStep) {
-      const isError = replyStep.landmark === "error";
+    const reply = animation.step(replyStep);
+    if (reply) {
+      const isError = reply.category === "error";
       const text = isError ? "Error" : "OK";
-      const time = animation.timeOf(reply) + latency;
+      const time = animation.timeOf(replyStep) + latency;
       outputs.push({ time, kind: isError ? "error" : "text", text, detail: text, isError });
     }
-    return { text: command, member: names[member], time: animation.timeOf(from) - latency, outputs };
+    return { text: command, member: names[member], time: animation.timeOf(startStep) - latency, outputs };
   });
 }
 
@@ -90,13 +90,13 @@ export function packetsOf(animation) {
   const reportedIndexes = new Map();
   const packets = [];
   for (const message of animation.chapter.tables.messages) {
-    if (!message.hasLeft || message.receiver < 0) continue;
+    if (!message.isSent || message.receiver < 0) continue;
     inferSnapshotTerm(animation, message);
     const isRepeat = trackReportedIndex(message, reportedIndexes);
     packets.push(messagePacket(animation, message, isRepeat ? dot : appearanceOf(animation, message)));
   }
   for (const call of animation.calls) packets.push(...callPackets(call, animation.latency));
-  return packets.sort((left, right) => left.ready - right.ready);
+  return packets.sort((left, right) => left.createdAt - right.createdAt);
 }
 
 /**
@@ -135,13 +135,13 @@ function inferSnapshotTerm(animation, message) {
  */
 function messagePacket(animation, message, appearance) {
   const { names, latency, sandbox } = animation;
-  const start = animation.timeOf(message.leaves);
+  const start = animation.timeOf(message.departureStep);
   const delay = injectedDelay(animation, message);
-  const arrives = message.arrives >= 0;
+  const arrives = message.arrivalStep >= 0;
   const isRoutine = appearance.kind === "dot";
 
   // A paused member receives a message long after it crossed the network, so we cap the transit time.
-  let end = arrives ? animation.timeOf(message.arrives) : start + latency + delay;
+  let end = arrives ? animation.timeOf(message.arrivalStep) : start + latency + delay;
   end = Math.min(end, start + (sandbox ? 1 : maxLatencyFactor) * latency + delay);
   if (isRoutine) end = Math.max(end, start + minDotTransit);
 
@@ -151,13 +151,13 @@ function messagePacket(animation, message, appearance) {
   return withKey({
     from: names[message.member],
     to: names[message.receiver],
-    ready: animation.timeOf(message.from),
+    createdAt: animation.timeOf(message.startStep),
     start,
     end,
     type: message.type,
     title: message.label,
     message,
-    isLost: !arrives && (isOverdue || message.fate === "lost"),
+    isLost: !arrives && (isOverdue || message.delivery === "lost"),
     term: message.term,
     ...appearance,
     isRoutine,
@@ -170,7 +170,7 @@ function messagePacket(animation, message, appearance) {
  * @returns {Packet}
  */
 function withKey(packet) {
-  return { ...packet, key: `${packet.from} ${packet.to} ${packet.start} ${packet.kind} ${packet.word}` };
+  return { ...packet, key: `${packet.from} ${packet.to} ${packet.start} ${packet.kind} ${packet.label}` };
 }
 
 /**
@@ -180,36 +180,36 @@ function withKey(packet) {
  * @returns {Appearance}
  */
 function appearanceOf(animation, message) {
-  if (message.isRejection) return { kind: "no", word: "no" };
+  if (message.isRejection) return { kind: "rejection", label: "no" };
   switch (message.type) {
     case "preVote":
-      return { kind: "ask", word: "would you?" };
+      return { kind: "request", label: "would you?" };
     case "vote":
-      return { kind: "ask", word: "vote?" };
+      return { kind: "request", label: "vote?" };
     case "preVoteResp":
     case "voteResp":
-      return { kind: "answer", word: "yes" };
+      return { kind: "response", label: "yes" };
     case "app":
       return appendAppearance(animation, message);
     case "appResp":
       // A reply to a leader from an earlier term acknowledges nothing. It only reports the newer term.
-      return { kind: "answer", word: message.index > 0 ? "got it" : `term ${message.term}` };
+      return { kind: "response", label: message.index > 0 ? "got it" : `term ${message.term}` };
     case "heartbeat":
-      return message.isForRead ? { kind: "ask", word: "still leader?" } : dot;
+      return message.isForRead ? { kind: "request", label: "still leader?" } : dot;
     case "heartbeatResp":
-      return message.isForRead ? { kind: "answer", word: "yes" } : dot;
+      return message.isForRead ? { kind: "response", label: "yes" } : dot;
     case "prop":
-      return { kind: "ask", word: "forward" };
+      return { kind: "request", label: "forward" };
     case "snap":
-      return { kind: "ask", word: "snapshot" };
+      return { kind: "request", label: "snapshot" };
     case "readIndex":
-      return { kind: "ask", word: "index?" };
+      return { kind: "request", label: "index?" };
     case "readIndexResp":
-      return { kind: "ask", word: `index ${message.index}` };
+      return { kind: "request", label: `index ${message.index}` };
     case "timeoutNow":
-      return { kind: "ask", word: "take over" };
+      return { kind: "request", label: "take over" };
     case "transferLeader":
-      return { kind: "ask", word: "transfer" };
+      return { kind: "request", label: "transfer" };
     default:
       return dot;
   }
@@ -222,12 +222,12 @@ function appearanceOf(animation, message) {
  * @returns {Appearance}
  */
 function appendAppearance(animation, message) {
-  if (message.entries === 0) return { kind: "ask", word: "commit" };
-  if (message.entries > 1) return { kind: "entry", word: `${message.entries} entries` };
+  if (message.entries === 0) return { kind: "request", label: "commit" };
+  if (message.entries > 1) return { kind: "entry", label: `${message.entries} entries` };
 
   // The message's index is that of the preceding entry.
   const entry = findSenderEntry(animation, message, message.index + 1);
-  return entry ? { kind: "entry", word: animation.label(entry), term: entry.term } : { kind: "entry", word: "entry" };
+  return entry ? { kind: "entry", label: animation.label(entry), term: entry.term } : { kind: "entry", label: "entry" };
 }
 
 /**
@@ -238,7 +238,7 @@ function appendAppearance(animation, message) {
  */
 function findSenderEntry(animation, message, index) {
   const { entries } = animation.chapter.tables;
-  const count = countBefore(entries, (entry) => entry.from > message.from);
+  const count = countBefore(entries, (entry) => entry.startStep > message.startStep);
   const recent = entries.slice(Math.max(0, count - maxEntriesSearched), count);
   return recent.findLast((entry) => entry.member === message.member && entry.index === index);
 }
@@ -250,23 +250,23 @@ function findSenderEntry(animation, message, index) {
  */
 function callPackets({ text, member = unknownMember, time, outputs }, latency) {
   const command = text.replace(/^etcdctl /, "").split(" ")[0];
-  const packets = [clientPacket({ from: "", to: member, start: time, kind: "call", word: command }, latency)];
+  const packets = [clientPacket({ from: "", to: member, start: time, kind: "call", label: command }, latency)];
   for (const output of outputs) {
     // The client produces these errors itself when it gets no reply.
     if (output.kind === "timeout" || output.kind === "noReply") continue;
     const start = output.time - latency;
-    const kind = output.isError ? "no" : "call";
-    packets.push(clientPacket({ from: member, to: "", start, kind, word: replyLabel(output) }, latency));
+    const kind = output.isError ? "rejection" : "call";
+    packets.push(clientPacket({ from: member, to: "", start, kind, label: replyLabel(output) }, latency));
   }
   return packets;
 }
 
 /**
- * @param {Pick<Packet, "from" | "to" | "start" | "kind" | "word">} fields
+ * @param {Pick<Packet, "from" | "to" | "start" | "kind" | "label">} fields
  * @param {number} latency
  */
 function clientPacket(fields, latency) {
-  return withKey({ ...fields, ready: fields.start, end: fields.start + latency, title: fields.word });
+  return withKey({ ...fields, createdAt: fields.start, end: fields.start + latency, title: fields.label });
 }
 
 /**

@@ -74,7 +74,7 @@ class Overview {
   jumpToHeadline(direction) {
     const animation = this.#currentAnimation();
     const { headlines, chapter } = animation;
-    const currentIndex = countBefore(headlines, (headline) => headline.from > this.#viewer.step) - 1;
+    const currentIndex = countBefore(headlines, (headline) => headline.number > this.#viewer.step) - 1;
     const target = headlines[currentIndex + direction];
     if (target) this.#viewer.go(animation.stepAt(target.time / 1000));
     else this.#viewer.go(direction > 0 ? chapter.last + 1 : chapter.first - 1);
@@ -142,14 +142,14 @@ class Overview {
   }
 
   #drawTimeline() {
-    const { pane, step, predicts, settings } = this.#viewer;
+    const { pane, step, isQuiz, settings } = this.#viewer;
     const stepTime = pane.stepAt(step)?.time ?? 0;
     const time = this.#time ?? stepTime / 1000;
     let intervals = this.#intervals[settings.side];
     let end = pane.recording.end / 1000;
 
     // While the user is making predictions, we only show past roles, so as not to give away the answers.
-    if (predicts) {
+    if (isQuiz) {
       intervals = intervals.filter(({ kind, start }) => kind === "role" && start < time);
       end = time;
     }

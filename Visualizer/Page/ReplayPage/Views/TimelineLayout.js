@@ -207,7 +207,7 @@ export class TimelineLayout {
   #milestoneLabels(badges) {
     const badgeTimes = new Set(badges.map(({ episode }) => episode.start));
     const unnumbered = this.#items
-      .filter(({ style, start }) => style === "flag" && !badgeTimes.has(start))
+      .filter(({ style, start }) => style === "milestone" && !badgeTimes.has(start))
       .map(({ start, texts }) => ({ x: this.x(start), width: 0, label: texts[0] }));
     const markers = [...badges, ...unnumbered].sort((left, right) => left.x - right.x);
 

@@ -196,20 +196,20 @@ struct InventoryRecorder {
             json.list("machines", row.inventory.machines) { json, machine in
                 json.field("name", machine.name)
                 json.field("id", "\(machine.id)")
-                json.field("cluster", "\(machine.cluster)")
+                json.field("clusterID", "\(machine.cluster)")
                 json.field("condition", machine.condition?.rawValue ?? "")
                 writeStore(machine.store, to: &json)
             }
             json.list("clusters", row.inventory.clusters) { json, health in
-                json.field("cluster", "\(health.cluster)")
-                json.field("source", health.upToDateLeader ?? "")
+                json.field("clusterID", "\(health.cluster)")
+                json.field("upToDateLeader", health.upToDateLeader ?? "")
                 json.list("members", health.members) { json, member in
                     json.field("name", member.name)
                     json.field("isLearner", member.isLearner ? 1 : 0)
-                    json.field("works", member.isHealthy ? 1 : 0)
+                    json.field("isHealthy", member.isHealthy ? 1 : 0)
                 }
             }
-            json.list("files", row.inventory.files) { json, file in
+            json.list("backups", row.inventory.files) { json, file in
                 json.field("name", file.name)
                 writeStore(file.store, to: &json)
             }

@@ -222,7 +222,7 @@ const midTrip = { delivered: 0.5, lost: 0.4 };
 export function flies(label, sender) {
   return ({ packets, time }) =>
     packets.some((packet) => {
-      if (packet.word !== label || (sender && packet.from !== sender)) return false;
+      if (packet.label !== label || (sender && packet.from !== sender)) return false;
       const fraction = packet.isLost ? midTrip.lost : midTrip.delivered;
       return time - packet.start >= fraction * (packet.end - packet.start);
     });
@@ -236,7 +236,7 @@ export function flies(label, sender) {
  * @returns {Claim}
  */
 export function carries(label, field, value) {
-  return ({ packets }) => packets.some((packet) => packet.word === label && packet.message?.[field] === value);
+  return ({ packets }) => packets.some((packet) => packet.label === label && packet.message?.[field] === value);
 }
 
 /**
@@ -246,7 +246,7 @@ export function carries(label, field, value) {
  */
 export function isLost(label) {
   return ({ packets }) => {
-    const matches = packets.filter((packet) => packet.word === label);
+    const matches = packets.filter((packet) => packet.label === label);
     return matches.length > 0 && matches.every((packet) => packet.isLost);
   };
 }

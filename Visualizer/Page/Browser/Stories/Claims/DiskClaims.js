@@ -22,9 +22,9 @@ function diskClaim(test) {
 }
 
 /** The member dropped a torn write from its WAL when it started. */
-export const repairedWAL = diskClaim(({ repair }) => repair !== "");
+export const repairedWAL = diskClaim(({ repairMessage }) => repairMessage !== "");
 
-export const failedToStart = diskClaim(({ failure }) => failure !== "");
+export const failedToStart = diskClaim(({ startupError }) => startupError !== "");
 
 // MARK: - Pieces
 

@@ -58,7 +58,7 @@ export function diskHangs(name) {
  * @returns {Claim}
  */
 export function clusterIDCount(expected) {
-  return ({ members }) => new Set(members.map(({ cluster }) => cluster)).size === expected;
+  return ({ members }) => new Set(members.map(({ clusterID }) => clusterID)).size === expected;
 }
 
 /**
@@ -67,7 +67,7 @@ export function clusterIDCount(expected) {
  * @returns {Claim}
  */
 export function hasBackupAt(revision) {
-  return ({ files = [] }) => files[0]?.revision === revision;
+  return ({ backups = [] }) => backups[0]?.revision === revision;
 }
 
 // MARK: - The initial cluster
@@ -114,6 +114,6 @@ export function operatorSetup(...script) {
  * @type {DisplayOptions}
  */
 export const operatorDisplay = {
-  hides: ["terms", "timers", "logs"],
-  mutes: ["", "commit", "still leader?", "yes", "would you?", "…", "entry"],
+  hiddenParts: ["terms", "timers", "logs"],
+  minimizedLabels: ["", "commit", "still leader?", "yes", "would you?", "…", "entry"],
 };

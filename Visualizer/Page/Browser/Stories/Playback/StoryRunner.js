@@ -137,7 +137,7 @@ export class StoryRunner {
     scene.changes = previous ? changesBetween(previous.scene, scene) : [];
 
     /** @type {DisplayOptions} */
-    const finalDisplay = inspector ? { ...display, hides: [...display.hides, "client"] } : display;
+    const finalDisplay = inspector ? { ...display, hiddenParts: [...display.hiddenParts, "client"] } : display;
     return { run, animation, start, end, scene, display, finalDisplay, inspector, caption, correctAnswers };
   }
 
@@ -159,7 +159,7 @@ export class StoryRunner {
       else actions.push([time, item]);
     }
 
-    const display = { hides: [], showsRevisions: false, ...previous?.display, ...step.display };
+    const display = { hiddenParts: [], showsRevisions: false, ...previous?.display, ...step.display };
     return { previous, run: { setup: run.setup, actions }, start, scriptEnd: time, display };
   }
 
@@ -185,7 +185,7 @@ export class StoryRunner {
     const duration = scriptEnd - start + lookahead;
     const animation = canReuse ? previous.animation : await this.simulator.animation(run, start, duration);
 
-    const invalid = animation.sandbox.lines.find(isInvalidCommand);
+    const invalid = animation.sandbox.commands.find(isInvalidCommand);
     if (invalid) throw stepError(index, `the prompt answers “${invalid.text}” with “${invalid.outputs[0].text}”`);
 
     return { animation, end: findEnd(step, animation, scriptEnd) };
@@ -239,7 +239,7 @@ function findEnd({ until = () => true, after = 0, linger = 0 }, animation, scrip
  * @param {Scene} scene
  */
 function inspectorFor({ inside, say }, scene) {
-  const packet = scene.packets.findLast(({ word, message, isRoutine }) => message && !isRoutine && word === inside);
+  const packet = scene.packets.findLast(({ label, message, isRoutine }) => message && !isRoutine && label === inside);
   if (packet) return messageInspector(packet, say);
   if (!inside) return null;
   return leaderInspector(scene, inside, say) || null;

@@ -53,7 +53,7 @@ export function bytesPanel(piece, disk, selection, buttons) {
   }
 
   const subtitle = `${counted(size, "byte")} from byte ${piece.start}`;
-  const bits = piece.former && flippedOffset !== null && bitComparison(piece.former, piece, flippedOffset);
+  const bits = piece.overwritten && flippedOffset !== null && bitComparison(piece.overwritten, piece, flippedOffset);
   return panel("bytes", nameOf(piece), subtitle, element("div", { class: "fields" }, tiles), bits, buttons);
 }
 
@@ -102,9 +102,9 @@ function hexAt({ hex }, offset) {
  * @param {Piece} piece
  */
 function findFlippedByte(piece) {
-  const { former, start, end } = piece;
-  if (!former) return null;
-  const changedOffsets = range(0, end - start).filter((offset) => hexAt(piece, offset) !== hexAt(former, offset));
+  const { overwritten, start, end } = piece;
+  if (!overwritten) return null;
+  const changedOffsets = range(0, end - start).filter((offset) => hexAt(piece, offset) !== hexAt(overwritten, offset));
   return changedOffsets.length === 1 ? changedOffsets[0] : null;
 }
 

@@ -15,7 +15,7 @@ import { formatKiB, metaPageCount } from "DiskParts.js";
 
 /**
  * Something the member did, phrased to follow its name, and why it matters.
- * @typedef {{ action: string, why?: string }} Change
+ * @typedef {{ action: string, reason?: string }} Change
  */
 
 /** @typedef {{ records: DiskRecord[], treePages: DiskPage[], metaPages: DiskPage[] }} PiecesByKind */
@@ -40,8 +40,8 @@ export function formatList(items) {
  * @returns {SceneDisk["change"]}
  */
 export function changeBetween(before, disk, isDown) {
-  if (!before) return { words: `This is ${disk.member}'s disk`, why: "Write a key, and follow each change" };
-  if (isDown) return { words: `${disk.member} is down`, why: "This is what it will find on its disk when it starts" };
+  if (!before) return { text: `This is ${disk.member}'s disk`, reason: "Write a key, and follow each change" };
+  if (isDown) return { text: `${disk.member} is down`, reason: "This is what it will find on its disk when it starts" };
 
   const oldPieces = new Map([...before.records, ...before.pages].map((piece) => [piece.id, piece]));
   const synced = selectPieces(disk, ({ id, isSynced }) => isSynced && oldPieces.get(id)?.isSynced === false);
@@ -49,8 +49,8 @@ export function changeBetween(before, disk, isDown) {
 
   /** @type {Change[]} */
   const changes = [];
-  if (disk.repair && !before.repair) {
-    changes.push({ action: "drops a torn write from its WAL", why: "It was never acknowledged" });
+  if (disk.repairMessage && !before.repairMessage) {
+    changes.push({ action: "drops a torn write from its WAL", reason: "It was never acknowledged" });
   }
   changes.push(...describeFsyncs(synced), ...describeWrites(written));
   if (databaseBytes(disk) !== databaseBytes(before)) {
@@ -59,8 +59,8 @@ export function changeBetween(before, disk, isDown) {
   if (changes.length === 0) changes.push({ action: "opens its files" });
 
   return {
-    words: `${disk.member} ${formatList(changes.map(({ action }) => action))}`,
-    why: changes.findLast(({ why }) => why)?.why,
+    text: `${disk.member} ${formatList(changes.map(({ action }) => action))}`,
+    reason: changes.findLast(({ reason }) => reason)?.reason,
   };
 }
 
@@ -88,18 +88,18 @@ function describeFsyncs({ records, treePages, metaPages }) {
   /** @type {Change[]} */
   const changes = [];
   if (records.length > 0) {
-    changes.push({ action: "fsyncs its WAL", why: "The blue records will now survive a power failure" });
+    changes.push({ action: "fsyncs its WAL", reason: "The blue records will now survive a power failure" });
   }
   if (treePages.length > 0) {
     changes.push({
       action: `fsyncs ${listPages(treePages)}`,
-      why: "The new tree is on disk, but no meta page points to it",
+      reason: "The new tree is on disk, but no meta page points to it",
     });
   }
   if (metaPages.length > 0) {
     changes.push({
       action: `fsyncs meta ${listPages(metaPages)}`,
-      why: "The transaction is complete, so a restart will find the new tree",
+      reason: "The transaction is complete, so a restart will find the new tree",
     });
   }
   return changes;
@@ -114,17 +114,17 @@ function describeWrites({ records, treePages, metaPages }) {
     const isAtRisk = validRecords.some(({ isSyncMark, isSynced }) => !isSyncMark && !isSynced);
     changes.push({
       action: `appends ${listRecords(validRecords)} to the WAL`,
-      why: isAtRisk ? "Until the fsync, a power failure can undo this" : undefined,
+      reason: isAtRisk ? "Until the fsync, a power failure can undo this" : undefined,
     });
   }
   if (treePages.length > 0) {
     changes.push({
       action: `writes ${listPages(treePages)} of its database`,
-      why: "It uses free pages, so the old tree stays intact",
+      reason: "It uses free pages, so the old tree stays intact",
     });
   }
   if (metaPages.length > 0) {
-    changes.push({ action: `writes meta ${listPages(metaPages)}`, why: "This one write switches to the new tree" });
+    changes.push({ action: `writes meta ${listPages(metaPages)}`, reason: "This one write switches to the new tree" });
   }
   return changes;
 }

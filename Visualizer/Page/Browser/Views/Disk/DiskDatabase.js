@@ -54,13 +54,13 @@ export function valuesPanel({ pages, index }) {
  * Draws each key with its revisions.
  * @param {Disk} disk
  */
-export function indexPanel({ index, pages, problem }) {
+export function indexPanel({ index, pages, databaseError }) {
   const rows = [...index].map(([key, revisions]) => {
     const chips = revisions.map((row) => revisionChip(row, index, `rev ${row.revision}`));
     return element("div", { "data-key": key }, element("code", {}, key), element("span", { class: "rows" }, chips));
   });
 
-  const isTreeUnreadable = problem && !pages.some(({ role }) => role === "current");
+  const isTreeUnreadable = databaseError && !pages.some(({ role }) => role === "current");
   const hasCorruptNode = pages.some(({ role, type }) => role === "damaged" && type !== "meta");
   let note = "";
   if (isTreeUnreadable || hasCorruptNode) note = "corrupt pages may hold more keys";
@@ -92,7 +92,7 @@ export function databasePanel(disk, attributesOf, parts) {
 function withoutReplacedPages(disk) {
   return {
     ...disk,
-    pages: disk.pages.map((page) => (page.role === "replaced" ? { ...page, role: "free", shade: "free" } : page)),
+    pages: disk.pages.map((page) => (page.role === "replaced" ? { ...page, role: "free", colorRole: "free" } : page)),
   };
 }
 
@@ -101,7 +101,7 @@ function withoutReplacedPages(disk) {
  * @param {Disk} disk
  * @param {PieceAttributes} attributesOf
  */
-function fileStrip({ pages, problem }, attributesOf) {
+function fileStrip({ pages, databaseError }, attributesOf) {
   const pageBytes = pages[0].end;
   const fileBytes = pages[pages.length - 1].end;
   const usedPages = pages.filter(({ role, type }) => role === "current" || type === "meta");
@@ -111,7 +111,7 @@ function fileStrip({ pages, problem }, attributesOf) {
     const style = `flex-grow: ${(page.end - page.start) / pageBytes}`;
     return element("button", { ...attributesOf(page, "slot"), style }, element("span", {}, page.page));
   });
-  const usage = !problem && element("small", {}, `${formatKiB(usedBytes)} in use`);
+  const usage = !databaseError && element("small", {}, `${formatKiB(usedBytes)} in use`);
   return element(
     "div",
     { class: "strip" },

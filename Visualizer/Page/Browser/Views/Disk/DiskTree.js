@@ -125,9 +125,9 @@ class PageTree {
  * @param {DiskPage} page
  * @param {Disk} disk
  */
-function metaPageOf({ role }, { meta }) {
-  if (meta === undefined) return NaN;
-  return role === "current" || role === "damaged" ? meta : 1 - meta;
+function metaPageOf({ role }, { currentMeta }) {
+  if (currentMeta === undefined) return NaN;
+  return role === "current" || role === "damaged" ? currentMeta : 1 - currentMeta;
 }
 
 /**
@@ -195,7 +195,7 @@ function edge(parent, parentPosition, childPosition) {
   const to = svgPoint(childPosition);
   const middleY = (Number(from.y) + Number(to.y)) / 2;
   return svgElement("path", {
-    class: `is-${parent.shade} ${parent.isSynced ? "" : "is-unsynced"}`,
+    class: `is-${parent.colorRole} ${parent.isSynced ? "" : "is-unsynced"}`,
     d: `M${from.x} ${from.y}C${from.x} ${middleY} ${to.x} ${middleY} ${to.x} ${to.y}`,
   });
 }

@@ -9,9 +9,9 @@
 //     the database (DiskDatabase.js)        the index, or the open piece's bytes (DiskBytes.js)
 //     any error or repair that was reported for these files
 //
-// A story picks the panels with `parts` in its display options. Two parts only modify the database panel: "copies" adds
-// the pages that a commit has replaced, and "lookup" hides the meta pages and numbers the revisions. The option `opens`
-// names a piece to open, such as "put x" or "page 0".
+// A story picks the panels with `diskParts` in its display options. Two parts only modify the database panel: "copies"
+// adds the pages that a commit has replaced, and "lookup" hides the meta pages and numbers the revisions. The option
+// `openPieceName` names a piece to open, such as "put x" or "page 0".
 //
 // READ NEXT  DiskParts.js
 
@@ -77,7 +77,7 @@ class DiskView {
    * @type {string | null}
    */
   openLocation = null;
-  /** Whether a piece has been opened yet. If so, the story's `opens` option no longer applies. */
+  /** Whether a piece has been opened yet. If so, the story's `openPieceName` option no longer applies. */
   hasOpenedPiece = false;
   /**
    * The file offset of the byte that the user has selected in the open piece, or null for none.
@@ -152,7 +152,7 @@ class DiskView {
 
     // The piece that a story wants to open may only be written partway through the step, so keep looking for it.
     if (!this.hasOpenedPiece) {
-      const requested = piecesOf(disk).findLast((piece) => nameOf(piece) === display.opens);
+      const requested = piecesOf(disk).findLast((piece) => nameOf(piece) === display.openPieceName);
       if (requested) this.setOpenLocation(locationOf(requested));
     }
     this.updateHeader(scene, disk);
@@ -206,8 +206,8 @@ class DiskView {
   updateHeader({ members, calls }, disk) {
     const { isReadOnly } = this.ring;
     const role = members.find(({ name }) => name === disk.member)?.role ?? "down";
-    const call = calls.findLast(({ time }) => time >= disk.since);
-    const state = JSON.stringify([disk.member, role, call, isReadOnly, disk.before, disk.next]);
+    const call = calls.findLast(({ time }) => time >= disk.firstFrameTime);
+    const state = JSON.stringify([disk.member, role, call, isReadOnly, disk.previousFrameTime, disk.nextFrameTime]);
     if (state === this.drawnHeader) return;
     this.drawnHeader = state;
 
@@ -225,15 +225,15 @@ class DiskView {
    * @param {SceneDisk} disk
    * @param {boolean} isDown
    */
-  headerButtons({ member, before, next }, isDown) {
+  headerButtons({ member, previousFrameTime, nextFrameTime }, isDown) {
     const powerButton = isDown
       ? this.button("Start", "power", { command: `start ${member}` })
       : this.button("Cut the power", "power", { command: `power-cut ${member}` });
     return element(
       "span",
       { class: "chips" },
-      this.button("‹ Earlier", "earlier", before ? { time: before } : null),
-      this.button("Next change ›", "later", next ? { time: next } : null),
+      this.button("‹ Earlier", "earlier", previousFrameTime ? { time: previousFrameTime } : null),
+      this.button("Next change ›", "later", nextFrameTime ? { time: nextFrameTime } : null),
       powerButton,
       this.button("Wipe", "wipe", { command: `wipe ${member}` }),
       this.button("Close", "close", { command: "disk close" }),
@@ -260,7 +260,7 @@ class DiskView {
    */
   updateBody({ members }, disk) {
     const { display } = this.ring;
-    const parts = display.parts ?? defaultParts;
+    const parts = display.diskParts ?? defaultParts;
     const runningMember = members.find(({ name, role }) => name === disk.member && role !== "down");
     const keysInMemory = parts.includes("memory") && runningMember ? runningMember.keys : null;
     const state = JSON.stringify([
@@ -268,9 +268,9 @@ class DiskView {
       disk.member,
       disk.records.map(({ id }) => id),
       disk.pages.map(({ id, role }) => id + role),
-      disk.unsynced,
-      disk.failure,
-      disk.repair,
+      disk.unsyncedIDs,
+      disk.startupError,
+      disk.repairMessage,
       this.openLocation,
       this.selectedOffset,
       display,
@@ -336,10 +336,10 @@ class DiskView {
   pieceAttributes(piece, classes, { isNew, isOpen }) {
     const name = nameOf(piece);
     const role = "page" in piece ? piece.role : "";
-    const shade = "page" in piece ? piece.shade : "written";
+    const colorRole = "page" in piece ? piece.colorRole : "written";
     const stateClasses = `${piece.isSynced ? "" : "is-unsynced"} ${isNew ? "is-lit" : ""}`;
     return {
-      class: `piece is-${piece.type} is-${shade} ${stateClasses} ${classes}`,
+      class: `piece is-${piece.type} is-${colorRole} ${stateClasses} ${classes}`,
       "data-name": `${classes} ${name} ${piece.start}`,
       "aria-pressed": isOpen,
       "aria-label": [name, role, piece.isSynced ? "" : "not synced"].filter(Boolean).join(", "),
@@ -406,11 +406,11 @@ function locationOf(piece) {
  * @param {DiskPart[]} parts
  * @param {boolean} showsBytes
  */
-function visibleWALRows({ pages, failure }, parts, showsBytes) {
+function visibleWALRows({ pages, startupError }, parts, showsBytes) {
   if (parts.includes("database")) {
     return pages.some(({ type }) => type === "branch") ? walRows.withDeepTree : walRows.shared;
   }
-  return showsBytes || failure ? walRows.shared : walRows.alone;
+  return showsBytes || startupError ? walRows.shared : walRows.alone;
 }
 
 /**
@@ -427,12 +427,12 @@ function callSummary({ text, outputs }) {
  * Shows why the member couldn't start, how it repaired its WAL, or what's wrong with its database. Null if all is well.
  * @param {Disk} disk
  */
-function statusMessage({ member, failure, repair, problem }) {
-  const message = failure || repair || problem;
+function statusMessage({ member, startupError, repairMessage, databaseError }) {
+  const message = startupError || repairMessage || databaseError;
   if (!message) return null;
 
-  const source = message === problem ? "etcdutl db check" : member;
-  const isError = message !== repair;
+  const source = message === databaseError ? "etcdutl db check" : member;
+  const isError = message !== repairMessage;
 
   // Splitting at backticks leaves the quoted commands at the odd indexes.
   const spans = message.split("`").map((span, index) => (index % 2 === 1 ? element("u", {}, span) : span));

@@ -26,9 +26,9 @@ const maxOrdinaryZeros = 8;
  * @param {PieceAttributes} attributesOf
  * @param {number} visibleRows How many sectors fit. The user can scroll to earlier ones.
  */
-export function walPanel({ log, records }, attributesOf, visibleRows) {
+export function walPanel({ walSegment, records }, attributesOf, visibleRows) {
   const lastRecord = records.at(-1);
-  if (!lastRecord) return panel("log", "The WAL", log ? "cannot be read" : "does not exist");
+  if (!lastRecord) return panel("log", "The WAL", walSegment ? "cannot be read" : "does not exist");
 
   // The records may start partway through a sector. We skip that sector, unless it's the only one.
   const endSector = Math.max(visibleRows, Math.ceil(lastRecord.end / sectorBytes));

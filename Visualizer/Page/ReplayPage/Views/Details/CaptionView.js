@@ -14,8 +14,8 @@ import { element } from "Elements.js";
 export function captionView(pane) {
   const { captionStep, viewer } = pane;
   return [
-    element("div", { class: `sign ${captionStep.ink}`, "aria-hidden": true }, captionStep.sign),
-    element("div", { class: "said" }, element("p", { class: "what" }, captionStep.words), causeLine(pane)),
+    element("div", { class: `sign ${captionStep.colorClass}`, "aria-hidden": true }, captionStep.symbol),
+    element("div", { class: "said" }, element("p", { class: "what" }, captionStep.text), causeLine(pane)),
     element("div", { class: "when" }, element("b", {}, pane.formatTime(captionStep.time)), positionText(pane)),
     pane.isActive && viewer.verdict && verdictBanner(viewer, viewer.verdict),
     pane.isActive && viewer.question && questionBanner(viewer, viewer.question),
@@ -27,12 +27,12 @@ export function captionView(pane) {
  * @param {HistoryPane} pane
  */
 function causeLine(pane) {
-  const { cause, opening, reason, isInferred } = pane.captionStep;
+  const { cause, reasonPrefix, reason, isInferred } = pane.captionStep;
   if (cause < 0) return element("p", { class: "why" }, "\u00a0");
   return element(
     "p",
     { class: "why" },
-    `${opening} `,
+    `${reasonPrefix} `,
     pane.link(cause, reason, { "data-name": "cause" }),
     isInferred ? " (inferred from the order of events)" : "",
   );
@@ -43,11 +43,11 @@ function causeLine(pane) {
  * @param {HistoryPane} pane
  */
 function positionText({ captionStep, recording, viewer }) {
-  const { difference } = viewer.contents;
-  const position = `event ${captionStep.from + 1} of ${recording.count}`;
-  if (difference === undefined) return position;
-  if (difference < 0 || captionStep.from < difference) return `${position} · the same in both`;
-  return captionStep.from === difference ? `${position} · the first difference` : position;
+  const { firstDifference } = viewer.contents;
+  const position = `event ${captionStep.number + 1} of ${recording.stepCount}`;
+  if (firstDifference === undefined) return position;
+  if (firstDifference < 0 || captionStep.number < firstDifference) return `${position} · the same in both`;
+  return captionStep.number === firstDifference ? `${position} · the first difference` : position;
 }
 
 /**
@@ -58,13 +58,13 @@ function questionBanner(viewer, question) {
   /** @type {(label: string, onclick: () => void) => HTMLElement} */
   const button = (label, onclick) => element("button", { "data-name": label, onclick }, label);
   const stopAsking = () => {
-    viewer.predicts = false;
+    viewer.isQuiz = false;
     viewer.draw();
   };
   return element(
     "p",
     { class: "question" },
-    element("b", {}, question.words),
+    element("b", {}, question.text),
     button("Yes", () => viewer.answer(true)),
     button("No", () => viewer.answer(false)),
     button("Stop asking", stopAsking),

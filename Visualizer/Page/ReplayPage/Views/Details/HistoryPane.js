@@ -61,7 +61,7 @@ export class HistoryPane {
     this.viewer = viewer;
     this.settings = viewer.settings;
     this.recording = recording;
-    this.last = recording.count - 1;
+    this.last = recording.stepCount - 1;
     this.#side = side;
     this.#readChapter = readChapter;
 
@@ -158,8 +158,8 @@ export class HistoryPane {
 
     const stepsAboutKey = key ? chapter.stepsAbout(key) : null;
     const stops = chapter.steps.filter((step) => {
-      const isRelevant = stepsAboutKey ? stepsAboutKey.has(step.from) : step.isMajor || showsAll;
-      if (!isRelevant || hiddenKinds.includes(step.kind)) return false;
+      const isRelevant = stepsAboutKey ? stepsAboutKey.has(step.number) : step.isMajor || showsAll;
+      if (!isRelevant || hiddenKinds.includes(step.messageKind)) return false;
       return this.shows(step.member) && (step.peer < 0 || this.shows(step.peer));
     });
     this.#cachedStops.set(chapter, { filters, stops });
@@ -177,8 +177,8 @@ export class HistoryPane {
       const chapter = this.chapterAt(number);
       const stops = this.stops(chapter);
       const stop = direction > 0
-        ? stops[countBefore(stops, (step) => step.from > start)]
-        : stops[countBefore(stops, (step) => step.from >= start) - 1];
+        ? stops[countBefore(stops, (step) => step.number > start)]
+        : stops[countBefore(stops, (step) => step.number >= start) - 1];
       if (stop) return stop;
       number = direction > 0 ? chapter.last + 1 : chapter.first - 1;
     }
@@ -214,7 +214,7 @@ export class HistoryPane {
    * @param {MemberIndex} [member]
    */
   facts(table, member) {
-    return this.chapter.at(this.now.from, table, member);
+    return this.chapter.at(this.now.number, table, member);
   }
 
   /**
@@ -248,7 +248,7 @@ export class HistoryPane {
     fill(this.section("logs"), logsView(this));
     fill(this.section("keys"), keysView(this));
     fill(this.section("request"), requestView(this));
-    fill(this.section("remarks"), this.recording.remarks.map((remark) => note(remark)));
+    fill(this.section("remarks"), this.recording.footnotes.map((remark) => note(remark)));
     this.drawMembers();
   }
 

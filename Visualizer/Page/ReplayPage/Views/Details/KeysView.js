@@ -24,9 +24,9 @@ export function keysView(pane) {
   stores.sort((left, right) => left.member - right.member);
 
   const store = stores.find(({ member }) => member === pane.settings.store) ?? newestStore(pane, stores);
-  const { member, revision, compacted, unknownKeys } = store;
+  const { member, revision, compactedRevision, unknownKeyCount } = store;
   let subtitle = `${pane.recording.members[member]} at revision ${revision}`;
-  if (compacted > 0) subtitle += `, compacted at ${compacted}`;
+  if (compactedRevision > 0) subtitle += `, compacted at ${compactedRevision}`;
   const tabs = stores.map((candidate) => memberTab(pane, candidate.member, candidate.member === member));
   const untraced = untracedRanges(store).map(({ first, last }) => `${first} to ${last}`).join(", ");
   return [
@@ -34,7 +34,7 @@ export function keysView(pane) {
     element("div", { class: "rows" }, keyTable(pane, member)),
     limitedList(pane.facts("leases", member), "lease", describeLease),
     limitedList(pane.facts("watchers", member), "watcher", describeWatcher),
-    unknownKeys > 0 && note(`The store started with ${counted(unknownKeys, "key")} that no event describes.`),
+    unknownKeyCount > 0 && note(`The store started with ${counted(unknownKeyCount, "key")} that no event describes.`),
     untraced && note(`Revisions ${untraced} were not recorded on this member, so a key may have a newer value.`),
   ];
 }
@@ -75,7 +75,7 @@ function keyTable(pane, member) {
     return note(followedKey ? "No revision of this key has been recorded here." : "No key has been recorded here.");
   }
 
-  revisions.sort((left, right) => right.revision - left.revision || right.from - left.from);
+  revisions.sort((left, right) => right.revision - left.revision || right.startStep - left.startStep);
   const histories = [...Map.groupBy(revisions, ({ key }) => key).values()];
   const header = element("tr", {}, columnTitles.map((title) => element("th", {}, title)));
   const rows = histories.slice(0, maxRows).map((history) => keyRow(pane, history));
@@ -90,7 +90,7 @@ function keyTable(pane, member) {
  * @param {RevisionFact[]} history One key's revisions, newest first.
  */
 function keyRow(pane, history) {
-  const { key, value, version, lease, isDeletion, from } = history[0];
+  const { key, value, version, lease, isDeletion, startStep } = history[0];
   const toggleFollowing = () => pane.viewer.change({ key: pane.settings.key === key ? "" : key, request: -1 });
   const keyAttributes = {
     class: "link",
@@ -101,7 +101,7 @@ function keyRow(pane, history) {
   const revisionLinks = history.slice(0, maxRevisionsPerKey).reverse().map((write) => revisionLink(pane, write));
   return element(
     "tr",
-    { class: from === pane.now.from ? "key fresh" : "key" },
+    { class: startStep === pane.now.number ? "key fresh" : "key" },
     element("td", {}, element("button", keyAttributes, key)),
     element("td", { class: isDeletion ? "quiet" : "" }, isDeletion ? "(deleted)" : value),
     element("td", {}, isDeletion ? "" : version),
@@ -115,8 +115,8 @@ function keyRow(pane, history) {
  * @param {HistoryPane} pane
  * @param {RevisionFact} write
  */
-function revisionLink(pane, { from, revision, value, isDeletion }) {
-  return pane.link(from, revision, {
+function revisionLink(pane, { startStep, revision, value, isDeletion }) {
+  return pane.link(startStep, revision, {
     class: `link ${isDeletion ? "deletion" : ""}`,
     title: isDeletion ? "deleted" : value,
   });
@@ -128,8 +128,10 @@ function describeLease({ lease, ttl }) {
 }
 
 /** @param {WatcherFact} watcher */
-function describeWatcher({ name, keys, changes, revision, isSynced }) {
-  const sent = changes > 0 ? `${counted(changes, "change")} sent, up to revision ${revision}` : "nothing sent yet";
+function describeWatcher({ name, keys, eventCount, revision, isSynced }) {
+  const sent = eventCount > 0
+    ? `${counted(eventCount, "change")} sent, up to revision ${revision}`
+    : "nothing sent yet";
   return [element("b", {}, `watcher ${name}`), ` of ${keys}: ${sent}${isSynced ? "" : "; catching up"}`];
 }
 

@@ -101,11 +101,11 @@ function memberRow(pane, member, log, indexes, entries) {
  * @param {LogFact} log
  * @param {{ first: number, last: number } | undefined} conflict The indexes where this log differs from the leader's.
  */
-function entryCell(pane, { index, term, command, from }, log, conflict) {
+function entryCell(pane, { index, term, command, startStep }, log, conflict) {
   let status = index <= log.commit ? "committed" : "open";
   if (conflict && conflict.first <= index && index <= conflict.last) status = "conflicting";
   const isInMemory = log.durable >= 0 && index > log.durable;
-  const isNew = from === pane.now.from;
+  const isNew = startStep === pane.now.number;
   const classes = ["box", status, termColorClass(term), isInMemory ? "in-memory" : "", isNew ? "fresh" : ""];
   return element(
     "td",
@@ -120,7 +120,11 @@ function entryCell(pane, { index, term, command, from }, log, conflict) {
  * @param {number} index
  * @param {LogFact} log
  */
-function missingEntryCell(index, { first, commit, isWhole }) {
+function missingEntryCell(index, { first, commit, isComplete }) {
   if (index >= first || index > commit) return element("td", {});
-  return element("td", { class: "gone", title: isWhole ? "in the snapshot" : "not recorded" }, isWhole ? "--" : "?");
+  return element(
+    "td",
+    { class: "gone", title: isComplete ? "in the snapshot" : "not recorded" },
+    isComplete ? "--" : "?",
+  );
 }

@@ -64,7 +64,7 @@ export function drawMembers(pane, section) {
   const { width, height, axis: { cursorY } } = diagram;
   const { arrows, dots, omittedCount } = drawMessages(diagram);
   const cursor = svgElement("rect", { class: "now", y: cursorY - cursorHeight / 2, width, height: cursorHeight });
-  const overlayClass = `veil ${pane.viewer.predicts ? "opaque" : ""}`;
+  const overlayClass = `veil ${pane.viewer.isQuiz ? "opaque" : ""}`;
   const futureOverlay = svgElement("rect", { class: overlayClass, y: cursorY + cursorHeight / 2, width, height });
   const headerBackground = svgElement("rect", { class: "paper", width, height: header.height });
 
@@ -118,7 +118,7 @@ function layOutDiagram(pane, section) {
 function headerTexts(pane, member) {
   const state = pane.facts("roles", member).at(0);
   const remarks = pane.facts("faults", member).map(({ kind }) => faultLabels[kind]);
-  if (pane.recording.inferred.includes(member)) remarks.push("inferred");
+  if (pane.recording.inferredMembers.includes(member)) remarks.push("inferred");
   else if (state && pane.facts("unrecorded", member).length > 0) remarks.push("last known");
   return {
     name: pane.recording.members[member],
@@ -181,10 +181,10 @@ function legend({ pane, textX }, omittedCount) {
 function roleBars({ pane, x, axis, height }) {
   const { chapter } = pane;
   const periods = chapter.during(axis.first, axis.last, "roles").filter(({ member }) => pane.shows(member));
-  return periods.map(({ member, role, term, from, until }) => {
+  return periods.map(({ member, role, term, startStep, endStep }) => {
     const width = barWidths[role];
-    const endY = until > chapter.last ? axis.y(chapter.last) + cursorHeight / 2 : axis.y(until);
-    const top = Math.max(0, axis.y(from));
+    const endY = endStep > chapter.last ? axis.y(chapter.last) + cursorHeight / 2 : axis.y(endStep);
+    const top = Math.max(0, axis.y(startStep));
     const bottom = Math.min(height, endY);
     const bounds = { x: x(member) - width / 2, y: top, width, height: Math.max(0, bottom - top) };
     const tooltip = svgElement("title", {}, term < 0 ? role : `${role}, term ${term}`);
@@ -198,12 +198,12 @@ function roleBars({ pane, x, axis, height }) {
  */
 function eventLines(diagram) {
   const { pane, axis, textX } = diagram;
-  const currentY = axis.y(pane.now.from);
+  const currentY = axis.y(pane.now.number);
   const lastSymbolY = pane.recording.members.map(() => -Infinity);
   let lastTextY = -Infinity;
 
   return axis.lines.map((step) => {
-    const y = axis.y(step.from);
+    const y = axis.y(step.number);
     const isCurrent = step === pane.now;
     // In a comparison, the inactive pane can be at a step that's not worth describing.
     if (isCurrent && step !== pane.captionStep) return svgElement("text", { class: "current", x: textX, y }, "now");
@@ -213,7 +213,7 @@ function eventLines(diagram) {
     if (hasText) lastTextY = y;
 
     // A message already has an arrow, so it needs no symbol.
-    const isMessage = step.kind !== "";
+    const isMessage = step.messageKind !== "";
     const isCrowded = !hasText && y - lastSymbolY[step.member] < minLineSpacing;
     const hasSymbol = !isMessage && !isCrowded && pane.shows(step.member);
     if (hasSymbol) lastSymbolY[step.member] = y;
@@ -221,10 +221,10 @@ function eventLines(diagram) {
     if (!hasText && !hasSymbol) return null;
     return svgElement(
       "g",
-      { class: `line ${step.ink} ${isCurrent ? "current" : ""}`, onclick: () => pane.go(step.from) },
+      { class: `line ${step.colorClass} ${isCurrent ? "current" : ""}`, onclick: () => pane.go(step.number) },
       hasSymbol && eventSymbol(step, diagram.x(step.member), y),
       hasText && eventText(diagram, step, y),
-      svgElement("title", {}, step.words),
+      svgElement("title", {}, step.text),
     );
   });
 }
@@ -239,7 +239,7 @@ function eventSymbol(step, x, y) {
   if (step.hasGenericSymbol) return svgElement("circle", { class: "mark", cx: x, cy: y, r: 3 });
   return [
     svgElement("circle", { class: "mark", cx: x, cy: y, r: 7.5 }),
-    svgElement("text", { class: "middle small", x, y }, step.sign),
+    svgElement("text", { class: "middle small", x, y }, step.symbol),
   ];
 }
 
@@ -251,7 +251,7 @@ function eventSymbol(step, x, y) {
  */
 function eventText({ pane, width, textX }, step, y) {
   const maxLength = (width - textX) / (step === pane.now ? characterWidths.bold : characterWidths.regular);
-  const text = step.words.length > maxLength ? `${step.words.slice(0, Math.max(0, maxLength - 1))}…` : step.words;
+  const text = step.text.length > maxLength ? `${step.text.slice(0, Math.max(0, maxLength - 1))}…` : step.text;
   return [
     svgElement("text", { class: "time", x: timestampWidth, y }, pane.formatTime(step.time)),
     svgElement("text", { class: "words", x: textX, y }, text),

@@ -47,8 +47,8 @@ function visibleMessages({ pane, axis }) {
   if (!key) return messages;
 
   // If the user is following a key, we only keep messages that start or end at one of the events shown.
-  const shownSteps = new Set(axis.lines.map((step) => step.from));
-  return messages.filter(({ from, arrives }) => shownSteps.has(from) || shownSteps.has(arrives));
+  const shownSteps = new Set(axis.lines.map((step) => step.number));
+  return messages.filter(({ startStep, arrivalStep }) => shownSteps.has(startStep) || shownSteps.has(arrivalStep));
 }
 
 /**
@@ -61,27 +61,27 @@ function layOutArrow({ x, axis }, message) {
   const receiverX = x(message.receiver);
   const direction = Math.sign(receiverX - senderX);
   const x1 = senderX + direction * columnGap;
-  const y1 = axis.y(message.leaves);
-  if (message.arrives < 0) {
+  const y1 = axis.y(message.departureStep);
+  if (message.arrivalStep < 0) {
     return { message, x1, y1, x2: receiverX - direction * undelivered.gap, y2: y1 + undelivered.drop };
   }
-  return { message, x1, y1, x2: receiverX - direction * columnGap, y2: axis.y(message.arrives) };
+  return { message, x1, y1, x2: receiverX - direction * columnGap, y2: axis.y(message.arrivalStep) };
 }
 
 /** @param {MessageFact} message */
-function colorClass({ kind, fate, isRejection }) {
-  if (fate === "notRecorded") return "quiet";
-  return fate !== "received" || isRejection ? "failure" : kind;
+function colorClass({ kind, delivery, isRejection }) {
+  if (delivery === "notRecorded") return "quiet";
+  return delivery !== "received" || isRejection ? "failure" : kind;
 }
 
 /** @param {Arrow} arrow */
 function drawArrow({ message, x1, y1, x2, y2 }) {
   const degrees = (Math.atan2(y2 - y1, x2 - x1) * 180) / Math.PI;
-  const failureSymbol = message.fate === "notRecorded" ? "?" : "✕";
-  const tip = message.fate === "received"
+  const failureSymbol = message.delivery === "notRecorded" ? "?" : "✕";
+  const tip = message.delivery === "received"
     ? svgElement("path", { d: "M-7 -3.2 L0 0 L-7 3.2", transform: `translate(${x2} ${y2}) rotate(${degrees})` })
     : svgElement("text", { class: "middle name halo", x: x2, y: y2 }, failureSymbol);
-  const classes = `message ${colorClass(message)} ${message.fate} ${message.isResponse ? "response" : ""}`;
+  const classes = `message ${colorClass(message)} ${message.delivery} ${message.isResponse ? "response" : ""}`;
   return svgElement(
     "g",
     { class: classes, "data-kind": message.kind },
@@ -98,8 +98,8 @@ function drawArrow({ message, x1, y1, x2, y2 }) {
  */
 function inFlightDot({ pane, axis: { cursorY } }, { message, x1, y1, x2, y2 }) {
   // During playback the cursor runs ahead of the current step, so we have to check both.
-  const hasLeft = message.leaves <= pane.now.from || y1 < cursorY;
-  const willArrive = message.arrives > pane.now.from && y2 >= cursorY;
+  const hasLeft = message.departureStep <= pane.now.number || y1 < cursorY;
+  const willArrive = message.arrivalStep > pane.now.number && y2 >= cursorY;
   if (!hasLeft || !willArrive) return null;
 
   // A horizontal arrow has no single crossing point, so its dot goes in the middle.

@@ -16,13 +16,13 @@ import { element, heading, note } from "Elements.js";
  * @param {HistoryPane} pane
  */
 export function currentRequest({ chapter, now, settings }) {
-  const arrived = chapter.tables.requests.filter(({ from, key }) =>
-    from <= now.from && (!settings.key || key === settings.key)
+  const arrived = chapter.tables.requests.filter(({ startStep, key }) =>
+    startStep <= now.number && (!settings.key || key === settings.key)
   );
-  const pinned = arrived.find(({ from }) => from === settings.request);
+  const pinned = arrived.find(({ startStep }) => startStep === settings.request);
   if (pinned) return pinned;
 
-  const inProgress = arrived.findLast(({ steps, until }) => now.from < until && steps.includes(now.from));
+  const inProgress = arrived.findLast(({ steps, endStep }) => now.number < endStep && steps.includes(now.number));
   return inProgress ?? arrived.at(-1);
 }
 
@@ -34,14 +34,14 @@ export function requestView(pane) {
   const subtitle = `${request.command} · request ${request.number} of ${member}`;
 
   // While the user is making predictions, the rest of the request would give away the answers.
-  const showsFuture = !pane.viewer.predicts;
-  const steps = request.steps.filter((step) => showsFuture || step <= pane.now.from);
-  const showsOutcome = showsFuture || request.until <= pane.now.from + 1;
+  const showsFuture = !pane.viewer.isQuiz;
+  const steps = request.steps.filter((step) => showsFuture || step <= pane.now.number);
+  const showsOutcome = showsFuture || request.endStep <= pane.now.number + 1;
   return [
     heading("Request", note(subtitle), element("div", { class: "group" }, pinButton(pane, request))),
-    showsOutcome && request.total && waterfall(pane, request),
-    showsOutcome && request.reply < 0 && note("These traces contain no response."),
-    !request.isFollowed && omittedStepsNote(request, member),
+    showsOutcome && request.latency && waterfall(pane, request),
+    showsOutcome && request.replyStep < 0 && note("These traces contain no response."),
+    !request.hasAllSteps && omittedStepsNote(request, member),
     element("div", { class: "rows" }, element("table", {}, steps.map((step) => stepRow(pane, step)))),
   ];
 }
@@ -51,8 +51,8 @@ export function requestView(pane) {
  * @param {RequestFact} request
  */
 function pinButton({ viewer, settings }, request) {
-  const isPinned = settings.request === request.from;
-  const onclick = () => viewer.change({ request: isPinned ? -1 : request.from });
+  const isPinned = settings.request === request.startStep;
+  const onclick = () => viewer.change({ request: isPinned ? -1 : request.startStep });
   const title = "Keep showing this request";
   return element("button", { "aria-pressed": isPinned, "data-name": "keep", title, onclick }, "keep");
 }
@@ -62,7 +62,7 @@ function pinButton({ viewer, settings }, request) {
  * @param {string} member
  */
 function omittedStepsNote(request, member) {
-  const command = `visualizer ${request.picture} --members ${member} --request ${request.number} --from TRACES`;
+  const command = `visualizer ${request.diagramKind} --members ${member} --request ${request.number} --from TRACES`;
   return note(
     "This replay has too many requests to follow them all. To see this one, run: ",
     element("code", {}, command),
@@ -75,16 +75,16 @@ function omittedStepsNote(request, member) {
  * @param {RequestFact} request
  */
 function waterfall(pane, request) {
-  const phases = pane.chapter.tables.parts.filter(({ from }) => from === request.from);
+  const phases = pane.chapter.tables.latencyPhases.filter(({ startStep }) => startStep === request.startStep);
   const total = phases.reduce((sum, { nanoseconds }) => sum + nanoseconds, 0);
   const rows = [];
   let elapsed = 0;
-  for (const { name, duration, nanoseconds, ink } of phases) {
+  for (const { name, duration, nanoseconds, colorClass } of phases) {
     const style = `margin-left: ${(100 * elapsed) / total}%; width: ${(100 * nanoseconds) / total}%`;
-    rows.push(waterfallRow(name, duration, element("div", { class: `bar ${ink}`, style })));
+    rows.push(waterfallRow(name, duration, element("div", { class: `bar ${colorClass}`, style })));
     elapsed += nanoseconds;
   }
-  return element("table", {}, rows, waterfallRow("total", request.total));
+  return element("table", {}, rows, waterfallRow("total", request.latency));
 }
 
 /**
@@ -110,12 +110,12 @@ function stepRow(pane, number) {
   const { chapter, now } = pane;
   const step = chapter.steps[number - chapter.first];
   let rowClass = "";
-  if (number === now.from) rowClass = "current";
-  else if (number > now.from) rowClass = "later";
+  if (number === now.number) rowClass = "current";
+  else if (number > now.number) rowClass = "later";
   return element(
     "tr",
     { class: rowClass },
     element("td", { class: "duration" }, step && pane.formatTime(step.time)),
-    element("td", {}, pane.link(number, step?.words ?? "a step in another chapter")),
+    element("td", {}, pane.link(number, step?.text ?? "a step in another chapter")),
   );
 }

@@ -54,31 +54,31 @@ export function layOutTimeAxis(pane, top, bottom) {
 
   // The current step always gets a line, even if the filters would hide it.
   const stops = pane.stops(chapter);
-  const earlier = stops.slice(0, countBefore(stops, (step) => step.from >= now.from));
-  const later = stops.slice(countBefore(stops, (step) => step.from > now.from));
+  const earlier = stops.slice(0, countBefore(stops, (step) => step.number >= now.number));
+  const later = stops.slice(countBefore(stops, (step) => step.number > now.number));
   const lines = [...earlier, now, ...later];
   const position = pane.settings.isTrueTime ? scaleByTime(pane) : scaleByLine(pane, lines);
 
   // During playback, the cursor is partway to the next line.
   const next = later[0] ?? now;
   const progress = pane.isActive ? viewer.progress : 0;
-  const cursor = position(now.from) + progress * (position(next.from) - position(now.from));
+  const cursor = position(now.number) + progress * (position(next.number) - position(now.number));
 
   // Scroll the cursor to its usual spot, unless that would leave empty space above the start of the chapter.
-  const cursorFraction = viewer.predicts ? cursorFractions.predicting : cursorFractions.normal;
+  const cursorFraction = viewer.isQuiz ? cursorFractions.predicting : cursorFractions.normal;
   const preferredCursorY = top + (bottom - top) * cursorFraction;
   const scrollOffset = Math.min(top + topPadding - position(chapter.first), preferredCursorY - cursor);
   /** @type {Scale} */
   const y = (step) => position(step) + scrollOffset;
 
   // Find the steps in view, plus one beyond each edge.
-  const countAboveTop = countBefore(chapter.steps, (step) => y(step.from) >= top);
-  const countAboveBottom = countBefore(chapter.steps, (step) => y(step.from) > bottom);
+  const countAboveTop = countBefore(chapter.steps, (step) => y(step.number) >= top);
+  const countAboveBottom = countBefore(chapter.steps, (step) => y(step.number) > bottom);
   const first = chapter.first + Math.max(0, countAboveTop - 1);
-  const last = viewer.predicts ? now.from : Math.min(chapter.last, chapter.first + countAboveBottom);
+  const last = viewer.isQuiz ? now.number : Math.min(chapter.last, chapter.first + countAboveBottom);
   const visibleLines = lines.slice(
-    countBefore(lines, (step) => step.from >= first),
-    countBefore(lines, (step) => step.from > last),
+    countBefore(lines, (step) => step.number >= first),
+    countBefore(lines, (step) => step.number > last),
   );
   return { y, cursorY: cursor + scrollOffset, first, last, lines: visibleLines };
 }
@@ -102,9 +102,9 @@ function scaleByTime(pane) {
 function scaleByLine({ settings, chapter }, lines) {
   const height = clamp(lineHeight.normal * lineHeight.zoomFactor ** settings.zoom, lineHeight.min, lineHeight.max);
   return (step) => {
-    const linesSoFar = countBefore(lines, (line) => line.from > step);
-    const stepAbove = lines[linesSoFar - 1]?.from ?? chapter.first - 1;
-    const stepBelow = lines[linesSoFar]?.from ?? chapter.last + 1;
+    const linesSoFar = countBefore(lines, (line) => line.number > step);
+    const stepAbove = lines[linesSoFar - 1]?.number ?? chapter.first - 1;
+    const stepBelow = lines[linesSoFar]?.number ?? chapter.last + 1;
     return height * (linesSoFar + clamp((step - stepAbove) / (stepBelow - stepAbove), 0, 1));
   };
 }

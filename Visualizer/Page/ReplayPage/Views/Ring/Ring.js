@@ -39,7 +39,7 @@ export class Ring {
   /** Whether the pointer is down on a packet. Player.js then pauses, so the packet doesn't escape the click. */
   isHeld = false;
   /** @type {DisplayOptions} */
-  display = { hides: [], mutes: [], showsRevisions: false };
+  display = { hiddenParts: [], minimizedLabels: [], showsRevisions: false };
   /** @type {Scene | undefined} The scene that was drawn last. */
   scene;
   /** The container's size in pixels. */
@@ -149,9 +149,9 @@ export class Ring {
   /** @param {Link} link */
   #createLink(link) {
     const hitArea = svgElement("path", { class: "reach" });
-    const cable = svgElement("path", { class: "cable" });
+    const line = svgElement("path", { class: "cable" });
     const cross = svgElement("path", { class: "break", d: "M-7-7l14 14m0-14l-14 14" });
-    const node = svgElement("g", { "data-link": link.join(" ") }, hitArea, cable, cross);
+    const node = svgElement("g", { "data-link": link.join(" ") }, hitArea, line, cross);
     this.#makeSelectable(node, () => ({ link }));
     return node;
   }
@@ -171,9 +171,9 @@ export class Ring {
 
     /** @type {(start: number, end: number) => string} */
     const segment = (start, end) => `M${paths.pointAt(...link, start)}L${paths.pointAt(...link, end)}`;
-    const [hitArea, cable, cross] = node.children;
+    const [hitArea, line, cross] = node.children;
     set(hitArea, { d: segment(0, 1) });
-    set(cable, { d: isCut ? segment(0, cutGap.start) + segment(cutGap.end, 1) : segment(0, 1) });
+    set(line, { d: isCut ? segment(0, cutGap.start) + segment(cutGap.end, 1) : segment(0, 1) });
     set(cross, { transform: `translate(${paths.pointAt(...link, 0.5)})` });
   }
 
@@ -212,7 +212,7 @@ export class Ring {
       if (packet.start > scene.time && packet.type !== "voteResp") continue;
 
       if (packet.kind === "dot") byLayer.dots.push(packet);
-      else if (this.display.mutes?.includes(packet.word)) byLayer.dots.push({ ...packet, kind: "dot" });
+      else if (this.display.minimizedLabels?.includes(packet.label)) byLayer.dots.push({ ...packet, kind: "dot" });
       else byLayer.packets.push(packet);
     }
 
@@ -282,8 +282,8 @@ const shownCaptions = new WeakMap();
  * @param {string} placeholder Shown if there's no caption.
  */
 export function showCaption(node, caption, placeholder) {
-  const event = caption ? `${caption.words}.` : placeholder;
-  const cause = caption?.reason ? `${caption.opening} ${caption.reason}.` : "";
+  const event = caption ? `${caption.text}.` : placeholder;
+  const cause = caption?.reason ? `${caption.reasonPrefix} ${caption.reason}.` : "";
   if (shownCaptions.get(node) === event + cause) return false;
 
   shownCaptions.set(node, event + cause);

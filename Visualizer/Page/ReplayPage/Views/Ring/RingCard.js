@@ -87,9 +87,9 @@ export function updateCard(card, member, place, layout, display) {
  * @param {DisplayOptions} display
  * @returns {CardContent}
  */
-function cardContent({ hides }) {
-  if (!hides.includes("logs")) return "log";
-  return hides.includes("terms") ? "keys" : "vote";
+function cardContent({ hiddenParts }) {
+  if (!hiddenParts.includes("logs")) return "log";
+  return hiddenParts.includes("terms") ? "keys" : "vote";
 }
 
 /** @param {MemberPlace} place */
@@ -117,7 +117,7 @@ function textAlignment(place, cardWidth, content) {
 function verticalOffset(member, place, display) {
   const content = cardContent(display);
   if (content === "log" || isBelowBadge(place)) return 0;
-  if (display.hides.includes("roles")) return shortCardOffsets.withoutRole;
+  if (display.hiddenParts.includes("roles")) return shortCardOffsets.withoutRole;
   return content === "vote" || member.keys.length > 0 ? shortCardOffsets.twoLines : shortCardOffsets.oneLine;
 }
 
@@ -127,7 +127,7 @@ function verticalOffset(member, place, display) {
  * @param {DisplayOptions} display
  * @param {number} cardWidth
  */
-function statusSpans(member, { hides }, cardWidth) {
+function statusSpans(member, { hiddenParts }, cardWidth) {
   const faults = [];
   if (member.diskFault) faults.push(faultLabels[member.diskFault]);
   if (member.delay) faults.push(`+${member.delay} ms`);
@@ -135,13 +135,13 @@ function statusSpans(member, { hides }, cardWidth) {
   let remark = "";
   if (member.isUnrecorded) remark = "not recorded";
   else if (faults.length > 0) remark = faults.join(", ");
-  else if (isAwaitingElectionResult(member) && !hides.includes("logs")) remark = `voted ${member.vote}`;
+  else if (isAwaitingElectionResult(member) && !hiddenParts.includes("logs")) remark = `voted ${member.vote}`;
 
   const role = member.condition ? conditionLabels[member.condition] : member.role;
   const hasRoomForTerm = cardWidth >= fullCardWidth || !remark;
-  const showsTerm = !hides.includes("terms") && member.term >= 0 && hasRoomForTerm;
+  const showsTerm = !hiddenParts.includes("terms") && member.term >= 0 && hasRoomForTerm;
   return [
-    !hides.includes("roles") && svgElement("tspan", { class: "part" }, role),
+    !hiddenParts.includes("roles") && svgElement("tspan", { class: "part" }, role),
     showsTerm && svgElement("tspan", { class: "term", dx: 8 }, `term ${member.term}`),
     remark && svgElement("tspan", { class: faults.length > 0 ? "alarm" : "aside", dx: 8 }, remark),
   ];

@@ -43,7 +43,7 @@ export class RingClient {
     this.#drawnInputs = inputs;
 
     const { client } = paths.layout;
-    if (display.hides.includes("client")) fill(this.#layer);
+    if (display.hiddenParts.includes("client")) fill(this.#layer);
     else fill(this.#layer, connectionLines(connectedCalls, paths), laptopIcon(client), transcript(calls, client));
   }
 }
@@ -116,7 +116,7 @@ function laptopIcon({ x, y }) {
  * @param {Call[]} calls
  * @param {ClientPlace} place
  */
-function transcript(calls, { textX, textY, anchor, letters }) {
+function transcript(calls, { textX, textY, anchor, maxTextLength }) {
   const endpointText = comparesEndpoints(calls) ? " at $1" : "";
   const lines = calls.flatMap((call) => {
     const output = call.outputs.at(-1);
@@ -128,7 +128,7 @@ function transcript(calls, { textX, textY, anchor, letters }) {
   });
   return lines.map(({ classes, text }, index) => {
     const y = textY + textLine.baseline + textLine.height * (index - lines.length / 2);
-    return svgElement("text", { class: classes, x: textX, y, "text-anchor": anchor }, truncate(text, letters));
+    return svgElement("text", { class: classes, x: textX, y, "text-anchor": anchor }, truncate(text, maxTextLength));
   });
 }
 

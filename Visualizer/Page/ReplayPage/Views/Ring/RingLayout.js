@@ -25,7 +25,7 @@ import { clamp } from "Numbers.js";
 
 /**
  * The client's center, and the position, alignment and maximum line length of the text beside it.
- * @typedef {Point & { textX: number, textY: number, anchor: string, letters: number }} ClientPlace
+ * @typedef {Point & { textX: number, textY: number, anchor: string, maxTextLength: number }} ClientPlace
  */
 
 /**
@@ -77,7 +77,7 @@ function singleMemberLayout() {
     radius: 46,
     cardWidth: 200,
     cellWidth,
-    client: { x: 250, y: 160, textX: 200, textY: 160, anchor: "end", letters: 18 },
+    client: { x: 250, y: 160, textX: 200, textY: 160, anchor: "end", maxTextLength: 18 },
     places: [{ x: 520, y: 160, cardX: 596, cardY: 108 }],
   };
 }
@@ -194,7 +194,7 @@ function smallPortraitLayout(count) {
     cardWidth: 192,
     cellWidth,
     places: count === 1 ? [{ x: 180, y: 270, cardX: 240, cardY: 218 }] : triangle.slice(0, count),
-    client: { x: 46, y: 48, textX: 116, textY: 52, anchor: "start", letters: 30 },
+    client: { x: 46, y: 48, textX: 116, textY: 52, anchor: "start", maxTextLength: 30 },
     inset: { x: 0, y: 0, width: 440, height: 116 },
   };
 }
@@ -228,7 +228,7 @@ function largePortraitLayout(count) {
     cardWidth,
     cellWidth: 40,
     places,
-    client: { x: 130, y: 48, textX: 190, textY: 52, anchor: "start", letters: 32 },
+    client: { x: 130, y: 48, textX: 190, textY: 52, anchor: "start", maxTextLength: 32 },
     inset: { x: 30, y: 0, width: 520, height: 140 },
   };
 }
@@ -246,11 +246,11 @@ function withCard({ x, y, isLeft }, distance, cardWidth) {
 
 /**
  * Right-aligns the client's text, and lets it extend to the drawing's left edge.
- * @param {Omit<ClientPlace, "anchor" | "letters">} client
+ * @param {Omit<ClientPlace, "anchor" | "maxTextLength">} client
  * @returns {ClientPlace}
  */
 function withTextOnLeft(client) {
-  return { ...client, anchor: "end", letters: Math.floor(client.textX / characterWidth) };
+  return { ...client, anchor: "end", maxTextLength: Math.floor(client.textX / characterWidth) };
 }
 
 /**

@@ -61,7 +61,7 @@ export function badgeOf(node) {
  */
 export function updateMember(node, member, place, layout, display) {
   const [badge, card] = node.children;
-  updateTimer(badge, display.hides.includes("timers") ? null : member.timer, layout.radius + timerGap);
+  updateTimer(badge, display.hiddenParts.includes("timers") ? null : member.timer, layout.radius + timerGap);
 
   // The timer moves on every frame. The rest rarely changes, so we skip it when we can.
   const withoutTimer = { ...member, timer: 0, countdown: 0, lease: member.lease && formatLease(member.lease) };
@@ -70,7 +70,7 @@ export function updateMember(node, member, place, layout, display) {
   drawnInputs.set(node, inputs);
 
   // If roles are hidden, a running member is drawn as a standalone server.
-  const role = display.hides.includes("roles") && member.role !== "down" ? "alone" : member.role;
+  const role = display.hiddenParts.includes("roles") && member.role !== "down" ? "alone" : member.role;
   const classes = ["member", `is-${role}`, termColorClass(member.term)];
   if (member.isWriting) classes.push("is-writing");
   if (member.diskFault) classes.push("is-faulty");

@@ -27,7 +27,7 @@ const maxFadeDuration = 0.4;
 export function createPacket(packet) {
   return svgElement(
     "g",
-    { class: `packet is-${packet.kind} ${termColorClass(packet.term)}`, "data-word": packet.word },
+    { class: `packet is-${packet.kind} ${termColorClass(packet.term)}`, "data-word": packet.label },
     svgElement("title", {}, packet.title),
     packet.kind === "dot" ? dotShapes(packet) : labeledShapes(packet),
   );
@@ -47,15 +47,15 @@ function labeledShapes(packet) {
   const { height } = box;
   const cornerRadius = packet.kind === "entry" ? box.entryCornerRadius : height / 2;
   // The entry that starts a leader's term has a crown instead of a label.
-  const content = packet.word
-    ? svgElement("text", { y: labelText.baseline }, truncate(packet.word, labelText.maxLength))
+  const content = packet.label
+    ? svgElement("text", { y: labelText.baseline }, truncate(packet.label, labelText.maxLength))
     : svgElement("path", { d: icons.leader, transform: "translate(0 2) scale(.8)" });
   return [svgElement("rect", { x: -width / 2, y: -height / 2, width, height, rx: cornerRadius }), content];
 }
 
 /** @param {Packet} packet */
-function labeledWidth({ kind, word }) {
-  const width = box.padding + labelText.characterWidth * truncate(word, labelText.maxLength).length;
+function labeledWidth({ kind, label }) {
+  const width = box.padding + labelText.characterWidth * truncate(label, labelText.maxLength).length;
   return kind === "entry" ? Math.max(box.minEntryWidth, width) : width;
 }
 

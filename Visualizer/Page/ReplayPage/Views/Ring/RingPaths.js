@@ -30,8 +30,8 @@ const laneOffset = { perWidth: 0.3, horizontal: 16, cut: 11 };
  * @param {string} member
  * @param {string} peer
  */
-export function isLinkCut({ cuts }, member, peer) {
-  return cuts.some((cut) => cut.includes(member) && cut.includes(peer));
+export function isLinkCut({ cutLinks }, member, peer) {
+  return cutLinks.some((cut) => cut.includes(member) && cut.includes(peer));
 }
 
 /** The paths in one scene. */
