@@ -349,7 +349,7 @@ def assert_steady(browser):
             // After a late poll the page reaches the very end of its data, where some traces have already stopped.
             const atEnd = live.present.scene(live.present.now).members.filter((member) => !member.isUnrecorded).length;
             const solid = Math.min(atEnd, count(".member:not(.is-unrecorded, .is-down)"));
-            samples.push([solid, count(".member.is-leader"), document.getElementById("told").textContent]);
+            samples.push([solid, count(".member.is-leader"), document.getElementById("event-caption").textContent]);
             await new Promise((done) => setTimeout(done, 100));
         }
         return samples;
@@ -380,7 +380,7 @@ def test_an_idle_page_is_steady_and_labels_earlier_entries(slow_motion, browser)
     for label in ("old=1", "__proto__=3", "new=2"):
         wait_for_entry(browser, label)
     assert not browser.texts('.cell[data-label="…"]')
-    browser.expect("#told", "put new 2: (?!.*under load)")
+    browser.expect("#event-caption", "put new 2: (?!.*under load)")
     assert len(assert_steady(browser)) == 1, "the caption changed although nothing happened"
     browser.keep_screenshot("idle")
 
@@ -395,13 +395,13 @@ def test_the_page_shows_typed_and_external_requests_and_completes_their_keys(slo
     endpoint = re.search(r"--listen-client-urls[ =](\S+)", slow_motion.cli.run("commands"))[1]
     assert slow_motion.cli.etcdctl(f"--endpoints={endpoint}", "put outside <img>") == "OK\n"
     wait_for_entry(browser, "outside=<img>")
-    browser.expect("#told", "put outside")
+    browser.expect("#event-caption", "put outside")
     browser.wait_for("""Boolean(document.querySelector('[data-episode][title*="put outside"]'))""")
 
     for typed, completed in (("ge", "get "), ("ou", "outside "), ("--end", "--endpoints="), ("f", "follower ")):
         browser.type(typed)
         browser.press("Tab")
-        browser.wait_for(f"document.getElementById('line').value.endsWith('{completed}')")
+        browser.wait_for(f"document.getElementById('command-input').value.endsWith('{completed}')")
     browser.press("Enter")
     browser.expect("#output div", "› get outside --endpoints=follower\noutside\n<img>")
     assert not browser.texts("main img"), "a value was parsed as HTML"
@@ -539,7 +539,7 @@ def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(slow_motion, b
 
 def role_label(name):
     """Returns the CSS selector for the label that shows a member's role."""
-    return f'.member[data-name="{name}"] .part'
+    return f'.member[data-name="{name}"] .role-label'
 
 
 @pytest.mark.browser
@@ -556,13 +556,13 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     assert not live.cli.processes(old_leader) and len(live.cli.processes()) == 2
     wait_for(
         lambda: (
-            (new_leader := browser.text(".member.is-leader .called"))
-            and re.search(rf"{new_leader} [a-z ]*term \d", browser.text("#told"))
+            (new_leader := browser.text(".member.is-leader .member-name"))
+            and re.search(rf"{new_leader} [a-z ]*term \d", browser.text("#event-caption"))
         ),
         "a caption that names the new leader",
     )
     browser.wait_for(f"live.time > {browser.evaluate('live.time')} + 1000")
-    assert not re.search(TRANSIENT_CAPTIONS, browser.text("#told")) and browser.texts(".strip-outage")
+    assert not re.search(TRANSIENT_CAPTIONS, browser.text("#event-caption")) and browser.texts(".strip-outage")
     browser.keep_screenshot("failover")
 
     # Rewind to the write. The strip rescales as it grows, so a click can miss.
@@ -573,7 +573,7 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
         "the episode to be selected",
     )
     browser.expect(role_label(old_leader), "leader")
-    assert browser.text("#now") == "Go live"
+    assert browser.text("#go-live") == "Go live"
     browser.keep_screenshot("rewound")
 
     # Open the episode's diagram and download it.
@@ -591,14 +591,14 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     # The detailed replay also shows the old leader still in charge.
     browser.click("#details")
     browser.wait_for(f"""[...document.querySelector('#replay[open] iframe')\
-?.contentDocument.querySelectorAll('.head') ?? []]
+?.contentDocument.querySelectorAll('.column-header') ?? []]
         .some((head) => head.textContent.startsWith('{old_leader}leader'))""")
     browser.click("#replay button")
 
     # Return to the present and restart the killed member.
-    browser.click("#now")
+    browser.click("#go-live")
     browser.expect(role_label(old_leader), "down")
-    assert browser.text("#now") != "Go live"
+    assert browser.text("#go-live") != "Go live"
     browser.use_menu(old_leader, "start")
     browser.expect(role_label(old_leader), "follower|leader")
 
@@ -631,7 +631,7 @@ def test_the_page_shows_outages_and_keeps_its_labels_across_a_restart(live, brow
     live.run("load 1")
     browser.begin(live.url)
     live.run("stop")
-    browser.expect("#told", "[Ww]rites are unavailable")
+    browser.expect("#event-caption", "[Ww]rites are unavailable")
     live.run("start")
     size = live.trace_bytes()
     wait_for(lambda: live.trace_bytes() > size + 300_000, "the restart to drop out of the recent events")
@@ -640,7 +640,7 @@ def test_the_page_shows_outages_and_keeps_its_labels_across_a_restart(live, brow
     for name in live.roles()[:2]:
         live.run(f"kill {name}")
     browser.enter("put waiting 1")
-    browser.expect("#told", r"put waiting.*Waiting for n\d")
+    browser.expect("#event-caption", r"put waiting.*Waiting for n\d")
 
 
 @pytest.mark.browser
@@ -650,7 +650,7 @@ def test_a_delayed_write_is_not_answered_on_the_stage_before_it_commits(slow_mot
         slow_motion.run(f"delay {name} 300")
     slow_motion.run("put slow 1")
     browser.begin(slow_motion.url)
-    browser.expect("#told", "put slow 1: revision")
+    browser.expect("#event-caption", "put slow 1: revision")
     # Just after the reply leaves for the client, the leader's last entry must already be drawn as committed.
     assert (
         browser.evaluate("""live.animationAt(live.episode.start).then((animation) => {
@@ -695,15 +695,15 @@ def test_the_page_is_steady_under_load_and_still_shows_a_write(slow_motion, brow
     slow_motion.run("put a 0")
     browser.begin(slow_motion.url)
     browser.enter("load")
-    browser.expect("#told", "under load")
+    browser.expect("#event-caption", "under load")
     wait_for(lambda: slow_motion.trace_bytes() > size, "long traces", 600)
     assert_steady(browser)
     slow_motion.run("put b 1")
     start = time.monotonic()
-    browser.expect(".pairs", "b=1")
+    browser.expect(".key-values", "b=1")
     latency = time.monotonic() - start
     browser.keep_screenshot("load")
-    assert "a=0" in browser.text(".pairs"), "the load's keys crowded out an earlier one"
+    assert "a=0" in browser.text(".key-values"), "the load's keys crowded out an earlier one"
     response_size = len(slow_motion.request("/data?token=TOKEN")[1])
     print(f"the write appeared after {latency:.2f} s, and a poll returns {response_size} bytes")
     assert response_size < 500_000 and (latency < 2 or not CHECKS_TIMING)

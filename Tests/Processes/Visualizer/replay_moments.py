@@ -29,7 +29,7 @@ class Viewer(Browser):
 
     def says(self, words):
         """Asserts that this is the current step's caption."""
-        assert plain(self.text(".leading .what")) == words, "the sentence"
+        assert plain(self.text(".is-active .event-text")) == words, "the sentence"
 
     def count(self, selector):
         return len(self.texts(selector))
@@ -66,7 +66,7 @@ def sentences(browser, text):
         viewer.go(0);
         for (let before = -1; viewer.step !== before; step.click()) {
             before = viewer.step;
-            said.push(document.querySelector(".what").textContent);
+            said.push(document.querySelector(".event-text").textContent);
         }
         return said;
     })()""")
@@ -109,9 +109,10 @@ def logs(browser, picture, where):
         int(index[0]): index.start() for index in re.finditer(r"\d+", re.search(r"(?m)^ +\d[ \d]*$", final_state)[0])
     }
     shown = browser.evaluate("""[...document.querySelectorAll(".logs tr")].slice(1).map((row, place) => ({
-        head: [...document.querySelectorAll(".head")[place].children].slice(1, 4).map((text) => text.textContent),
+        head: [...document.querySelectorAll(".column-header")[place].children]
+            .slice(1, 4).map((text) => text.textContent),
         indexes: [...document.querySelectorAll(".logs [scope=col]")].map((cell) => Number(cell.textContent)),
-        boxes: Object.fromEntries([...row.querySelectorAll(".box")]
+        boxes: Object.fromEntries([...row.querySelectorAll(".log-entry")]
             .map((box) => [box.dataset.index, [box.firstChild.textContent, box.classList[1]]])),
         numbers: [...row.querySelectorAll(".commit, .durable, .applied")].map((cell) => cell.textContent) }))""")
 
@@ -173,5 +174,5 @@ def request(browser, *source):
     text = printed(*source, diagram, "--details", "--request", number, "--members", member, "--width", 200)
     table = re.search(r"to scale\n(.*?^total.*?$)", text, re.S | re.M)[1]
     expected = [re.match(r"(.*?) +([\d.]+ \S?s)\b", line).groups() for line in table.splitlines()]
-    cells = browser.texts(".request .part td:not(.scale)")
+    cells = browser.texts(".request .phase td:not(.bar-cell)")
     assert list(zip(cells[::2], cells[1::2])) == expected, f"the durations of request {number}"

@@ -91,7 +91,11 @@ def test_the_members_answer_a_question_and_a_teacher_can_skip_it(browser):
     step = steps_of(browser, "who-may-lead")[2]
 
     # Answer wrongly, answer correctly, and skip the question. n2 wins the election each time.
-    for answer, is_right in [('[data-name="n3"] .body', False), (".answers :nth-child(2)", True), ("#next", False)]:
+    for answer, is_right in [
+        ('[data-name="n3"] .member-circle', False),
+        (".answers :nth-child(2)", True),
+        ("#next", False),
+    ]:
         browser.click("#next")
         browser.settle()
         assert shows(browser, "#caption", step["ask"]["say"]) and browser.role("n2") == "follower"
@@ -101,7 +105,7 @@ def test_the_members_answer_a_question_and_a_teacher_can_skip_it(browser):
         assert ("n2" in browser.text(".feedback")) == (answer != "#next") and bool(
             browser.texts(".feedback.is-right")
         ) == is_right
-        assert browser.texts("#caption mark") and browser.texts(".marks .is-change"), (
+        assert browser.texts("#caption mark") and browser.texts(".highlights .is-change"), (
             "what is pointed at, and what has changed"
         )
         browser.click("#back")
@@ -127,9 +131,9 @@ def test_the_reader_chooses_when_the_power_fails(browser):
 def test_a_story_is_printed_with_one_step_on_each_page(browser):
     browser.visit("story=log-repair")
     browser.click("#to-slides")
-    browser.wait_for("document.querySelector('#slides .strong:enabled')?.textContent")
+    browser.wait_for("document.querySelector('#slides .is-primary:enabled')?.textContent")
     steps = steps_of(browser, "log-repair")
-    assert len(browser.texts(".slide:has(.member):has(.marks rect)")) == len(steps)
+    assert len(browser.texts(".slide:has(.member):has(.highlights rect)")) == len(steps)
     assert shows(browser, ".slide footer", next(step["ask"]["say"] for step in steps if "ask" in step))
     document = base64.b64decode(browser.call("Page.printToPDF", preferCSSPageSize=True)["data"])
     assert len(re.findall(rb"/Type /Page\b", document)) == len(steps)
@@ -149,12 +153,14 @@ def test_the_cloudflare_story_links_its_source_but_a_story_from_the_url_cannot(b
 def test_the_cloudflare_story_shows_the_entry_that_n1_is_missing(browser):
     browser.visit("story=cloudflare&step=6")
     assert [len(browser.texts(f'[data-name="{name}"] .cell')) for name in ("n1", "n2", "n3")] == [2, 3, 3]
-    assert len(browser.texts(".cell.is-pointed")) == 2
+    assert len(browser.texts(".cell.is-highlighted")) == 2
 
 
 def test_the_cloudflare_story_explains_why_n2_ignores_a_higher_term(browser):
     browser.visit("story=cloudflare&step=4")
-    assert "CheckQuorum" in browser.text("#caption") and browser.text('[data-name="n2"] .term.is-pointed') == "term 2"
+    assert (
+        "CheckQuorum" in browser.text("#caption") and browser.text('[data-name="n2"] .term.is-highlighted') == "term 2"
+    )
     # The "paper" style turns CheckQuorum off, so n2 adopts n1's term and the story's claim fails.
     browser.visit("stories")
     browser.evaluate("site.stories.find(({ name }) => name === 'cloudflare').steps[0].setup.style = 'paper'")
@@ -194,9 +200,11 @@ def test_a_teacher_plays_the_example_of_the_instructions_and_learns_of_mistakes(
 
     def play(text):
         browser.visit("editor")
-        assert browser.evaluate("document.getElementById('script').value") == example, "the editor has another example"
-        browser.evaluate(f"document.getElementById('script').value = {json.dumps(text)}")
-        browser.click("#play-own")
+        assert browser.evaluate("document.getElementById('story-source').value") == example, (
+            "the editor has another example"
+        )
+        browser.evaluate(f"document.getElementById('story-source').value = {json.dumps(text)}")
+        browser.click("#play-custom-story")
         browser.wait_for(f"location.hash.startsWith('#story') && document.getElementById('editor').hidden && {SETTLED}")
         return browser.text("#problem:not([hidden])")
 
@@ -249,7 +257,7 @@ def test_space_and_the_dots_move_a_story_and_the_focus_survives_a_button(browser
     browser.click("#progress :nth-child(5)")
     browser.press(" ")
     assert step() == ["6", "next"], "a dot, and then Space"
-    browser.click(".is-leader .body")
+    browser.click(".is-leader .member-circle")
     assert browser.texts("#menu td") == ["5", "4", "6", "6"], "matchIndex and nextIndex, while the disk of n3 is slow"
     browser.visit("story=write&step=2")
     browser.evaluate("document.getElementById('back').focus()")
@@ -262,9 +270,9 @@ def test_space_and_the_dots_move_a_story_and_the_focus_survives_a_button(browser
 
 #: Plays the sandbox frame by frame. Returns each sentence with the seconds for which it stays, and whether it fits.
 WATCHER = """(() => {
-  const [{ sandbox }, told, sentences] = [site, document.getElementById("told"), []];
+  const [{ sandbox }, caption, sentences] = [site, document.getElementById("event-caption"), []];
   for (sandbox.play(true); sandbox.time < 3400; sandbox.frame(0.1)) {
-    const [text, fits] = [told.textContent, told.scrollHeight <= told.clientHeight];
+    const [text, fits] = [caption.textContent, caption.scrollHeight <= caption.clientHeight];
     if (sentences.at(-1)?.text !== text) sentences.push({ text, seconds: 0, fits });
     sentences.at(-1).seconds += 0.1;
   }
@@ -276,7 +284,7 @@ WATCHER = """(() => {
 def test_the_sandbox_opens_with_a_leader_and_each_sentence_can_be_read(browser):
     browser.resize(1366, 768)
     browser.visit("sandbox")
-    assert browser.role("n1") == "leader" and "n1" in browser.text("#told"), browser.text("#told")
+    assert browser.role("n1") == "leader" and "n1" in browser.text("#event-caption"), browser.text("#event-caption")
     browser.use_menu("n1", "kill")
     *sentences, last = browser.evaluate(WATCHER)
     assert sum("candidate" in sentence["text"] for sentence in sentences) == 1 and "commits" in last["text"], (
@@ -300,7 +308,9 @@ def test_a_story_moves_goes_back_shows_details_and_can_be_taken_over(browser):
     browser.click("#back")
     browser.wait_for("location.hash === '#story=write&step=2'")
     browser.click("#story-details")
-    sentence = browser.wait_for("document.querySelector('iframe').contentDocument?.querySelector('.what')?.textContent")
+    sentence = browser.wait_for(
+        "document.querySelector('iframe').contentDocument?.querySelector('.event-text')?.textContent"
+    )
     assert "entry 5" in sentence, f"the details say: {sentence}"
     browser.click("#replay button")
     browser.click("#take-over")
@@ -328,10 +338,10 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
         assert browser.role(name) == expected, f"{name} after {command}"
     for command, words in [("slow-disk", "slow disk"), ("hang-disk", "disk hangs"), ("heal", "")]:
         browser.use_menu("n2", command)
-        assert browser.text(".alarm") == words, f"the disk after {command}"
+        assert browser.text(".fault-label") == words, f"the disk after {command}"
 
     # With all three links cut, nobody can lead.
-    browser.click('[data-link="n2 n3"] .break')
+    browser.click('[data-link="n2 n3"] .cut-marker')
     browser.settle()
     browser.use_menu("n1", "isolate", then=6000)
     assert (len(browser.texts(".is-cut")), browser.texts(".is-leader")) == (3, []), "cut links and leaders"
@@ -345,7 +355,7 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
     browser.wait(5000)
     assert browser.role("n4") == "follower", "the new member"
     browser.use_menu("n4", "remove", then=3000)
-    assert browser.texts(".called") == ["n1", "n2", "n3"], "the members"
+    assert browser.texts(".member-name") == ["n1", "n2", "n3"], "the members"
 
     # Reloading the URL reproduces the run.
     read_state = (
@@ -357,7 +367,7 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
 
     # Rewind to 1100 ms, just after the put. A new action there replaces all the later ones.
     browser.wait(1000 - browser.evaluate("site.sandbox.time") + 100)
-    browser.click('.member[data-name="n1"] .body')
+    browser.click('.member[data-name="n1"] .member-circle')
     browser.press("Enter")
     browser.settle()
     assert browser.evaluate("site.sandbox.run.actions.map((action) => action[1])") == [
@@ -365,7 +375,7 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
         "put x 1",
         "kill n1",
     ], "the actions after going back"
-    browser.click("#again")
+    browser.click("#restart")
     browser.settle()
     assert browser.evaluate("site.sandbox.run.actions") == [[0, "timeout n1"]], "the actions after starting again"
 
@@ -387,7 +397,7 @@ def test_a_click_shows_and_drops_a_message_and_the_prompt_speed_and_theme_work(b
     browser.settle()
     browser.wait(60)
     assert browser.texts(".cell text").count("x=1") == 2, "the logs that have the entry"
-    browser.click("#line")
+    browser.click("#command-input")
     browser.type("get <b>x")
     browser.press("Enter")
     browser.choose("#speed", "5")
@@ -412,9 +422,9 @@ def test_the_keyboard_reaches_a_member_and_a_screen_reader_learns_what_changed(b
         browser.press(key)
     browser.settle()
     browser.wait(10)
-    assert browser.evaluate(focused).startswith("n2: paused") and "n2 is paused" in browser.text("#told[aria-live]"), (
-        browser.text("#told")
-    )
+    assert browser.evaluate(focused).startswith("n2: paused") and "n2 is paused" in browser.text(
+        "#event-caption[aria-live]"
+    ), browser.text("#event-caption")
 
     # Every control needs an accessible name, and links and logs need descriptions.
     nodes = browser.call("Accessibility.getFullAXTree")["nodes"]
@@ -541,7 +551,7 @@ def test_the_sentence_below_the_ring_tells_the_last_actions(browser):
         browser.visit(
             "sandbox&do=0:timeout+n1" + "".join(f"&do=1000:{line.replace(' ', '+')}" for line in lines) + "&at=1010"
         )
-        assert words in browser.text("#told"), f"after {lines}: {browser.text('#told')}"
+        assert words in browser.text("#event-caption"), f"after {lines}: {browser.text('#event-caption')}"
 
 
 @pytest.mark.prerelease
@@ -578,9 +588,11 @@ def test_wrong_addresses_commands_and_traps_get_a_message(browser):
     browser.click("#write")
     browser.wait_for("document.body.dataset.state === 'failed'")
     assert "WebAssembly module crashed" in browser.text("#problem"), browser.text("#problem")
-    assert "do=1000:put+x+1" in browser.evaluate("document.getElementById('repeat').hash"), "the link lacks the action"
+    assert "do=1000:put+x+1" in browser.evaluate("document.getElementById('reproduction-link').hash"), (
+        "the link lacks the action"
+    )
     browser.evaluate("delete site.player.simulator.animation")
-    browser.click("#again")
+    browser.click("#restart")
     browser.settle()
 
 
@@ -598,12 +610,12 @@ def test_the_hints_of_each_challenge_lose_a_write_only_without_the_rule(browser)
             browser.click("#follow-hint")
             browser.settle()
         browser.wait(3000)
-        assert browser.text(".is-won #goal"), f"{name}: {browser.text('#goal')}"
+        assert browser.text(".is-solved #goal"), f"{name}: {browser.text('#goal')}"
         end = browser.evaluate("site.sandbox.time")
         browser.click("#with-rule")
         browser.wait_for("!site.sandbox.run.setup.without && document.body.dataset.state === 'ready'")
         browser.wait(end + 2000)
-        assert not browser.text(".is-won #goal") and len(browser.texts("#output .is-typed")) == len(hints), (
+        assert not browser.text(".is-solved #goal") and len(browser.texts("#output .is-typed")) == len(hints), (
             f"{name}: {browser.text('#goal')}"
         )
 
@@ -734,7 +746,8 @@ def test_neither_memory_nor_animation_grows_while_a_member_campaigns_forever(bro
 #: The parts of the page that leave the window, or cover each other.
 COLLISIONS = """(() => {
   const selector =
-      ".body, .cell rect, .status, .data, .client, .asked, .result, #terminal, #caption, #told, .transport";
+      ".member-circle, .cell rect, .status, .data, .client, .request-text, .result, " +
+        "#terminal, #caption, #event-caption, .transport";
   const parts = [...document.querySelectorAll(selector)]
     .map((node) => [node.getAttribute("class") ?? (node.id || "box"), node.getBoundingClientRect()])
     .filter(([, box]) => box.width > 0 && box.height > 0);
@@ -802,8 +815,9 @@ def perceived_color(colour, vision):
 def test_text_has_contrast_and_terms_differ_for_colour_blind_readers(browser):
     for theme in ("light", "dark"):
         browser.visit(f"stories&theme={theme}")
-        background, cable, *inks = (
-            browser.evaluate("""["ground", "cable", "ink", "soft", "harm", "hue0", "hue1", "hue2", "hue3"]
+        background, link_color, *text_colors = (
+            browser.evaluate("""["background", "link-color", "foreground", "muted", "danger",
+                "hue0", "hue1", "hue2", "hue3"]
                 .map((name) => {
             document.body.style.color = `var(--${name})`;
             return getComputedStyle(document.body).color; })""")
@@ -811,17 +825,17 @@ def test_text_has_contrast_and_terms_differ_for_colour_blind_readers(browser):
 
         # WCAG requires a contrast ratio of 3 for graphics and 4.5 for text. The ratio compares luminances plus 0.05,
         # and we get the luminance by inverting the formula for L*.
-        for ink, min_contrast in [(cable, 3), *((ink, 4.5) for ink in inks)]:
+        for foreground, min_contrast in [(link_color, 3), *((foreground, 4.5) for foreground in text_colors)]:
             darker, lighter = sorted(
-                ((perceived_color(color, "normal")[0] + 16) / 116) ** 3 + 0.05 for color in (ink, background)
+                ((perceived_color(color, "normal")[0] + 16) / 116) ** 3 + 0.05 for color in (foreground, background)
             )
             assert lighter / darker >= min_contrast, (
-                f"{ink} has a contrast of only {lighter / darker:.1f} in the {theme} theme"
+                f"{foreground} has a contrast of only {lighter / darker:.1f} in the {theme} theme"
             )
 
         # Terms cycle through the four hues. Neighbors must differ by ten times the just-visible distance.
         for vision in VISIONS:
-            terms = [perceived_color(color, vision) for color in inks[3:]]
+            terms = [perceived_color(color, vision) for color in text_colors[3:]]
             nearest = min(math.dist(terms[number - 1], terms[number]) for number in range(len(terms)))
             assert nearest > 20, (
                 f"with {vision}, two neighbouring terms differ by only {nearest:.0f} in the {theme} theme"

@@ -297,7 +297,7 @@ def test_stepping_through_a_put_narrates_each_disk_operation_and_keeps_the_focus
         assert browser.texts("#disk:focus-within")
         browser.click('#disk [data-name="later"]')
         browser.wait_for("site.sandbox.shown === site.sandbox.time")
-        sentences.append(browser.text("#told .happens"))
+        sentences.append(browser.text("#event-caption .caption-event"))
     order = "appends entry 5.*fsyncs its WAL.*writes page.*fsyncs page.*writes meta page.*fsyncs meta page"
     assert re.search(order, " ".join(sentences)) and len(set(sentences)) == len(sentences), sentences
     assert browser.texts("#disk:focus-within"), "the focus was on a button that is now disabled"
@@ -318,7 +318,7 @@ def test_clicks_open_the_disk_and_a_record_and_corrupt_it(browser):
     browser.visit("sandbox&do=0:timeout+n1&do=1000:put+x+1&at=1000")
     browser.use_menu("n1", "disk")
     browser.click('#disk [data-name="later"]')
-    browser.wait_for("document.querySelector('.record.is-entry.is-unsynced.is-lit')?.title === 'put x'")
+    browser.wait_for("document.querySelector('.record.is-entry.is-unsynced.is-flashing')?.title === 'put x'")
     browser.wait(1000)
 
     # The key's bytes are its protobuf tag (0a), its length (01) and "x" (78).
@@ -330,7 +330,7 @@ def test_clicks_open_the_disk_and_a_record_and_corrupt_it(browser):
     for name in ("flip", "power"):
         browser.click(f'#disk [data-name="{name}"]')
         browser.settle()
-    assert browser.text('.field[data-field="value"] b') == "0" and "has changed since" in browser.text(".disk-said")
+    assert browser.text('.field[data-field="value"] b') == "0" and "has changed since" in browser.text(".disk-message")
     assert browser.text(".is-flipped") == "30" and browser.texts(".bits mark") == ["1", "0"]
 
     # The view must fit every screen without scrolling sideways.

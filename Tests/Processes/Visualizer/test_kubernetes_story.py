@@ -131,12 +131,12 @@ def test_keys_and_clicks_move_through_the_revisions(recording):
     expected = steps(recording)
     render(recording, "--format=html", "-o", str(page))
     with Browser() as browser:
-        browser.load(page.as_uri(), "Boolean(document.querySelector('.what'))")
+        browser.load(page.as_uri(), "Boolean(document.querySelector('.event-text'))")
         browser.press("ArrowRight")
-        assert browser.text(".what") == expected[1]["caption"], "the arrow key does not lead to the second step"
+        assert browser.text(".event-text") == expected[1]["caption"], "the arrow key does not lead to the second step"
         assert str(expected[1]["revision"]) in browser.text("mark"), "the object does not show its resourceVersion"
-        browser.click(".why .link")
-        assert browser.text(".what") == expected[0]["caption"], "the link does not lead to the trigger"
+        browser.click(".event-cause .link")
+        assert browser.text(".event-text") == expected[0]["caption"], "the link does not lead to the trigger"
 
 
 @pytest.mark.browser
@@ -160,7 +160,7 @@ def test_the_playground_draws_the_last_command_and_its_replay_has_the_story():
         browser.load(page.as_uri(), "Boolean(document.getElementById('kubernetes'))")
         browser.click("#kubernetes")
         sentence = browser.wait_for(
-            "document.getElementById('kubernetes-view').contentDocument.querySelector('.what')?.textContent"
+            "document.getElementById('kubernetes-view').contentDocument.querySelector('.event-text')?.textContent"
         )
         assert sentence == "kubectl creates Pizza one", f"the view begins with `{sentence}`"
 

@@ -223,7 +223,7 @@ def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
     browser.settle()
     enter("#hint", 600)
     enter("#follow-hint", 600)
-    assert browser.text(".alarm") == "disk hangs" and "hang" not in browser.evaluate("site.sandbox.link")
+    assert browser.text(".fault-label") == "disk hangs" and "hang" not in browser.evaluate("site.sandbox.link")
     enter("#follow-hint", 600)
     assert browser.evaluate("site.sandbox.challenge.progress") == 2 and browser.role("n4") == "not started", (
         browser.text("#goal")

@@ -96,8 +96,8 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
     browser.says("n1 crashes")
     browser.demo("follower-repair")
     browser.press("r")
-    assert re.search("truncates|no contact|rejects", browser.text(".what")), (
-        f"this is no error: {browser.text('.what')}"
+    assert re.search("truncates|no contact|rejects", browser.text(".event-text")), (
+        f"this is no error: {browser.text('.event-text')}"
     )
 
 
@@ -116,16 +116,18 @@ def test_the_causes_of_an_election_lead_back_to_the_crash(browser):
 
     # The W key also follows the cause.
     for _ in range(20):
-        if "election timeout" not in browser.text(".what"):
+        if "election timeout" not in browser.text(".event-text"):
             browser.press("w")
     browser.says("n3 reaches its election timeout in term 2")
-    why = plain(browser.text(".why"))
+    why = plain(browser.text(".event-cause"))
     assert re.fullmatch(r"Because n3 heard nothing from its leader n1 for [\d.]+ s: n1 has crashed", why), (
         f"a timeout has the cause: {why}"
     )
     browser.press("w")
     browser.says("n1 crashes")
-    assert not plain(browser.text(".why")), f"the traces do not know why n1 has crashed: {browser.text('.why')}"
+    assert not plain(browser.text(".event-cause")), (
+        f"the traces do not know why n1 has crashed: {browser.text('.event-cause')}"
+    )
 
 
 def test_playing_moves_the_messages_at_the_chosen_speed(browser):
@@ -139,7 +141,7 @@ def test_playing_moves_the_messages_at_the_chosen_speed(browser):
     browser.evaluate("""void (window.watching = new Promise((done) => {
         const places = new Set(), end = viewer.pane.now.time + 3000;
         const look = () => {
-            places.add(document.querySelector(".flying.vote circle")?.getAttribute("cx"));
+            places.add(document.querySelector(".in-flight.vote circle")?.getAttribute("cx"));
             viewer.pane.now.time >= end ? done(places.size) : requestAnimationFrame(look);
         };
         look();
@@ -169,11 +171,13 @@ def test_filters_hide_members_and_kinds_and_searches_find_events(browser):
 
     # Hide a member.
     browser.click('#member-switches [data-name="n1"]')
-    assert [browser.texts(".head .name"), browser.texts('.logs [scope="row"]')] == [["n2", "n3"]] * 2, "the members"
+    assert [browser.texts(".column-header .name"), browser.texts('.logs [scope="row"]')] == [["n2", "n3"]] * 2, (
+        "the members"
+    )
     assert browser.count(".message.lost") == 0, "the messages to a hidden member"
     # The button keeps the focus although it is drawn again.
     browser.press("Enter")
-    assert browser.count(".head") == 3, "the members"
+    assert browser.count(".column-header") == 3, "the members"
 
     # Hide a kind of message.
     browser.click('#kind-switches [data-name="vote"]')
@@ -208,7 +212,7 @@ def test_zooming_scales_both_kinds_of_axis(browser):
     def distance():
         # The vote request arrives 3 ms after the pre-vote.
         return browser.evaluate("""(() => {
-            const y = (words) => [...document.querySelectorAll(".words")]
+            const y = (words) => [...document.querySelectorAll(".event-label")]
                 .find((text) => text.textContent.includes(words)).getAttribute("y");
             return Math.round(y("n3 -> n2  Vote") - y("n2 -> n3  pre-vote granted"));
         })()""")
@@ -242,7 +246,7 @@ def test_the_address_restores_the_page_without_the_network(browser):
     # Invalid settings in the URL are ignored.
     browser.evaluate("""location.hash = 'view="details"&event=2&side=7&zoom="a"&hiddenKinds={'""")
     browser.wait_for("viewer.step === 1")
-    assert browser.count(".head") == 3, "the members after a damaged address"
+    assert browser.count(".column-header") == 3, "the members after a damaged address"
     assert "#event=" in link and all(url.startswith(("file:", "data:")) for url in browser.requests), (
         "the page uses the network"
     )
@@ -317,33 +321,33 @@ def test_predictions_are_asked_before_their_answers_and_graded(browser):
 
 def test_two_futures_are_shown_side_by_side_from_their_first_difference(browser):
     browser.demo("leader-dies", "--skip-event", "n3-n2-vote-1")
-    assert browser.count(".when") > 0, "the page shows no time"
-    assert all("the first difference" in words for words in browser.texts(".when")), (
-        f"it opens at {browser.texts('.when')}"
+    assert browser.count(".event-time") > 0, "the page shows no time"
+    assert all("the first difference" in words for words in browser.texts(".event-time")), (
+        f"it opens at {browser.texts('.event-time')}"
     )
-    assert [plain(words) for words in browser.texts(".what")] == [
+    assert [plain(words) for words in browser.texts(".event-text")] == [
         "n3 sends to n2: Vote t3 · last entry 2/5",
         "n3 -> n2 Vote t3 · last entry 2/5 (never received)",
     ], "the first difference"
     left, right = browser.evaluate(
-        "[...document.querySelectorAll('.stage')].map((stage) => stage.getBoundingClientRect().toJSON())"
+        "[...document.querySelectorAll('.pane')].map((pane) => pane.getBoundingClientRect().toJSON())"
     )
     assert left["right"] <= right["left"] and left["top"] == right["top"], "the futures are not side by side"
     browser.press("m")
     browser.keep_screenshot("what-if")
     browser.says("n3 commits up to 6")
-    assert [words for words in browser.texts(".head") if words.startswith("n3")] == [
+    assert [words for words in browser.texts(".column-header") if words.startswith("n3")] == [
         "n3leaderterm 3",
         "n3candidateterm 3",
     ], "n3 at the same time"
-    browser.click("#other")
+    browser.click("#switch-pane")
     browser.press("e")
-    assert "candidate in term 4" in browser.text(".stage:nth-child(2).leading .what"), (
+    assert "candidate in term 4" in browser.text(".pane:nth-child(2).is-active .event-text"), (
         "the other future has no second election"
     )
     browser.press("i")
     browser.press("ArrowLeft")
-    assert len(set(browser.texts(".said"))) == 1, "the futures differ before their first difference"
+    assert len(set(browser.texts(".caption-body"))) == 1, "the futures differ before their first difference"
 
 
 def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
@@ -421,26 +425,26 @@ def test_a_message_that_was_not_recorded_is_not_shown_as_lost(browser):
     assert browser.count(".message.notRecorded") > 0 and browser.count(".message.lost") == 0, (
         "a message that was not recorded is shown as lost"
     )
-    assert browser.texts(".head")[-1] == "n3followerterm 1last known", "the member whose trace has ended"
+    assert browser.texts(".column-header")[-1] == "n3followerterm 1last known", "the member whose trace has ended"
     browser.search("text", "grants n1 its pre-vote")
-    assert browser.texts(".head")[0] == "2unknown", "the member whose name and role are missing"
+    assert browser.texts(".column-header")[0] == "2unknown", "the member whose name and role are missing"
 
 
 def test_a_replay_opens_with_the_ring_and_its_details_show_the_same_moment(browser):
     path = os.path.join(diagram_directory(), "replay.html")
     printed("demo", "leader-dies", "--format", "html", "-o", path)
     browser.load(f"file://{path}", "Boolean(window.viewer)")
-    assert browser.texts(".called") == ["n1", "n2", "n3"], "the members"
+    assert browser.texts(".member-name") == ["n1", "n2", "n3"], "the members"
     browser.click("#ring-play")
     browser.wait_for("Boolean(document.querySelector('.packet'))")
     browser.click("#ring-play")
-    part = '.member[data-name="n1"] .part'
+    part = '.member[data-name="n1"] .role-label'
     for _ in range(40):
         if browser.text(part) != "down":
             browser.press("ArrowRight")
-    assert browser.text(part) == "down" and "n1 crash" in browser.text("#told"), browser.text("#told")
+    assert browser.text(part) == "down" and "n1 crash" in browser.text("#event-caption"), browser.text("#event-caption")
     browser.click("#view")
-    assert "n1 crash" in browser.text(".what"), f"the details say: {browser.text('.what')}"
+    assert "n1 crash" in browser.text(".event-text"), f"the details say: {browser.text('.event-text')}"
 
 
 def test_the_sources_of_the_page_are_short_and_parse_no_text_as_html():

@@ -40,7 +40,7 @@ def open_recording(browser, size, events=0):
     entries = 0
     for words in ("partitioned from", "replaces its log with the snapshot", ": add learner"):
         browser.search("text", words)
-        assert words in browser.text(".what"), f"the replay has no event `{words}`"
+        assert words in browser.text(".event-text"), f"the replay has no event `{words}`"
         entries += trace.compare(browser, browser.evaluate("viewer.step"))
         browser.keep_screenshot(f"{name}-{words.split()[-1]}")
     assert entries > 0, "no entry was compared"
@@ -109,7 +109,7 @@ def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
 
     # Roles, commit indexes and keys must carry over from the chapter's last step into the next chapter.
     state = (
-        "[...document.querySelectorAll('.head .role, .logs .commit')]"
+        "[...document.querySelectorAll('.column-header .role, .logs .commit')]"
         ".map((node) => node.className.baseVal ?? Number(node.textContent) > 0)"
     )
     browser.evaluate("viewer.change({ isTrueTime: false }), viewer.go(99999)")

@@ -31,7 +31,7 @@ extension Story {
         return """
             \(embeddedFile("Steps.html"))
             <style>\(ReplayPage.style)\(embeddedFile("Steps.css"))</style>
-            <template id="picture">\(diagram)</template>
+            <template id="diagram-template">\(diagram)</template>
             <script id="steps" type="application/json">\(stepsJSON)</script>
             \(ReplayPage.scripts(["Steps.js", "Elements.js"]))
 

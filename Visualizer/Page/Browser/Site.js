@@ -59,7 +59,7 @@ const allSections = ["problem", "contents", "ring", "story", "sandbox", "task", 
 const player = new Player(new RingWithHighlights(byID("ring")), new Simulator(byID("program").textContent));
 const storyPlayer = new StoryPlayer(player);
 const sandbox = new Sandbox(player);
-const storyEditor = asInstance(byID("script"), HTMLTextAreaElement);
+const storyEditor = asInstance(byID("story-source"), HTMLTextAreaElement);
 
 /** Shows the part that the URL names, or an error if the URL is invalid. The default is the first story. */
 function route() {
@@ -77,7 +77,7 @@ function route() {
   try {
     if (!part) throw new Error(`this page has no part “${names[0].slice(0, 40)}”`);
     const { titlePrefix, title } = openPart(part.name, fields);
-    byID("kicker").textContent = titlePrefix;
+    byID("title-prefix").textContent = titlePrefix;
     byID("title").textContent = title;
     document.title = part.name === "sandbox" ? "Sandbox: a cluster in a tab" : title;
   } catch (error) {
@@ -186,7 +186,7 @@ function playEditedStory() {
   location.hash = link(["story", "own"], ["text", text]);
 }
 
-byID("play-own").addEventListener("click", playEditedStory);
+byID("play-custom-story").addEventListener("click", playEditedStory);
 addEventListener("hashchange", route);
 route();
 

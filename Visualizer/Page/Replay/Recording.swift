@@ -184,7 +184,8 @@ struct Recording: Sendable {
         json.field("end", .number(time(ofStep: max(0, stepCount - 1))))
         json.field("hasTimes", FactValue(context.history.hasTimes))
         json.field("members", texts: context.names.members.map { context.names[$0] })
-        json.field("inferredMembers", .list(context.names.members.filter(context.history.isInferred).map(context.column)))
+        json.field(
+            "inferredMembers", .list(context.names.members.filter(context.history.isInferred).map(context.column)))
         json.field("footnotes", texts: context.narrator.footnotes)
 
         json.list("timeline", stepCount == 0 ? [] : timeline.items) { json, item in

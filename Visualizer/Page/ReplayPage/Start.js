@@ -26,7 +26,7 @@ connectControls(viewer);
 connectSearch(viewer);
 connectURLState(viewer);
 connectOverview(viewer);
-new ResizeObserver(() => viewer.draw()).observe(byID("stages"));
+new ResizeObserver(() => viewer.draw()).observe(byID("panes"));
 
 // For the browser's console, for tests, and for pages that show a replay in an iframe (Player.js).
 Object.assign(window, { viewer });

@@ -164,7 +164,7 @@ struct PlainDiagramsTests {
         let style = try String(
             contentsOf: checkout.appendingPathComponent("Visualizer/Page/ReplayPage/Views/Ring/Ring.css"),
             encoding: .utf8)
-        for (name, term) in [("soft", 1), ("hue0", 2), ("hue1", 3), ("hue2", 4), ("hue3", 5), ("hue0", 6)]
+        for (name, term) in [("muted", 1), ("hue0", 2), ("hue1", 3), ("hue2", 4), ("hue3", 5), ("hue0", 6)]
             as [(String, UInt64)]
         {
             #expect(

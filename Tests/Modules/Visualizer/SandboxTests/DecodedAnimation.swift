@@ -101,7 +101,8 @@ struct DecodedAnimation {
 
             // Several steps can share a timestamp. Check the last step of the instant when the caption appears, and the
             // last step before the next caption's instant.
-            let nextCaptionTime = number + 1 < headlines.count ? steps[headlines[number + 1]["startStep"]]["time"] : Int.max
+            let nextCaptionTime =
+                number + 1 < headlines.count ? steps[headlines[number + 1]["startStep"]]["time"] : Int.max
             let first = steps[step...].prefix { $0["time"] == steps[step]["time"] }.endIndex - 1
             let last = steps[step...].prefix { $0["time"] < nextCaptionTime }.endIndex - 1
             return [first, last].filter { !agrees(words, about: event, at: $0) }.map {

@@ -119,11 +119,11 @@ class ClusterPage(Browser):
         self.wait_for("site.sandbox.shown === site.sandbox.time")
 
     def role(self, name):
-        return self.text(f'.member[data-name="{name}"] .part')
+        return self.text(f'.member[data-name="{name}"] .role-label')
 
     def use_menu(self, name, command, then=10):
         """Picks a command from a member's menu, and advances the simulation by `then` milliseconds."""
-        self.click(f'.member[data-name="{name}"] .body')
+        self.click(f'.member[data-name="{name}"] .member-circle')
         self.click(f'#menu [data-command="{command}"]')
         self.settle()
         self.wait(then)

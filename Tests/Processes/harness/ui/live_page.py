@@ -88,7 +88,7 @@ class LivePage(Browser):
         )
 
     def enter(self, line):
-        self.click("#line")
+        self.click("#command-input")
         self.type(line)
         self.press("Enter")
 
@@ -105,7 +105,7 @@ class LivePage(Browser):
 
         def menu_has_command():
             self.press("Escape")
-            self.click(f'.member[data-name="{name}"] .body')
+            self.click(f'.member[data-name="{name}"] .member-circle')
             return self.texts(item)
 
         wait_for(menu_has_command, f"`{command}` in {name}'s menu")

@@ -59,14 +59,14 @@ function showCaption(step) {
   // A non-breaking space keeps an empty line from collapsing.
   const remark = step.detail ?? "\u00a0";
   const paragraphs = [
-    element("p", { class: `what ${step.revision ? "" : "failure"}` }, step.caption),
-    element("p", { class: "why" }, `The writer is ${step.certainty}. ${step.evidence.replaceAll("`", "")}`),
-    element("p", { class: "why" }, describeTrigger(step), remark),
+    element("p", { class: `event-text ${step.revision ? "" : "failure"}` }, step.caption),
+    element("p", { class: "event-cause" }, `The writer is ${step.certainty}. ${step.evidence.replaceAll("`", "")}`),
+    element("p", { class: "event-cause" }, describeTrigger(step), remark),
   ];
   fill(
-    required(document.querySelector(".sentence")),
-    element("div", { class: "said" }, paragraphs),
-    element("div", { class: "when" }, "revision", element("b", {}, step.revision ?? "none")),
+    required(document.querySelector(".step-caption")),
+    element("div", { class: "caption-body" }, paragraphs),
+    element("div", { class: "event-time" }, "revision", element("b", {}, step.revision ?? "none")),
   );
 }
 
@@ -145,7 +145,7 @@ function stepIndexesOf(shape) {
 }
 
 function setUpDiagram() {
-  diagramPane.append(asInstance(byID("picture"), HTMLTemplateElement).content);
+  diagramPane.append(asInstance(byID("diagram-template"), HTMLTemplateElement).content);
 
   // The page's style sheet would override the `fill` attributes, so turn them into inline styles.
   for (const text of diagramPane.querySelectorAll("text")) text.style.fill = text.getAttribute("fill") ?? "black";
@@ -168,7 +168,7 @@ function pinHeader(diagram) {
   const labels = [...graph.querySelectorAll(".lane, .title, .subtitle")].map((label) => label.cloneNode(true));
   const header = svgElement(
     "svg",
-    { id: "heads", viewBox: `0 0 ${width} ${headerHeight}`, "aria-hidden": true },
+    { id: "lane-headers", viewBox: `0 0 ${width} ${headerHeight}`, "aria-hidden": true },
     svgElement("g", { transform: graph.getAttribute("transform") ?? "" }, labels),
   );
   diagram.before(header);

@@ -246,7 +246,7 @@ export class Challenge {
   }
 
   draw() {
-    document.body.classList.toggle("is-won", this.verdict?.state === "solved");
+    document.body.classList.toggle("is-solved", this.verdict?.state === "solved");
     document.body.classList.toggle("is-failed", this.verdict?.state === "failed");
     if (!this.task) return;
 
@@ -328,7 +328,7 @@ export class Challenge {
  */
 function commandButton(command) {
   function typeCommand() {
-    const input = asInstance(byID("line"), HTMLInputElement);
+    const input = asInstance(byID("command-input"), HTMLInputElement);
     input.value = command;
     input.focus();
   }

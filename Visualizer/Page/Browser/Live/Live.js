@@ -101,7 +101,7 @@ class Live extends ClusterView {
     super(player, arrowKeyStep);
     player.ring.choose = (selection, node) => this.choose(selection, node);
     player.onFrame = (seconds) => this.frame(seconds);
-    byID("now").addEventListener("click", () => this.follow());
+    byID("go-live").addEventListener("click", () => this.follow());
     this.diagramButton.addEventListener("click", () => {
       if (this.episode) this.diagramDialog.show(`draw ${this.episode.number}`);
     });
@@ -235,7 +235,7 @@ class Live extends ClusterView {
 
     this.scene = this.animation.scene(this.time);
     this.draw(this.scene, present.intervals, 0, this.isFollowing ? this.time : present.now);
-    showCaption(byID("told"), present.captionAt(this.time), "The members are starting.");
+    showCaption(byID("event-caption"), present.captionAt(this.time), "The members are starting.");
     this.updateControls(present);
   }
 
@@ -253,11 +253,11 @@ class Live extends ClusterView {
     const secondsBehind = Math.round((estimatedClusterTime - time) / 1000);
     const isCurrent = secondsBehind < staleSeconds;
     const status = isCurrent ? "Live" : `${secondsBehind} s behind`;
-    set(byID("now"), { "aria-pressed": isFollowing }, isFollowing ? status : "Go live");
-    byID("now").classList.toggle("is-current", isFollowing && isCurrent);
+    set(byID("go-live"), { "aria-pressed": isFollowing }, isFollowing ? status : "Go live");
+    byID("go-live").classList.toggle("is-current", isFollowing && isCurrent);
 
     this.speedSelector.disabled = isFollowing;
-    document.body.classList.toggle("is-loaded", present.isUnderLoad(time));
+    document.body.classList.toggle("is-under-load", present.isUnderLoad(time));
   }
 
   // MARK: - Commands
@@ -359,9 +359,9 @@ function sleep(milliseconds) {
 }
 
 // The markup is shared with the simulated cluster (Cluster.html), so adapt it before starting.
-document.body.classList.add("is-real");
+document.body.classList.add("is-live");
 document.title = "Playground: a real etcd cluster";
-byID("kicker").textContent = "Real cluster";
+byID("title-prefix").textContent = "Real cluster";
 byID("title").textContent = "Click a member, a link or an episode";
 byID("sandbox").hidden = false;
 const live = new Live(new Player(new Ring(byID("ring"))));

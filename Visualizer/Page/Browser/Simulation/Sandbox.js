@@ -103,7 +103,7 @@ export class Sandbox extends ClusterView {
     super(player, arrowKeyStep);
 
     // Unlike the other buttons, this one has to work without an animation, so the user can recover from a crash.
-    byID("again").addEventListener("click", () => this.restart());
+    byID("restart").addEventListener("click", () => this.restart());
     addEventListener("keydown", (event) => {
       if (event.key !== "Escape" || player.areDetailsOpen || player.isMenuOpen) return;
       if (this.animation && !this.isStale && this.scene?.disk) this.act("disk close");

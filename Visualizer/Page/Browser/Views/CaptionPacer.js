@@ -79,7 +79,7 @@ export class CaptionPacer {
     const caption = disk
       ? { text: disk.change.text, reasonPrefix: "", reason: disk.change.reason ?? "" }
       : this.schedule[this.nextIndex(time) - 1]?.caption;
-    const node = byID("told");
+    const node = byID("event-caption");
     const hasChanged = showCaption(node, caption, introduction);
     if (!hasChanged) return;
 

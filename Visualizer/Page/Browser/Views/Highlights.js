@@ -33,21 +33,21 @@ const underlineThickness = 3.5;
  * @type {Record<string, string>}
  */
 const partSelectors = {
-  member: ".badge .body",
+  member: ".badge .member-circle",
   role: ".status",
   term: ".status .term",
-  keys: ".data .pairs",
-  note: ".data .aside",
+  keys: ".data .key-values",
+  note: ".data .annotation",
   disk: ".disk",
   log: ".cells",
   entry: ".cell:is([data-label=$], [data-index=$])",
   match: ".match",
-  message: ".packet[data-word=$] :is(rect, circle:not(.reach))",
-  cut: ".is-cut .break",
+  message: ".packet[data-label=$] :is(rect, circle:not(.hit-area))",
+  cut: ".is-cut .cut-marker",
   reply: ".result, .disk-call b",
-  count: ".tally",
+  count: ".quorum-status",
   backup: "#quorum-bar .file",
-  flags: ".tool b",
+  flags: ".recovery-command b",
   piece: ":is(.record, .node)[title=$]",
   pages: ".node[data-role=$]:not(.is-meta), .node.is-current[data-type=$]",
   free: ".slot.is-free",
@@ -55,10 +55,10 @@ const partSelectors = {
   revision: ".node:not(.is-replaced) .chip[data-revision=$]",
   from: ".node:not(.is-replaced) .bound[data-revision=$]",
   index: ".disk-index [data-key=$]",
-  memory: ".disk-memory .pairs",
-  database: ".disk-values .pairs",
+  memory: ".disk-memory .key-values",
+  database: ".disk-values .key-values",
   size: ".size",
-  complaint: ".disk-said b",
+  complaint: ".disk-message b",
 };
 
 /**
@@ -145,7 +145,7 @@ export class RingWithHighlights extends RingWithTable {
   /** The elements in which we look for targets. */
   searchRoots;
   /** Holds the highlights and underlines, behind everything else in the SVG. */
-  markLayer = svgElement("g", { class: "marks" });
+  markLayer = svgElement("g", { class: "highlights" });
   /** @type {Element[]} */
   highlightedNodes = [];
   /** Whether the previous scene may have left marks that need to be cleared. */
@@ -187,15 +187,15 @@ export class RingWithHighlights extends RingWithTable {
     this.hasMarks = Boolean(scene.targets);
 
     // A class is enough to highlight an HTML element. SVG elements have no background, so they need a shape as well.
-    for (const node of this.highlightedNodes) node.classList.remove("is-pointed");
+    for (const node of this.highlightedNodes) node.classList.remove("is-highlighted");
     this.highlightedNodes = targets.flatMap((target) => this.find(target));
-    for (const node of this.highlightedNodes) node.classList.add("is-pointed");
+    for (const node of this.highlightedNodes) node.classList.add("is-highlighted");
     const svgNodes = this.highlightedNodes.filter((node) => node instanceof SVGElement);
     const highlights = svgNodes.map((node) => this.createHighlight(node));
 
     // Underline the changes that don't already overlap a highlight.
     const underlines = changes.flatMap((target) => this.find(target))
-      .filter((node) => !node.closest(".is-pointed") && !node.querySelector(".is-pointed"))
+      .filter((node) => !node.closest(".is-highlighted") && !node.querySelector(".is-highlighted"))
       .map((node) => this.createUnderline(node));
     fill(this.markLayer, highlights, underlines);
   }
@@ -242,7 +242,7 @@ function highlightShape(node, width) {
   if (node.matches("text, tspan")) {
     return { paddingX: padding.normal, paddingY: padding.aboveText, radius: cornerRadius.text };
   }
-  if (node.matches("circle, .break")) {
+  if (node.matches("circle, .cut-marker")) {
     const margin = padding.circle + width / padding.circleWidthDivisor;
     return { paddingX: margin, paddingY: margin, radius: width / 2 + margin };
   }

@@ -196,5 +196,5 @@ function heading(title, subtitle = "") {
  * @param {string} caption
  */
 function emphasisClass(fieldName, caption) {
-  return caption.includes(`\`${fieldName}\``) ? "is-named" : "";
+  return caption.includes(`\`${fieldName}\``) ? "is-emphasized" : "";
 }

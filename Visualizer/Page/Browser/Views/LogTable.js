@@ -127,7 +127,7 @@ function memberRow({ name, role, term, entries }, rowIndex, indexes, matchIndex)
     { class: `is-${role} ${termColorClass(term)}`, "data-name": name, transform: `translate(0 ${top})` },
     svgElement("path", { class: "rule", d: `M0 0h${tableWidth}` }),
     text("name", columns.nameX, row.baseline, name),
-    text("status", columns.roleX, row.roleBaseline, svgElement("tspan", { class: "part" }, role)),
+    text("status", columns.roleX, row.roleBaseline, svgElement("tspan", { class: "role-label" }, role)),
     text("row-term", columns.roleX, row.termBaseline, `term ${term}`),
     cells,
     matchIndex !== undefined && text("match", columns.matchX, row.baseline, matchIndex),

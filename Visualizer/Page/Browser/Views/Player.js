@@ -112,8 +112,8 @@ export class Player {
     // A disabled button only passes the focus to a primary button beside it, and otherwise gets it back once it's
     // enabled. If the button has disappeared, any neighbor will do, or else any primary button or link on the page.
     const isShown = button.checkVisibility();
-    const neighbors = button.parentElement?.querySelectorAll(isShown ? ".strong" : "button") ?? [];
-    const fallbacks = isShown ? [] : document.querySelectorAll("main :is(.strong, a)");
+    const neighbors = button.parentElement?.querySelectorAll(isShown ? ".is-primary" : "button") ?? [];
+    const fallbacks = isShown ? [] : document.querySelectorAll("main :is(.is-primary, a)");
     const replacement = [button, ...neighbors, ...fallbacks].find(isUsable);
     if (replacement instanceof HTMLElement) replacement.focus({ preventScroll: true });
   }
@@ -135,7 +135,7 @@ export class Player {
       fill(
         banner,
         `The WebAssembly module crashed: ${message}. Unless a rule is switched off, this is a bug. `,
-        element("a", { href: reproductionURL ?? location.hash, id: "repeat" }, "This link reproduces it"),
+        element("a", { href: reproductionURL ?? location.hash, id: "reproduction-link" }, "This link reproduces it"),
         ", so please include it in a bug report.",
       );
     } else {

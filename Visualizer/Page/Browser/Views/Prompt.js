@@ -28,7 +28,7 @@ const roundingPixels = 2;
 
 export class Prompt {
   view;
-  input = asInstance(byID("line"), HTMLInputElement);
+  input = asInstance(byID("command-input"), HTMLInputElement);
   output = byID("output");
 
   /**
@@ -139,7 +139,7 @@ export class Prompt {
     const borderAndScrollbar = output.offsetHeight - output.clientHeight;
     const neededHeight = totalHeight(this.latestRowNodes) + roundingPixels + borderAndScrollbar;
     const maxHeight = this.rows.at(-1)?.isError ? innerHeight : innerHeight * maxHeightFraction;
-    output.style.setProperty("--newest", `${Math.min(neededHeight, maxHeight)}px`);
+    output.style.setProperty("--latest-output-height", `${Math.min(neededHeight, maxHeight)}px`);
     this.scrollToEnd();
   }
 

@@ -58,7 +58,7 @@ export class RingWithQuorumBar extends RingWithDisk {
     if (isConcealed) {
       health = element("p", {}, element("small", {}, "To see the members, ask for their status."));
     } else if (clusters.length === 0) {
-      health = element("p", { class: "tally is-stuck" }, element("b", {}, "No cluster is up"));
+      health = element("p", { class: "quorum-status has-no-quorum" }, element("b", {}, "No cluster is up"));
     } else {
       health = clusters.map(clusterCard);
     }
@@ -70,9 +70,9 @@ export class RingWithQuorumBar extends RingWithDisk {
 function commandCard(command) {
   const words = command.split(" ").map((word) => {
     const tag = notableFlags.test(word) ? "b" : "span";
-    return [element(tag, { class: routineFlags.test(word) ? "is-usual" : "" }, word), " "];
+    return [element(tag, { class: routineFlags.test(word) ? "is-routine" : "" }, word), " "];
   });
-  return element("p", { class: "tool" }, words);
+  return element("p", { class: "recovery-command" }, words);
 }
 
 /**
@@ -85,16 +85,16 @@ function clusterCard({ clusterID, members, voters, working, needed, hasQuorum })
   const count = `${working} of ${voters} ${working === 1 ? "works" : "work"}`;
   return element(
     "p",
-    { class: `tally ${hasQuorum ? "" : "is-stuck"}` },
+    { class: `quorum-status ${hasQuorum ? "" : "has-no-quorum"}` },
     element("small", {}, "cluster ", element("code", {}, shortID(clusterID))),
-    element("span", { class: "seats" }, voterBadges, learnerBadges),
+    element("span", { class: "member-badges" }, voterBadges, learnerBadges),
     element("span", {}, element("b", {}, count), `, ${needed} needed`),
   );
 }
 
 /** @param {MemberHealth} member */
 function memberBadge({ name, isLearner, isHealthy }) {
-  const classes = `${isLearner ? "is-learner" : ""} ${isHealthy ? "" : "is-absent"}`;
+  const classes = `${isLearner ? "is-learner" : ""} ${isHealthy ? "" : "is-unhealthy"}`;
   const description = `${isLearner ? "learner" : "voter"} ${name}${isHealthy ? "" : " isn't working"}`;
   return element("i", { class: classes, role: "img", "aria-label": description }, name);
 }

@@ -86,7 +86,7 @@ function connectSettings(viewer) {
   onClick("axis", () => viewer.change({ isTrueTime: !settings.isTrueTime, zoom: 0 }));
   onClick("follow", () => viewer.change({ key: settings.key ? "" : currentKey(viewer), request: -1 }));
   onClick("theme", () => viewer.change({ theme: viewer.isDark ? "light" : "dark" }));
-  onClick("other", () => viewer.activatePane(1 - settings.side));
+  onClick("switch-pane", () => viewer.activatePane(1 - settings.side));
   onClick("print", () => print());
   onClick("help", () => asInstance(byID("keyboard"), HTMLDialogElement).showModal());
 }
@@ -130,7 +130,7 @@ function updateSettings(viewer) {
   set(byID("follow"), { "aria-pressed": isFollowing }, `${isFollowing ? "following" : "follow"} ${key}`);
   byID("follow").hidden = !key;
 
-  byID("other").hidden = contents.recordings.length < 2;
+  byID("switch-pane").hidden = contents.recordings.length < 2;
   byID("difference").hidden = contents.firstDifference === undefined || contents.firstDifference < 0;
   byID("title").textContent = contents.title;
   document.title = contents.title;

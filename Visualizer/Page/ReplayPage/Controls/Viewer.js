@@ -127,7 +127,7 @@ export class Viewer {
     // Apply the page-wide styles first, because the views measure the space they have.
     document.documentElement.dataset.theme = this.isDark ? "dark" : "light";
     document.documentElement.dataset.projector = `${this.settings.isProjector}`;
-    document.body.classList.toggle("two", this.panes.length === 2);
+    document.body.classList.toggle("is-comparison", this.panes.length === 2);
     document.body.classList.toggle("overview", this.showsOverview);
 
     if (!this.showsOverview) {

@@ -137,7 +137,7 @@ class Overview {
     if (!pane.isEmpty) this.#ring.draw(animation.scene(this.#time ?? animation.timeOf(step), sceneStep));
 
     const placeholder = pane.isEmpty ? "No event has been recorded yet." : "The recording begins here.";
-    showCaption(byID("told"), animation.headlineAt(step), placeholder);
+    showCaption(byID("event-caption"), animation.headlineAt(step), placeholder);
     byID("ring-play").textContent = this.isPlaying ? "Pause" : "Play";
   }
 

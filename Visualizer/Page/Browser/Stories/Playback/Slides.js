@@ -23,7 +23,11 @@ import { StoryRunner } from "StoryRunner.js";
  */
 export async function showSlides(story, player) {
   const runner = new StoryRunner(story, player.simulator);
-  const button = element("button", { class: "strong", disabled: "", onclick: () => print() }, "Print, or save as PDF");
+  const button = element(
+    "button",
+    { class: "is-primary", disabled: "", onclick: () => print() },
+    "Print, or save as PDF",
+  );
   fill(byID("slides"), element("div", { class: "transport" }, button));
   document.body.dataset.story = story.name;
 

@@ -74,7 +74,7 @@ function fieldTile({ range: [start, end], name, value }, piece, selection, flipp
   const shownEnd = end - start > maxFieldBytes ? start + previewBytes : end;
   const bytes = range(start, shownEnd).map((offset) => {
     const node = element("i", { onclick: clickHandler(offset) }, hexAt(piece, offset));
-    node.classList.toggle("is-chosen", piece.start + offset === selection.fileOffset);
+    node.classList.toggle("is-selected", piece.start + offset === selection.fileOffset);
     node.classList.toggle("is-flipped", offset === flippedOffset);
     return node;
   });

@@ -131,5 +131,5 @@ function databasePath() {
  */
 function pairList(pairs, placeholder) {
   const nodes = pairs.map(({ key, value }) => element("code", {}, truncate(`${key}=${value}`, maxPairLength)));
-  return element("div", { class: "pairs" }, nodes.length > 0 ? nodes : element("small", {}, placeholder));
+  return element("div", { class: "key-values" }, nodes.length > 0 ? nodes : element("small", {}, placeholder));
 }

@@ -217,7 +217,7 @@ function svgPoint({ x, y }) {
 function formerRootNote(metaPage, { x }, { pages }) {
   const [root] = metaPage.children;
   const isReused = pages.some(({ page, role }) => page === root && role === "new");
-  const attributes = { class: "stub", style: `left: ${percent(x)}` };
+  const attributes = { class: "old-root-note", style: `left: ${percent(x)}` };
   return element("small", attributes, `its root was page ${root}`, isReused && ", now reused");
 }
 
@@ -237,7 +237,7 @@ function pageLabel(page, disk) {
 
   const title = element(
     "span",
-    { class: "place" },
+    { class: "page-title" },
     element("b", {}, isCorrupt ? "corrupt" : typeLabel(page.type)),
     " ",
     element("small", {}, element("span", {}, "page "), page.page),

@@ -68,7 +68,7 @@ export class RingWithDisk extends Ring {
 
 class DiskView {
   ring;
-  header = element("div", { class: "disk-head" });
+  header = element("div", { class: "disk-header" });
   body = element("div", { class: "disk-body" });
   container = element("section", { id: "disk", hidden: "", tabindex: -1 }, this.header, this.body);
 
@@ -337,7 +337,7 @@ class DiskView {
     const name = nameOf(piece);
     const role = "page" in piece ? piece.role : "";
     const colorRole = "page" in piece ? piece.colorRole : "written";
-    const stateClasses = `${piece.isSynced ? "" : "is-unsynced"} ${isNew ? "is-lit" : ""}`;
+    const stateClasses = `${piece.isSynced ? "" : "is-unsynced"} ${isNew ? "is-flashing" : ""}`;
     return {
       class: `piece is-${piece.type} is-${colorRole} ${stateClasses} ${classes}`,
       "data-name": `${classes} ${name} ${piece.start}`,
@@ -436,6 +436,6 @@ function statusMessage({ member, startupError, repairMessage, databaseError }) {
 
   // Splitting at backticks leaves the quoted commands at the odd indexes.
   const spans = message.split("`").map((span, index) => (index % 2 === 1 ? element("u", {}, span) : span));
-  const attributes = { class: `disk-said ${isError ? "is-error" : ""}`, role: "status", tabindex: 0 };
+  const attributes = { class: `disk-message ${isError ? "is-error" : ""}`, role: "status", tabindex: 0 };
   return element("p", attributes, element("b", {}, `${source} says: `), spans);
 }

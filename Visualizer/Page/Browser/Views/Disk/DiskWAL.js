@@ -78,7 +78,7 @@ function recordBox(record, sectorStart, attributesOf) {
 
   const classes = ["record"];
   if (isZeroed) classes.push("is-zero");
-  if (start > record.start) classes.push("goes-on");
+  if (start > record.start) classes.push("is-continuation");
   if (end < record.end) classes.push("is-cut-off");
 
   const left = percent((start - sectorStart) / sectorBytes);

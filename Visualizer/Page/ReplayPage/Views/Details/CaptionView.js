@@ -14,9 +14,9 @@ import { element } from "Elements.js";
 export function captionView(pane) {
   const { captionStep, viewer } = pane;
   return [
-    element("div", { class: `sign ${captionStep.colorClass}`, "aria-hidden": true }, captionStep.symbol),
-    element("div", { class: "said" }, element("p", { class: "what" }, captionStep.text), causeLine(pane)),
-    element("div", { class: "when" }, element("b", {}, pane.formatTime(captionStep.time)), positionText(pane)),
+    element("div", { class: `symbol ${captionStep.colorClass}`, "aria-hidden": true }, captionStep.symbol),
+    element("div", { class: "caption-body" }, element("p", { class: "event-text" }, captionStep.text), causeLine(pane)),
+    element("div", { class: "event-time" }, element("b", {}, pane.formatTime(captionStep.time)), positionText(pane)),
     pane.isActive && viewer.verdict && verdictBanner(viewer, viewer.verdict),
     pane.isActive && viewer.question && questionBanner(viewer, viewer.question),
   ];
@@ -28,10 +28,10 @@ export function captionView(pane) {
  */
 function causeLine(pane) {
   const { cause, reasonPrefix, reason, isInferred } = pane.captionStep;
-  if (cause < 0) return element("p", { class: "why" }, "\u00a0");
+  if (cause < 0) return element("p", { class: "event-cause" }, "\u00a0");
   return element(
     "p",
-    { class: "why" },
+    { class: "event-cause" },
     `${reasonPrefix} `,
     pane.link(cause, reason, { "data-name": "cause" }),
     isInferred ? " (inferred from the order of events)" : "",

@@ -65,9 +65,9 @@ export class HistoryPane {
     this.#side = side;
     this.#readChapter = readChapter;
 
-    const template = asInstance(byID("stage"), HTMLTemplateElement);
+    const template = asInstance(byID("pane-template"), HTMLTemplateElement);
     this.#root = document.importNode(required(template.content.firstElementChild), true);
-    byID("stages").append(this.#root);
+    byID("panes").append(this.#root);
   }
 
   get isEmpty() {
@@ -232,9 +232,9 @@ export class HistoryPane {
 
   /** @param {StepNumber} number */
   draw(number) {
-    this.#root.classList.toggle("leading", this.isActive);
-    this.section("future").textContent = this.recording.title;
-    if (this.isEmpty) return fill(this.section("sentence"), "No event has been recorded yet.");
+    this.#root.classList.toggle("is-active", this.isActive);
+    this.section("pane-title").textContent = this.recording.title;
+    if (this.isEmpty) return fill(this.section("step-caption"), "No event has been recorded yet.");
 
     // If this pane is just keeping up with the other one's time, it usually lands on a heartbeat. The most recent stop
     // makes a more useful caption.
@@ -244,11 +244,11 @@ export class HistoryPane {
     const captionStep = isChosenByUser ? step : this.nextStop(number + 1, -1) ?? step;
     this.#drawn = { chapter, step, captionStep };
 
-    fill(this.section("sentence"), captionView(this));
+    fill(this.section("step-caption"), captionView(this));
     fill(this.section("logs"), logsView(this));
     fill(this.section("keys"), keysView(this));
     fill(this.section("request"), requestView(this));
-    fill(this.section("remarks"), this.recording.footnotes.map((remark) => note(remark)));
+    fill(this.section("footnotes"), this.recording.footnotes.map((remark) => note(remark)));
     this.drawMembers();
   }
 

@@ -101,7 +101,7 @@ function keyRow(pane, history) {
   const revisionLinks = history.slice(0, maxRevisionsPerKey).reverse().map((write) => revisionLink(pane, write));
   return element(
     "tr",
-    { class: startStep === pane.now.number ? "key fresh" : "key" },
+    { class: startStep === pane.now.number ? "key is-new" : "key" },
     element("td", {}, element("button", keyAttributes, key)),
     element("td", { class: isDeletion ? "quiet" : "" }, isDeletion ? "(deleted)" : value),
     element("td", {}, isDeletion ? "" : version),

@@ -40,7 +40,7 @@ export function logsView(pane) {
     {},
     element("th", { style: `width: ${nameWidth(pane)}rem` }),
     indexes.map((index) => element("th", { scope: "col" }, index)),
-    progressColumns.map((title) => element("th", { class: "edge" }, title)),
+    progressColumns.map((title) => element("th", { class: "progress-column" }, title)),
   );
   const rows = pane.members.map((member) => {
     const log = logs.find((candidate) => candidate.member === member);
@@ -106,7 +106,7 @@ function entryCell(pane, { index, term, command, startStep }, log, conflict) {
   if (conflict && conflict.first <= index && index <= conflict.last) status = "conflicting";
   const isInMemory = log.durable >= 0 && index > log.durable;
   const isNew = startStep === pane.now.number;
-  const classes = ["box", status, termColorClass(term), isInMemory ? "in-memory" : "", isNew ? "fresh" : ""];
+  const classes = ["log-entry", status, termColorClass(term), isInMemory ? "in-memory" : "", isNew ? "is-new" : ""];
   return element(
     "td",
     { class: classes.join(" "), title: `entry ${index} of term ${term}: ${command}`, "data-index": index },
@@ -124,7 +124,7 @@ function missingEntryCell(index, { first, commit, isComplete }) {
   if (index >= first || index > commit) return element("td", {});
   return element(
     "td",
-    { class: "gone", title: isComplete ? "in the snapshot" : "not recorded" },
+    { class: "missing-entry", title: isComplete ? "in the snapshot" : "not recorded" },
     isComplete ? "--" : "?",
   );
 }

@@ -63,10 +63,10 @@ export function drawMembers(pane, section) {
   const diagram = layOutDiagram(pane, section);
   const { width, height, axis: { cursorY } } = diagram;
   const { arrows, dots, omittedCount } = drawMessages(diagram);
-  const cursor = svgElement("rect", { class: "now", y: cursorY - cursorHeight / 2, width, height: cursorHeight });
-  const overlayClass = `veil ${pane.viewer.isQuiz ? "opaque" : ""}`;
+  const cursor = svgElement("rect", { class: "cursor", y: cursorY - cursorHeight / 2, width, height: cursorHeight });
+  const overlayClass = `dim-overlay ${pane.viewer.isQuiz ? "opaque" : ""}`;
   const futureOverlay = svgElement("rect", { class: overlayClass, y: cursorY + cursorHeight / 2, width, height });
-  const headerBackground = svgElement("rect", { class: "paper", width, height: header.height });
+  const headerBackground = svgElement("rect", { class: "header-background", width, height: header.height });
 
   const svg = required(section.firstElementChild);
   const summaries = pane.members.map((member) => Object.values(headerTexts(pane, member)).join(", "));
@@ -150,7 +150,7 @@ function columnHeader({ pane, x, columnWidth }, member) {
   const centered = (y, classes, text) => svgElement("text", { class: `middle ${classes}`, x: x(member), y }, text);
   return svgElement(
     "g",
-    { class: "head" },
+    { class: "column-header" },
     box,
     centered(header.nameY, "name", name),
     centered(header.roleY, "small", role),
@@ -236,9 +236,9 @@ function eventLines(diagram) {
  * @param {number} y
  */
 function eventSymbol(step, x, y) {
-  if (step.hasGenericSymbol) return svgElement("circle", { class: "mark", cx: x, cy: y, r: 3 });
+  if (step.hasGenericSymbol) return svgElement("circle", { class: "event-marker", cx: x, cy: y, r: 3 });
   return [
-    svgElement("circle", { class: "mark", cx: x, cy: y, r: 7.5 }),
+    svgElement("circle", { class: "event-marker", cx: x, cy: y, r: 7.5 }),
     svgElement("text", { class: "middle small", x, y }, step.symbol),
   ];
 }
@@ -254,6 +254,6 @@ function eventText({ pane, width, textX }, step, y) {
   const text = step.text.length > maxLength ? `${step.text.slice(0, Math.max(0, maxLength - 1))}…` : step.text;
   return [
     svgElement("text", { class: "time", x: timestampWidth, y }, pane.formatTime(step.time)),
-    svgElement("text", { class: "words", x: textX, y }, text),
+    svgElement("text", { class: "event-label", x: textX, y }, text),
   ];
 }

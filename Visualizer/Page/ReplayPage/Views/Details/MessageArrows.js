@@ -80,7 +80,7 @@ function drawArrow({ message, x1, y1, x2, y2 }) {
   const failureSymbol = message.delivery === "notRecorded" ? "?" : "✕";
   const tip = message.delivery === "received"
     ? svgElement("path", { d: "M-7 -3.2 L0 0 L-7 3.2", transform: `translate(${x2} ${y2}) rotate(${degrees})` })
-    : svgElement("text", { class: "middle name halo", x: x2, y: y2 }, failureSymbol);
+    : svgElement("text", { class: "middle name outlined", x: x2, y: y2 }, failureSymbol);
   const classes = `message ${colorClass(message)} ${message.delivery} ${message.isResponse ? "response" : ""}`;
   return svgElement(
     "g",
@@ -106,7 +106,7 @@ function inFlightDot({ pane, axis: { cursorY } }, { message, x1, y1, x2, y2 }) {
   const fraction = y2 > y1 ? Math.max(0, (cursorY - y1) / (y2 - y1)) : 0.5;
   return svgElement(
     "g",
-    { class: `flying ${colorClass(message)}` },
+    { class: `in-flight ${colorClass(message)}` },
     svgElement("circle", { cx: x1 + (x2 - x1) * fraction, cy: cursorY, r: 6 }),
     svgElement("title", {}, message.label),
   );

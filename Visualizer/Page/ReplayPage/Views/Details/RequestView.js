@@ -95,10 +95,10 @@ function waterfall(pane, request) {
 function waterfallRow(name, duration, bar) {
   return element(
     "tr",
-    { class: "part" },
+    { class: "phase" },
     element("td", {}, name),
     element("td", { class: "duration" }, duration),
-    element("td", { class: "scale" }, bar),
+    element("td", { class: "bar-cell" }, bar),
   );
 }
 

@@ -52,7 +52,7 @@ export class Ring {
 
   /** From back to front. */
   #layers = {
-    links: svgElement("g", { class: "ring-wires" }),
+    links: svgElement("g", { class: "ring-links" }),
     client: svgElement("g", { class: "ring-client" }),
     dots: svgElement("g", { class: "ring-dots", "aria-hidden": true }),
     members: svgElement("g", { class: "ring-members" }),
@@ -105,7 +105,7 @@ export class Ring {
     if (inset) {
       set(this.inset, {
         ...inset,
-        class: inset.height < minFullInsetHeight ? "inset is-low" : "inset",
+        class: inset.height < minFullInsetHeight ? "inset is-compact" : "inset",
         "font-size": inset.width / insetWidthInEms,
       });
     }
@@ -148,9 +148,9 @@ export class Ring {
 
   /** @param {Link} link */
   #createLink(link) {
-    const hitArea = svgElement("path", { class: "reach" });
-    const line = svgElement("path", { class: "cable" });
-    const cross = svgElement("path", { class: "break", d: "M-7-7l14 14m0-14l-14 14" });
+    const hitArea = svgElement("path", { class: "hit-area" });
+    const line = svgElement("path", { class: "link-line" });
+    const cross = svgElement("path", { class: "cut-marker", d: "M-7-7l14 14m0-14l-14 14" });
     const node = svgElement("g", { "data-link": link.join(" ") }, hitArea, line, cross);
     this.#makeSelectable(node, () => ({ link }));
     return node;
@@ -164,7 +164,7 @@ export class Ring {
   #updateLink(node, link, paths) {
     const isCut = this.isCut(...link);
     set(node, {
-      class: isCut ? "wire is-cut" : "wire",
+      class: isCut ? "peer-link is-cut" : "peer-link",
       "aria-label": `Link between ${link.join(" and ")}: ${isCut ? "cut" : "works"}`,
       ...this.#roleAttributes(!this.isReadOnly),
     });
@@ -287,6 +287,11 @@ export function showCaption(node, caption, placeholder) {
   if (shownCaptions.get(node) === event + cause) return false;
 
   shownCaptions.set(node, event + cause);
-  fill(node, element("span", { class: "happens" }, event), " ", element("span", { class: "because" }, cause));
+  fill(
+    node,
+    element("span", { class: "caption-event" }, event),
+    " ",
+    element("span", { class: "caption-cause" }, cause),
+  );
   return true;
 }

@@ -76,7 +76,7 @@ export function updateCard(card, member, place, layout, display) {
   set(dataLine, { ...alignment, y: dataY[content], class: content === "keys" ? "data large" : "data" });
   if (content === "vote") {
     set(dataLine, { x: alignment.x + (place.isLeft ? -diskIndent : diskIndent) });
-    fill(dataLine, svgElement("tspan", { class: "aside" }, member.vote ? `voted for ${member.vote}` : "no vote"));
+    fill(dataLine, svgElement("tspan", { class: "annotation" }, member.vote ? `voted for ${member.vote}` : "no vote"));
   } else {
     fill(dataLine, dataSpans(member, display, cardWidth, alignment));
   }
@@ -141,9 +141,9 @@ function statusSpans(member, { hiddenParts }, cardWidth) {
   const hasRoomForTerm = cardWidth >= fullCardWidth || !remark;
   const showsTerm = !hiddenParts.includes("terms") && member.term >= 0 && hasRoomForTerm;
   return [
-    !hiddenParts.includes("roles") && svgElement("tspan", { class: "part" }, role),
+    !hiddenParts.includes("roles") && svgElement("tspan", { class: "role-label" }, role),
     showsTerm && svgElement("tspan", { class: "term", dx: 8 }, `term ${member.term}`),
-    remark && svgElement("tspan", { class: faults.length > 0 ? "alarm" : "aside", dx: 8 }, remark),
+    remark && svgElement("tspan", { class: faults.length > 0 ? "fault-label" : "annotation", dx: 8 }, remark),
   ];
 }
 
@@ -170,10 +170,10 @@ function dataSpans(member, display, cardWidth, alignment) {
   const keysWidth = cardWidth - (sharesLine ? characterWidths.note * note.length : 0);
   const maxLength = Math.max(minKeysLength, Math.floor(keysWidth / characterWidths.keys));
   const keys = truncate(member.keys.map(({ key, value }) => `${key}=${value}`).join(" "), maxLength);
-  const keysSpan = svgElement("tspan", { class: "pairs" }, keys);
+  const keysSpan = svgElement("tspan", { class: "key-values" }, keys);
   if (!note) return [keysSpan];
 
-  const noteSpan = svgElement("tspan", { class: "aside" }, note);
+  const noteSpan = svgElement("tspan", { class: "annotation" }, note);
   if (keys) set(noteSpan, sharesLine ? { dx: 10 } : { x: alignment.x, dy: 28 });
   return [keysSpan, noteSpan];
 }

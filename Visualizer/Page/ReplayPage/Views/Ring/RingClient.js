@@ -122,7 +122,7 @@ function transcript(calls, { textX, textY, anchor, maxTextLength }) {
     const output = call.outputs.at(-1);
     const placeholder = isWatch(call) ? "watching…" : "waiting…";
     return [
-      { classes: "asked", text: call.text.replace(/ --endpoints[= ](\S+)/, endpointText) },
+      { classes: "request-text", text: call.text.replace(/ --endpoints[= ](\S+)/, endpointText) },
       { classes: `result ${outcome(output)}`, text: output ? summary(output) : placeholder },
     ];
   });

@@ -37,9 +37,9 @@ export function createMember() {
     { class: "badge" },
     svgElement("circle", { class: "track" }),
     svgElement("circle", { class: "timer", pathLength: 1, transform: "rotate(-90)" }),
-    svgElement("circle", { class: "body" }),
-    svgElement("path", { class: "emblem" }),
-    svgElement("text", { class: "called" }),
+    svgElement("circle", { class: "member-circle" }),
+    svgElement("path", { class: "role-icon" }),
+    svgElement("text", { class: "member-name" }),
   );
   return svgElement("g", {}, badge, createCard());
 }
@@ -70,7 +70,7 @@ export function updateMember(node, member, place, layout, display) {
   drawnInputs.set(node, inputs);
 
   // If roles are hidden, a running member is drawn as a standalone server.
-  const role = display.hiddenParts.includes("roles") && member.role !== "down" ? "alone" : member.role;
+  const role = display.hiddenParts.includes("roles") && member.role !== "down" ? "standalone" : member.role;
   const classes = ["member", `is-${role}`, termColorClass(member.term)];
   if (member.isWriting) classes.push("is-writing");
   if (member.diskFault) classes.push("is-faulty");

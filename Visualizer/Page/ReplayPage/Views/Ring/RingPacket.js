@@ -27,7 +27,7 @@ const maxFadeDuration = 0.4;
 export function createPacket(packet) {
   return svgElement(
     "g",
-    { class: `packet is-${packet.kind} ${termColorClass(packet.term)}`, "data-word": packet.label },
+    { class: `packet is-${packet.kind} ${termColorClass(packet.term)}`, "data-label": packet.label },
     svgElement("title", {}, packet.title),
     packet.kind === "dot" ? dotShapes(packet) : labeledShapes(packet),
   );
@@ -36,7 +36,7 @@ export function createPacket(packet) {
 /** @param {Packet} packet */
 function dotShapes({ type }) {
   return [
-    svgElement("circle", { class: "reach", r: dotRadius.hitArea }),
+    svgElement("circle", { class: "hit-area", r: dotRadius.hitArea }),
     svgElement("circle", { r: type === "heartbeat" ? dotRadius.heartbeat : dotRadius.other }),
   ];
 }
