@@ -388,8 +388,8 @@ def test_a_raft_that_runs_out_of_time_after_the_goal_keeps_half_credit():
     def examine(archive, command, seconds, examiner):
         # A fake sandbox, in which the goal (seed 0) passes and every other run is killed.
         if examiner[-2:] == ["--seed", "0"]:
-            return sandbox.Ending(0, b'{"text":"passed"}\n', "", None)
-        return sandbox.Ending(-9, b"", "", "timed out")
+            return sandbox.RunResult(0, b'{"text":"passed"}\n', "", None)
+        return sandbox.RunResult(-9, b"", "", "timed out")
 
     result = scoring.Exam(b"", mock.Mock(run=examine), 200, 0).result(2)
     assert [each.score for each in result.criteria] == [5, 0] and result.problem == "timed out in stage 1"
@@ -400,7 +400,7 @@ def exam_without_a_sandbox(directory):
 
     def examine(archive, command, seconds, examiner):
         status, printed = run(*examiner, directory)
-        return sandbox.Ending(status, printed.encode(), "", None)
+        return sandbox.RunResult(status, printed.encode(), "", None)
 
     return scoring.Exam(b"", mock.Mock(run=examine), 0, 0)
 

@@ -32,14 +32,14 @@ etcdctl del --prefix /orders/{region}/
 """
 
 
-def start(lab, choose):
-    region = choose.choice(["north", "south", "east", "west"])
+def start(lab, rng):
+    region = rng.choice(["north", "south", "east", "west"])
     lab.values.update(region=region)
     lab.create_members(MEMBERS)
     lab.secrets["orders"] = {
-        f"/orders/{place}/{number}": choose.choice(["tea", "bread", "cheese", "apples"])
+        f"/orders/{place}/{number}": rng.choice(["tea", "bread", "cheese", "apples"])
         for place in ["north", "south", "east", "west"]
-        for number in choose.sample(range(1000, 9999), 3)
+        for number in rng.sample(range(1000, 9999), 3)
     }
     for key, value in lab.secrets["orders"].items():
         lab.etcdctl("put", key, value)
@@ -53,7 +53,7 @@ def start(lab, choose):
 
 def check(lab):
     (prediction,) = lab.yes_or_no("prediction")
-    accident_happened = any("put /orders/late/1" in command for _, command in lab.trace())
+    accident_happened = any("put /orders/late/1" in command for _, command in lab.recorded_commands())
     if not os.path.exists(lab.path("backup.db")) and accident_happened:
         raise Mistake(
             "backup after the accident",
@@ -115,7 +115,7 @@ def check(lab):
             [r"\$ .*snapshot restore", "PreVote .*never received", "PreVote .*never received <- the others reject it"],
         ) from None
     if (
-        not any("snapshot restore" in command for _, command in lab.trace())
+        not any("snapshot restore" in command for _, command in lab.recorded_commands())
         and status["n1"]["header"]["cluster_id"] == lab.secrets["cluster"]
     ):
         raise Mistake(

@@ -18,9 +18,9 @@ HINTS = [
 ]
 
 
-def start(lab, choose):
+def start(lab, rng):
     openssl = labs.program("openssl")
-    address = f"127.0.0.{choose.randrange(10, 250)}"
+    address = f"127.0.0.{rng.randrange(10, 250)}"
     lab.create_members(["n1"])
     port = labs.free_ports(1)[0]
     lab.values.update(address=address, url=f"https://{address}:{port}")
@@ -88,7 +88,7 @@ def check(lab):
         )
     if not lab.process("n1"):
         raise Mistake(
-            "a member is not running", f"n1 is not running. Start it with `member start`. {lab.problem('n1')}"
+            "a member is not running", f"n1 is not running. Start it with `member start`. {lab.quote_last_error('n1')}"
         )
     lab.check_restarted("n1")
     if "client-cert-auth" in settings and "trusted-ca-file" not in settings:

@@ -46,9 +46,9 @@ resources:
 """
 
 
-def start(lab, choose):
+def start(lab, rng):
     cp1 = node.create(lab, only_api_server=True)
-    password = f"pw-{choose.getrandbits(48):012x}"
+    password = f"pw-{rng.getrandbits(48):012x}"
     created = node.kubectl(
         cp1, "create", "secret", "generic", "database", f"--from-literal=password={password}", "-o", "json"
     )

@@ -22,10 +22,10 @@ TOUR = [
 ]
 
 
-def start(lab, choose):
+def start(lab, rng):
     cp1 = node.create(lab, only_api_server=True)
-    node.kubectl(cp1, "create", "deployment", "shop", "--image=nginx", f"--replicas={choose.randrange(2, 9)}")
-    lab.values.update(old=cp1.cluster.translate(f"10.0.0.{choose.randrange(20, 250)}"))
+    node.kubectl(cp1, "create", "deployment", "shop", "--image=nginx", f"--replicas={rng.randrange(2, 9)}")
+    lab.values.update(old=cp1.cluster.translate(f"10.0.0.{rng.randrange(20, 250)}"))
     lab.secrets.update(listens=node.manifest_of(cp1, "etcd").flag("listen-client-urls"))
     manifest = cp1.path(f"{node.MANIFESTS}/kube-apiserver.yaml")
     manifest.write_text(

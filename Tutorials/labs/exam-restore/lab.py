@@ -33,11 +33,11 @@ PREFIX = "/registry/deployments/default/"
 SAVED = "/opt/backup/etcd-snapshot.db"
 
 
-def start(lab, choose):
+def start(lab, rng):
     cp1 = node.create(lab, only_api_server=True)
 
     # The first deployment ends up only in the old snapshot, the second in both, and the third only in today's data.
-    names = choose.sample(["shop", "payment", "search", "mail", "billing", "reports", "chat", "photos"], 3)
+    names = rng.sample(["shop", "payment", "search", "mail", "billing", "reports", "chat", "photos"], 3)
     lab.secrets.update(previous=sorted(names[:2]), today=sorted(names[1:]), new=names[2])
     lab.values.update(lost=names[0])
     for name in names[:2]:
@@ -95,7 +95,7 @@ def check_etcd(lab, cp1):
         )
     restores = [
         command
-        for status, command in lab.trace()
+        for status, command in lab.recorded_commands()
         if status == 0 and "snapshot restore" in command and "previous.db" in command
     ]
     if (
@@ -138,7 +138,7 @@ def check_snapshot(lab, cp1):
         return
 
     # There's no snapshot, so use the student's last attempt to explain why.
-    attempts = [(status, command.strip()) for status, command in lab.trace() if "snapshot save" in command]
+    attempts = [(status, command.strip()) for status, command in lab.recorded_commands() if "snapshot save" in command]
     status, command = attempts[-1] if attempts else (None, "")
     explanation = f"You ran `{command}`. " if attempts else ""
     if status == 0:

@@ -22,8 +22,8 @@ HINTS = [
 MEMBERS = ["n1", "n2", "n3"]
 
 
-def start(lab, choose):
-    del choose  # The elections are already random.
+def start(lab, rng):
+    del rng  # The elections are already random.
     lab.create_members(MEMBERS, flags=["--trace-dir=traces/NAME"])
     lab.write(
         "answers.txt",

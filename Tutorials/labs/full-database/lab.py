@@ -17,10 +17,10 @@ MEMBERS = ["n1", "n2", "n3"]
 QUOTA = 2_000_000
 
 
-def start(lab, choose):
+def start(lab, rng):
     # With the long timeout, the leader stays the same on a busy machine.
     lab.create_members(MEMBERS, flags=[f"--quota-backend-bytes={QUOTA}", "--election-timeout=5000"])
-    lab.secrets["keys"] = {f"/orders/{choose.randrange(1000, 9999)}": choose.choice(["paid", "sent"]) for _ in range(3)}
+    lab.secrets["keys"] = {f"/orders/{rng.randrange(1000, 9999)}": rng.choice(["paid", "sent"]) for _ in range(3)}
     for key, value in lab.secrets["keys"].items():
         lab.etcdctl("put", key, value)
     # `etcdctl defrag` starts with n1. Making n1 the leader forces the student to choose the order.
@@ -65,7 +65,7 @@ def check(lab):
         )
     # The student's successful commands, in order, as one word each.
     done = " ".join(
-        word for status, command in lab.trace() if status == 0 for word in re.findall("compact|defrag|disarm", command)
+        word for status, command in lab.recorded_commands() if status == 0 for word in re.findall("compact|defrag|disarm", command)
     )
     check_files(lab, done)
     if "NOSPACE" in lab.etcdctl("alarm", "list"):

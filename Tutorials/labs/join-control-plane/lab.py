@@ -28,9 +28,9 @@ TOUR = [
 ]
 
 
-def start(lab, choose):
+def start(lab, rng):
     node.create(lab, count=3)
-    lab.secrets.update(victim=choose.choice(["cp2", "cp3"]))
+    lab.secrets.update(victim=rng.choice(["cp2", "cp3"]))
 
 
 def members(cp1):

@@ -52,8 +52,8 @@ until [ "$(etcdctl get account/ --prefix --keys-only | grep -c .)" -ge 2 ]; do s
 """
 
 
-def start(lab, choose):
-    lab.values.update(balance=choose.randrange(2, 90) * 10, amount=choose.randrange(11, 99))
+def start(lab, rng):
+    lab.values.update(balance=rng.randrange(2, 90) * 10, amount=rng.randrange(11, 99))
     lab.create_members(["n1"])
     lab.etcdctl("put", "/balance", str(lab.values["balance"]))
     lab.write("slow", SLOW, executable=True)

@@ -69,11 +69,11 @@ HISTORIES = [
 ]
 
 
-def start(lab, choose):
+def start(lab, rng):
     histories = {}
     page = ""
-    for number, kind in enumerate(choose.sample(range(len(HISTORIES)), len(HISTORIES)), 1):
-        values = choose.sample(range(10, 99), 3)
+    for number, kind in enumerate(rng.sample(range(len(HISTORIES)), len(HISTORIES)), 1):
+        values = rng.sample(range(10, 99), 3)
         operations = [
             {"client": client, "kind": action, "value": values[value], "start": begin, "end": end}
             for client, action, value, begin, end in HISTORIES[kind].operations

@@ -15,14 +15,14 @@ HINTS = [
 MEMBERS = ["n1", "n2", "n3"]
 
 
-def start(lab, choose):
+def start(lab, rng):
     lab.create_members(MEMBERS)
     lab.secrets["keys"] = {
-        f"/photos/{choose.randrange(100000, 999999)}": choose.choice(["cat", "sea", "moon"]) for _ in range(10)
+        f"/photos/{rng.randrange(100000, 999999)}": rng.choice(["cat", "sea", "moon"]) for _ in range(10)
     }
     for key, value in lab.secrets["keys"].items():
         lab.etcdctl("put", key, value)
-    lost = choose.choice(MEMBERS)
+    lost = rng.choice(MEMBERS)
     status = lab.status_of(lost)["header"]
     lab.secrets.update(old=status["member_id"], cluster=status["cluster_id"])
     lab.stop_program(lost, signal.SIGKILL)
@@ -60,7 +60,7 @@ def check(lab):
     # empty until the member first starts.
     members = [line.split(", ") for line in listed.splitlines()]
     has_learner = any(member[-1] == "true" for member in members)  # `endpoint health` fails on a learner.
-    rejected_adds = [command for status, command in lab.trace() if status != 0 and "member add" in command]
+    rejected_adds = [command for status, command in lab.recorded_commands() if status != 0 and "member add" in command]
     has_old_member = any(int(member[0], 16) == lab.secrets["old"] for member in members)
     if len(members) > 3 or (has_old_member and rejected_adds):
         raise Mistake(
@@ -114,9 +114,9 @@ def check(lab):
         ),
         f"{lost} is healthy",
     )
-    if "permanently removed" in lab.problem(lost):
+    if "permanently removed" in lab.quote_last_error(lost):
         lab.status_of(lost)  # raises a Mistake that explains this
-    problem = lab.problem(lost)
+    problem = lab.quote_last_error(lost)
     if not lab.process(lost) or lab.status_of(lost)["header"]["cluster_id"] != lab.secrets["cluster"]:
         if f"{lab.secrets['old']:x}" in problem:
             problem = ""  # This error dates from before the old member was removed.

@@ -18,14 +18,14 @@ HINTS = [
 MEMBERS = ["n1", "n2", "n3"]
 
 
-def start(lab, choose):
+def start(lab, rng):
     lab.create_members(MEMBERS, token="bank")
     lab.secrets["accounts"] = {
-        f"/accounts/{choose.randrange(100000, 999999)}": str(choose.randrange(10, 5000)) for _ in range(8)
+        f"/accounts/{rng.randrange(100000, 999999)}": str(rng.randrange(10, 5000)) for _ in range(8)
     }
     for account, amount in lab.secrets["accounts"].items():
         lab.etcdctl("put", account, amount)
-    names = [choose.choice(MEMBERS)]
+    names = [rng.choice(MEMBERS)]
     names += [name for name in MEMBERS if name not in names]
     lab.values.update(survivor=names[0], lost1=names[1], lost2=names[2], survivor_url=lab.values[names[0]])
     # The survivor must have all writes. A linearizable read waits for them.
@@ -53,11 +53,11 @@ def check(lab):
             "PreVote .*never received <- 1 of 3 votes is not a majority",
         ]
         lab.check_restarted(survivor)
-        if any(status == 0 and "member add" in command for status, command in lab.trace()):
+        if any(status == 0 and "member add" in command for status, command in lab.recorded_commands()):
             for name in MEMBERS:
                 if not lab.process(name) and (
                     lab.settings(name).get("initial-cluster-state") == "existing"
-                    or "permanently removed" in lab.problem(name)
+                    or "permanently removed" in lab.quote_last_error(name)
                 ):
                     lab.status_of(name)  # raises a Mistake with the reason
             raise Mistake(
@@ -68,7 +68,7 @@ def check(lab):
                 [r"\$ etcdctl .*member add", "configuration: voters <- both are needed for quorum"],
             )
         for name in MEMBERS:
-            if not lab.process(name) and "has already been bootstrapped" in lab.problem(name):
+            if not lab.process(name) and "has already been bootstrapped" in lab.quote_last_error(name):
                 raise Mistake(
                     "lost member started as if it were new",
                     f"""{name} has an empty disk, but the survivor remembers that it has run before. It refuses to

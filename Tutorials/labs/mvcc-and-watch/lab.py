@@ -14,14 +14,14 @@ HINTS = [
 ]
 
 
-def start(lab, choose):
+def start(lab, rng):
     lab.create_members(["n1"])
-    limits = choose.sample(range(100, 999), 8)
-    before = choose.randrange(3, 6)  # how many values the key had before it was deleted
+    limits = rng.sample(range(100, 999), 8)
+    before = rng.randrange(3, 6)  # how many values the key had before it was deleted
     for position, limit in enumerate(limits):
         # Write other keys in between, so the key's revisions are always too large to be confused with its versions.
-        for _ in range(choose.randrange(1, 4) if position else 5):
-            lab.etcdctl("put", f"/config/{choose.choice(['color', 'region', 'theme'])}", str(choose.randrange(100)))
+        for _ in range(rng.randrange(1, 4) if position else 5):
+            lab.etcdctl("put", f"/config/{rng.choice(['color', 'region', 'theme'])}", str(rng.randrange(100)))
         if position == before:
             lab.etcdctl("del", "/config/limit")
         response = json.loads(lab.etcdctl("put", "/config/limit", str(limit), "-w", "json"))

@@ -20,12 +20,12 @@ HINTS = [
 ]
 
 
-def start(lab, choose):
+def start(lab, rng):
     lab.create_members(["n1"])
 
     # Distinct amounts for 20 orders, plus one to use as the wrong value.
-    amounts = choose.sample(range(10, 99), 21)
-    orders = {f"/orders/{number}": f"{amounts.pop()}-teas" for number in sorted(choose.sample(range(1000, 9999), 20))}
+    amounts = rng.sample(range(10, 99), 21)
+    orders = {f"/orders/{number}": f"{amounts.pop()}-teas" for number in sorted(rng.sample(range(1000, 9999), 20))}
     for key, value in orders.items():
         lab.etcdctl("put", key, value)
         lab.etcdctl("put", "/banner", "Tea! " * 250)  # spreads the orders over several pages
@@ -36,7 +36,7 @@ def start(lab, choose):
 
     # Corrupt one of the later orders in both files: its WAL record fails its checksum, and the database gets a
     # plausible but wrong amount.
-    corrupt_value = choose.choice(list(orders.values())[10:18])
+    corrupt_value = rng.choice(list(orders.values())[10:18])
     replace(glob.glob(lab.path("n1.etcd/member/wal/*.wal"))[0], corrupt_value, "?" * len(corrupt_value))
     replace(database, corrupt_value, f"{amounts.pop()}-teas")
 
@@ -126,7 +126,7 @@ def salvages(lab):
     """Returns the student's salvage commands that wrote a directory. Status 6 means the recovery was incomplete."""
     return [
         command
-        for status, command in lab.trace()
+        for status, command in lab.recorded_commands()
         if status in (0, 6) and " salvage " in command and "--dry-run" not in command
     ]
 

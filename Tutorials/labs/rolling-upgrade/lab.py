@@ -24,13 +24,13 @@ SHOP = (
 DOWN = "-"
 
 
-def start(lab, choose):
+def start(lab, rng):
     lab.create_members(MEMBERS, flags=["--cluster-version=3.6"])
     labs.wait_for(
         lambda: all(lab.status_of(name).get("storageVersion") == "3.6.0" for name in MEMBERS),
         "the cluster has version 3.6",
     )
-    first, broken, last = choose.sample(MEMBERS, 3)
+    first, broken, last = rng.sample(MEMBERS, 3)
     lab.values.update(first=first, broken=broken, last=last)
 
     # Stage the failed upgrade: one member reaches 3.7, and the next gets a flag that makes it exit.
@@ -56,7 +56,7 @@ def check(lab):
     lab.check_restarted(*MEMBERS)
     check_order(lab)
     for name in MEMBERS:
-        if not lab.process(name) and "invalid downgrade" in lab.problem(name):
+        if not lab.process(name) and "invalid downgrade" in lab.quote_last_error(name):
             raise Mistake(
                 "rolled back too late",
                 f"""The cluster version is already 3.7, so {name} refuses to run as 3.6. Start it as 3.7 again. Going

@@ -19,14 +19,14 @@ HINTS = [
 REGIONS = ["north", "south", "east", "west"]
 
 
-def start(lab, choose):
-    region = lab.values["region"] = choose.choice(REGIONS)
+def start(lab, rng):
+    region = lab.values["region"] = rng.choice(REGIONS)
     lab.create_members(["n1"])
     orders = {}
 
     def order(place):
-        key = f"/orders/{place}/{choose.randrange(100, 999)}{len(orders)}"
-        orders[key] = f"{choose.randrange(2, 99)}-{choose.choice(['tea', 'bread', 'cheese'])}"
+        key = f"/orders/{place}/{rng.randrange(100, 999)}{len(orders)}"
+        orders[key] = f"{rng.randrange(2, 99)}-{rng.choice(['tea', 'bread', 'cheese'])}"
         lab.etcdctl("put", key, orders[key])
         return key
 
@@ -38,12 +38,12 @@ def start(lab, choose):
     # These changes come after the backup. They include a cancellation, which the student must not undo.
     repeated = order(region)
     lab.etcdctl("del", canceled)
-    for place in [*choose.choices(REGIONS, k=choose.randint(2, 5)), region]:
+    for place in [*rng.choices(REGIONS, k=rng.randint(2, 5)), region]:
         order(place)
 
     # The mistake, followed by writes that must survive the repair. One of them reuses a deleted key.
     lab.etcdctl("del", "--prefix", f"/orders/{region}/")
-    later = [order(place) for place in choose.sample(REGIONS, 2)]
+    later = [order(place) for place in rng.sample(REGIONS, 2)]
     orders[repeated] = "1-cake"
     revision = json.loads(lab.etcdctl("put", repeated, orders[repeated], "-w", "json"))["header"]["revision"]
     lab.etcdctl("compact", "--physical", str(revision))

@@ -182,7 +182,7 @@ def member(options: Namespace) -> int:
         if lab.process(name) and action == "status":
             print(f"{name}: running at {lab.settings(name).get('listen-client-urls', 'http://localhost:2379')}")
         elif not lab.process(name) and action in ("status", "start", "restart"):
-            print(f"{name}: not running. {lab.problem(name)}")
+            print(f"{name}: not running. {lab.quote_last_error(name)}")
     return 0
 
 

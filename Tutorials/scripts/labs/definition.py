@@ -61,8 +61,8 @@ class Definition(ABC):
         """Exits with advice if a binary is missing. Called before any files are created or deleted."""
 
     @abstractmethod
-    def start(self, lab: Lab, choose: random.Random) -> None:
-        """Sets up a new workspace. `choose` is seeded from the lab's and student's names."""
+    def start(self, lab: Lab, rng: random.Random) -> None:
+        """Sets up a new workspace. `rng` is seeded from the lab's and student's names."""
 
     @abstractmethod
     def task(self, lab: Lab) -> str:
@@ -133,7 +133,7 @@ class Definition(ABC):
             verdict = Verdict(True, "solved", " ".join(self.check(lab).split()))
         except Mistake as mistake:
             explanation = mistake.explanation
-            if lab.needs_commands and not lab.trace():
+            if lab.needs_commands and not lab.recorded_commands():
                 explanation += (
                     " (This check also looks at your commands, but none were recorded. "
                     "Run `source ./env` in each terminal you use.)"

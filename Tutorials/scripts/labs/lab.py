@@ -75,9 +75,9 @@ class Lab(Workspace):
         # etcd refuses to start if an option is set by both a flag and an environment variable.
         has_trace_flag = any(flag.startswith("--trace-dir") for flag in flags)
         server = self.path("bin/etcd") if os.path.exists(self.path("bin/etcd")) else program("etcd")
-        self.start_program(name, [server, *flags], **({} if has_trace_flag else self.recording(name)))
+        self.start_program(name, [server, *flags], **({} if has_trace_flag else self.trace_environment(name)))
 
-    def recording(self, name: str) -> dict[str, str]:
+    def trace_environment(self, name: str) -> dict[str, str]:
         """Returns the environment variables that make a server record a trace, which diagram.py draws from.
 
         Members restored from the same snapshot can share an ID, so each one gets its own directory. See
@@ -143,7 +143,7 @@ class Lab(Workspace):
             )
         return output
 
-    def problem(self, name: str) -> str:
+    def quote_last_error(self, name: str) -> str:
         """Returns a sentence that quotes a member's last logged error, such as "logs/n1.log says: ...".
 
         Checks append it to their explanations. It's empty if there has been no error since the member last started.
@@ -166,7 +166,7 @@ class Lab(Workspace):
 
     def status_of(self, name: str) -> MemberStatus:
         """Returns a member's `endpoint status`. Raises a Mistake if it doesn't respond."""
-        if not self.process(name) and "permanently removed" in self.problem(name):
+        if not self.process(name) and "permanently removed" in self.quote_last_error(name):
             raise Mistake(
                 "started with the data of a removed member",
                 f"""{name} was started before it had --initial-cluster-state=existing, so
@@ -181,12 +181,12 @@ class Lab(Workspace):
         if not self.process(name):
             raise Mistake(
                 "a member is not running",
-                f"{name} is not running. Start it with `member start {name}`. {self.problem(name)}",
+                f"{name} is not running. Start it with `member start {name}`. {self.quote_last_error(name)}",
             )
         status, output = self.run("etcdctl", "--endpoints", self.endpoint(name), "endpoint", "status", "-w", "json")
         if status != 0:
             raise Mistake(
-                "a member does not respond", f"{name} is running but isn't responding to etcdctl. {self.problem(name)}"
+                "a member does not respond", f"{name} is running but isn't responding to etcdctl. {self.quote_last_error(name)}"
             )
 
         # The first line is a JSON array with one element per endpoint.

@@ -3,7 +3,7 @@
 Each lab is a directory in Tutorials/labs:
 
     task.md         the student's task. {{name}} is replaced with lab.values["name"], which can differ between students.
-    lab.py          ends with `LAB = labs.LocalLab(HINTS, start, check)`. start(lab, choose) sets up the problem,
+    lab.py          ends with `LAB = labs.LocalLab(HINTS, start, check)`. start(lab, rng) sets up the problem,
                     and check(lab) raises a Mistake until it's solved.
     solution.sh     solves the lab and answers `Think further`. It runs in the student's directory, with the
                     lab's own in $FOLDER.
@@ -70,14 +70,14 @@ class LocalLab(Definition):
         for client in CLIENTS:
             program(client)
 
-    def start(self, lab: Lab, choose: random.Random) -> None:
+    def start(self, lab: Lab, rng: random.Random) -> None:
         for client in CLIENTS:
             lab.write(
                 f"bin/{client}",
                 WRAPPER.format(program=quote(program(client)), name=client, directory=quote(lab.directory)),
                 executable=True,
             )
-        self._start(lab, choose)
+        self._start(lab, rng)
 
     def task(self, lab: Lab) -> str:
         return re.sub(r"\{\{(\w+)\}\}", lambda found: str(lab.values[found[1]]), self.content(lab, "task.md"))

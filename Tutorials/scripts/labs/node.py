@@ -54,9 +54,9 @@ class KubernetesLab(LocalLab):
         super().__init__(hints, start, check, tools)
         self.tour = tour
 
-    def start(self, lab: Lab, choose: random.Random) -> None:
+    def start(self, lab: Lab, rng: random.Random) -> None:
         try:
-            super().start(lab, choose)
+            super().start(lab, rng)
         except Problem as error:
             # If nothing ran, there are no logs to keep, and an empty directory lets `labs start` try again.
             if not lab.programs():

@@ -139,7 +139,7 @@ class Workspace:
 
     # ---- What the student did
 
-    def trace(self) -> list[tuple[int, str]]:
+    def recorded_commands(self) -> list[tuple[int, str]]:
         """Returns the exit status and command line of each recorded command, oldest first."""
         self.needs_commands = True
         records = [line.split("\t") for line in self.read(".lab/trace").splitlines() if "\t" in line]

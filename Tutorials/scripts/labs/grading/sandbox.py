@@ -62,7 +62,7 @@ SHARED_DIRECTORIES = ["/tmp", "/var/tmp", "/dev/shm", "/run/lock"]
 interrupted = threading.Event()
 
 
-class Ending(NamedTuple):
+class RunResult(NamedTuple):
     status: int
     output: bytes
     errors: str
@@ -94,7 +94,7 @@ class Sandbox(abc.ABC):
     def exposure(self, path: Path, is_secret: bool) -> str:
         """Explains how student code could change this resolved path, or read it if it's secret. Empty if it can't."""
 
-    def run(self, archive: bytes, command: str, seconds: float, examiner: Sequence[str] = ()) -> Ending:
+    def run(self, archive: bytes, command: str, seconds: float, examiner: Sequence[str] = ()) -> RunResult:
         """Runs a shell command among the files of a tar archive.
 
         An examiner runs outside, and starts the command once per member.
@@ -229,7 +229,7 @@ def exit_if_interrupted() -> None:
         sys.exit("labs: interrupted, so no grades were written.")
 
 
-def supervise(command: list[str], seconds: float) -> Ending:
+def supervise(command: list[str], seconds: float) -> RunResult:
     """Runs a sandbox, or an examiner that starts sandboxes, within the time and memory limits."""
     deadline = time.monotonic() + seconds
     output = bytearray()
@@ -254,7 +254,7 @@ def supervise(command: list[str], seconds: float) -> Ending:
                 limit = "timed out"
         process.kill()
     exit_if_interrupted()
-    return Ending(process.returncode, bytes(output), errors[-4000:].decode(errors="replace"), limit)
+    return RunResult(process.returncode, bytes(output), errors[-4000:].decode(errors="replace"), limit)
 
 
 def read_for_a_moment(pipes: dict[IO[bytes], bytearray]) -> None:

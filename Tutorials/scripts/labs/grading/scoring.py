@@ -22,7 +22,7 @@ from typing import TypedDict
 
 import labs
 from labs.assignments import Criterion
-from labs.grading.sandbox import Ending, Sandbox, tar
+from labs.grading.sandbox import RunResult, Sandbox, tar
 
 CHECKOUT = Path(labs.CONTENT).parents[1]
 BROWSER = CHECKOUT / "Tests/Processes/harness/ui/browser.py"
@@ -103,7 +103,7 @@ def compiler_versions(box: Sandbox) -> str:
     return box.run(tar({}), script, 4 * labs.TIMEOUT).output.decode(errors="replace")
 
 
-def examiner_result(ending: Ending) -> ExaminerResult:
+def examiner_result(ending: RunResult) -> ExaminerResult:
     """Returns an empty result if the examiner ended before it had printed a whole line."""
     line, newline, _ = ending.output.partition(b"\n")
     return json.loads(line) if newline else {}
@@ -193,7 +193,7 @@ class Exam:
         cost = examiner_result(self.examine("exec ./run-raft", "--cost"))
         return {"messages per write": cost["messages"], "bytes per write": cost["bytes"]} if "messages" in cost else {}
 
-    def examine(self, command: str, *arguments: str) -> Ending:
+    def examine(self, command: str, *arguments: str) -> RunResult:
         examiner = [labs.program("examiner"), "--json", "--patience", str(labs.TIMEOUT), *arguments]
         return self.box.run(self.built, command, self.deadline - time.monotonic(), examiner)
 
