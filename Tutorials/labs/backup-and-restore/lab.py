@@ -7,7 +7,7 @@ from the keys alone which state the members serve: the one before the accident, 
 import os
 
 import labs
-from labs import Mistake
+from labs import Mistake, server_log
 
 HINTS = [
     "A backup is a snapshot of one member: `etcdctl --endpoints $N1 snapshot save backup.db`. Save it before you run "
@@ -18,6 +18,12 @@ HINTS = [
     "Stop the members, point --data-dir in each .flags file at that member's restored directory, and start them again.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
+REGIONS = ["north", "south", "east", "west"]
+PRODUCTS = ["tea", "bread", "cheese", "apples"]
+ORDERS_PER_REGION = 3
+#: The order that the accident adds, so a backup taken in time doesn't have it.
+LATE_ORDER = "/orders/late/1"
+SECTOR_BYTES = 512
 ACCIDENT = """#!/bin/sh
 usage='usage: ./accident
 Simulates an accident: a new order arrives, and then a colleague deletes too broad a prefix.'
@@ -27,46 +33,67 @@ case $* in
     *) echo "$usage" >&2; exit 2;;
 esac
 set -e
-etcdctl put /orders/late/1 'ordered after the backup'
+etcdctl put {late_order} 'ordered after the backup'
 etcdctl del --prefix /orders/{region}/
 """
 
 
 def start(lab, rng):
-    region = rng.choice(["north", "south", "east", "west"])
-    lab.values.update(region=region)
+    deleted_region = rng.choice(REGIONS)
+    lab.values.update(region=deleted_region)
     lab.create_members(MEMBERS)
-    lab.secrets["orders"] = {
-        f"/orders/{place}/{number}": rng.choice(["tea", "bread", "cheese", "apples"])
-        for place in ["north", "south", "east", "west"]
-        for number in rng.sample(range(1000, 9999), 3)
-    }
-    for key, value in lab.secrets["orders"].items():
-        lab.etcdctl("put", key, value)
-    lab.secrets["cluster"] = lab.status_of("n1")["header"]["cluster_id"]
+    lab.secrets["orders"] = place_orders(lab, rng)
+    lab.secrets["cluster"] = lab.cluster_id("n1")
     lab.write(
         "answers.txt",
         "# Will the order that arrives after the backup exist after the restore? yes or no\nprediction:\n",
     )
-    lab.write("accident", ACCIDENT.format(region=region), executable=True)
+    lab.write("accident", ACCIDENT.format(region=deleted_region, late_order=LATE_ORDER), executable=True)
+
+
+def place_orders(lab, rng):
+    """Writes a few random orders for each region, and returns them."""
+    orders = {}
+    for region in REGIONS:
+        for number in rng.sample(range(1000, 9999), ORDERS_PER_REGION):
+            key = f"/orders/{region}/{number}"
+            orders[key] = rng.choice(PRODUCTS)
+            lab.etcdctl("put", key, orders[key])
+    return orders
 
 
 def check(lab):
-    (prediction,) = lab.yes_or_no("prediction")
-    accident_happened = any("put /orders/late/1" in command for _, command in lab.recorded_commands())
-    if not os.path.exists(lab.path("backup.db")) and accident_happened:
+    prediction = lab.yes_or_no("prediction")
+    check_backup(lab)
+    lab.check_restarted(*MEMBERS)
+    for name in MEMBERS:
+        check_member_responds(lab, name)
+    check_restored_as_one_cluster(lab)
+    expected = lab.secrets["orders"]
+    check_orders(lab, expected)
+    return f"""All three members are serving the {len(expected)} orders from the backup. You predicted `{prediction}`.
+        The order that arrived after the backup is gone, because a snapshot captures a single point in time. With hourly
+        backups, you can lose up to an hour of writes."""
+
+
+def check_backup(lab):
+    """backup.db must be a real snapshot, taken before the accident."""
+    accident_happened = bool(lab.recorded_commands(f"put {LATE_ORDER}"))
+    has_backup = os.path.exists(lab.path("backup.db"))
+    if not has_backup and accident_happened:
         raise Mistake(
             "backup after the accident",
             """The orders have been deleted and there's no backup.db. It's too late to take a snapshot, so run `labs
             reset` to start over.""",
             ["delete /orders/ <- there is no snapshot from before"],
         )
-    if not os.path.exists(lab.path("backup.db")):
+    if not has_backup:
         raise Mistake(
             "no backup", "backup.db doesn't exist yet. Save a snapshot of the running cluster under that name."
         )
+
     # etcd appends a SHA-256 hash of 32 bytes to a snapshot. The database itself consists of whole pages.
-    if os.path.getsize(lab.path("backup.db")) % 512 == 0:
+    if os.path.getsize(lab.path("backup.db")) % SECTOR_BYTES == 0:
         raise Mistake(
             "copied the database file",
             """backup.db doesn't end with a hash, so it's a copy of member/snap/db. That isn't a safe backup: the server
@@ -80,7 +107,7 @@ def check(lab):
     if not accident_happened:
         raise Mistake("no accident yet", "You have a backup. Now run ./accident, then restore the backup.")
     with open(lab.path("backup.db"), "rb") as file:
-        if b"/orders/late/1" in file.read():
+        if LATE_ORDER.encode() in file.read():
             raise Mistake(
                 "backup after the accident",
                 """backup.db contains the order that ./accident added, so you saved it too late and the deleted orders
@@ -88,11 +115,15 @@ def check(lab):
                 backups on a schedule.""",
                 ["request: delete /orders/ <- the orders are lost", "snapshot save <- too late"],
             )
-    lab.check_restarted(*MEMBERS)
+
+
+def check_member_responds(lab, name):
+    """If a member doesn't respond, its log may show which step of the restore went wrong."""
     try:
-        status = {name: lab.status_of(name) for name in MEMBERS}
-    except Mistake as mistake:
-        if "to field mismatch" in mistake.explanation:
+        lab.check_responds(name)
+    except Mistake:
+        error = lab.last_error(name)
+        if server_log.WRONG_RECIPIENT in error:
             raise Mistake(
                 "one restored directory copied to all members",
                 """The members are rejecting each other's messages because they all have the same ID. A restored
@@ -105,7 +136,8 @@ def check(lab):
                     "starts <- three members with the same ID",
                 ],
             ) from None
-        if "cluster ID mismatch" not in mistake.explanation or not all(lab.process(name) for name in MEMBERS):
+        all_running = all(lab.is_running(member) for member in MEMBERS)
+        if server_log.CLUSTER_ID_MISMATCH not in error or not all_running:
             raise
         raise Mistake(
             "not all members restored",
@@ -114,20 +146,20 @@ def check(lab):
             all three.""",
             [r"\$ .*snapshot restore", "PreVote .*never received", "PreVote .*never received <- the others reject it"],
         ) from None
-    if (
-        not any("snapshot restore" in command for _, command in lab.recorded_commands())
-        and status["n1"]["header"]["cluster_id"] == lab.secrets["cluster"]
-    ):
+
+
+def check_restored_as_one_cluster(lab):
+    ran_restore = bool(lab.recorded_commands("snapshot restore"))
+    if not ran_restore and lab.cluster_id("n1") == lab.secrets["cluster"]:
         raise Mistake(
             "not restored yet",
             """backup.db contains the orders, but the members are still serving the data from after the accident. Use
             `etcdutl snapshot restore` to create a new data directory for each member.""",
             ["request: delete /orders/(?!late) <- the orders are lost"],
         )
-    if (
-        len({member_status["header"]["cluster_id"] for member_status in status.values()}) > 1
-        or len(lab.etcdctl("member", "list").splitlines()) != 3
-    ):
+
+    cluster_ids = {lab.cluster_id(name) for name in MEMBERS}
+    if len(cluster_ids) > 1 or len(lab.etcdctl("member", "list").splitlines()) != len(MEMBERS):
         raise Mistake(
             "restored without name and peer URLs",
             """The three members aren't in the same cluster. Each restore needs that member's --name and
@@ -140,12 +172,15 @@ def check(lab):
                 "becomes leader <- three leaders, three clusters",
             ],
         )
-    expected = lab.secrets["orders"]
+
+
+def check_orders(lab, expected):
+    """Each member's local copy must have exactly the orders from the backup."""
     for name in MEMBERS:
         orders = lab.keys("/orders/", name)
         if orders == expected:
             continue
-        if "/orders/late/1" in orders:
+        if LATE_ORDER in orders:
             raise Mistake(
                 "still using the old data directory",
                 f"""{name} is still serving the data from after the accident. A restore only creates a new directory and
@@ -154,9 +189,6 @@ def check(lab):
                 [r"\$ .*snapshot restore", f"{name} starts", f"{name}.flags: --data-dir <- not the restored directory"],
             )
         raise Mistake("wrong orders", f"{name} has {len(orders)} orders, but the backup had {len(expected)}.")
-    return f"""All three members are serving the {len(expected)} orders from the backup. You predicted `{prediction}`.
-        The order that arrived after the backup is gone, because a snapshot captures a single point in time. With hourly
-        backups, you can lose up to an hour of writes."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

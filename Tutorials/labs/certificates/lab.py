@@ -1,4 +1,8 @@
-"""Certificates: enable TLS on a server, and require a certificate from every client."""
+"""Certificates: enable TLS on a server, and require a certificate from every client.
+
+The lab provides a certificate authority (CA). The check follows the student's steps: it inspects the certificates,
+then the server's flags, and finally connects both with and without a client certificate.
+"""
 
 import os
 import subprocess
@@ -16,6 +20,13 @@ HINTS = [
     "client URLs.",
     "Try it as a client: `etcdctl --endpoints $URL --cacert ca.crt --cert client.crt --key client.key endpoint health`",
 ]
+#: The openssl arguments that create a self-signed CA.
+CREATE_CA = (
+    "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=lab-ca "
+    "-addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.crt"
+)
+#: What `openssl x509 -checkip` prints if the certificate covers the address.
+OPENSSL_ADDRESS_MATCHES = "does match"
 
 
 def start(lab, rng):
@@ -24,16 +35,9 @@ def start(lab, rng):
     lab.create_members(["n1"])
     port = labs.free_ports(1)[0]
     lab.values.update(address=address, url=f"https://{address}:{port}")
-    subprocess.run(
-        [
-            openssl,
-            *"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=lab-ca "
-            "-addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.crt".split(),
-        ],
-        cwd=lab.directory,
-        check=True,
-        capture_output=True,
-    )
+
+    # The check uses its own copy of the CA's certificate, so it notices if the student replaces the CA.
+    subprocess.run([openssl, *CREATE_CA.split()], cwd=lab.directory, check=True, capture_output=True)
     lab.write(".lab/ca.crt", lab.read("ca.crt"))
     lab.write(
         "answers.txt",
@@ -44,7 +48,16 @@ def start(lab, rng):
 
 def check(lab):
     url = lab.values["url"]
-    (prediction,) = lab.yes_or_no("prediction")
+    prediction = lab.yes_or_no("prediction")
+    check_certificates_signed(lab)
+    check_certificate_address(lab)
+    check_server_flags(lab, url)
+    check_client_access(lab, url)
+    return f"""Only clients with a certificate signed by your CA can use {url}. You predicted `{prediction}`. With just
+        --cert-file and --key-file, the server proves its own identity but lets any client read."""
+
+
+def check_certificates_signed(lab):
     for name in ["server.crt", "server.key", "client.crt", "client.key"]:
         if not os.path.exists(lab.path(name)):
             raise Mistake(
@@ -59,8 +72,11 @@ def check(lab):
                 Don't create a new CA, since the other clients all trust this one. openssl printed: {output.strip()}""",
                 [".lab/ca.crt: subject", f"{name}: issuer <- must be the CA"],
             )
-    _, address_check = lab.run("openssl", "x509", "-in", "server.crt", "-noout", "-checkip", lab.values["address"])
-    if "does match" not in address_check:
+
+
+def check_certificate_address(lab):
+    result = lab.run("openssl", "x509", "-in", "server.crt", "-noout", "-checkip", lab.values["address"])
+    if OPENSSL_ADDRESS_MATCHES not in result.output:
         raise Mistake(
             "certificate without the address",
             f"""server.crt has no subjectAltName for {lab.values["address"]}, so clients will reject it. Many guides put
@@ -71,6 +87,10 @@ def check(lab):
                 f"server.crt: addresses <- must contain {lab.values['address']}",
             ],
         )
+
+
+def check_server_flags(lab, url):
+    """n1 must listen on and advertise the https URL, and be running with those flags."""
     settings = lab.settings("n1")
     if settings.get("listen-client-urls") != url:
         raise Mistake(
@@ -86,7 +106,7 @@ def check(lab):
             `member restart`.""",
             ["n1.flags: --listen-client-urls <- n1 is here", "n1.flags: --advertise-client-urls <- clients look here"],
         )
-    if not lab.process("n1"):
+    if not lab.is_running("n1"):
         raise Mistake(
             "a member is not running", f"n1 is not running. Start it with `member start`. {lab.quote_last_error('n1')}"
         )
@@ -98,12 +118,16 @@ def check(lab):
             Add --trusted-ca-file=ca.crt to n1.flags and run `member restart`.""",
             ["n1 starts", "n1.flags: --client-cert-auth <- but there is no --trusted-ca-file"],
         )
+
+
+def check_client_access(lab, url):
+    """A read must succeed with the client certificate, and fail without it."""
     client = ["etcdctl", f"--endpoints={url}", "--cacert=ca.crt", "--command-timeout=3s"]
     certificate_flags = ["--cert=client.crt", "--key=client.key"]
     status, output = lab.run(*client, *certificate_flags, "get", "color")
     if status != 0:
         raise Mistake("the client is rejected", f"With client.crt, etcdctl printed: {output.strip()[:300]}")
-    if lab.run(*client, "get", "color")[0] == 0:
+    if lab.run(*client, "get", "color").succeeded:
         raise Mistake(
             "clients without a certificate are accepted",
             """The connection is encrypted, but anyone can still read and write every key. Set --trusted-ca-file=ca.crt
@@ -115,8 +139,6 @@ def check(lab):
                 "replies to <- so it can read everything",
             ],
         )
-    return f"""Only clients with a certificate signed by your CA can use {url}. You predicted `{prediction}`. With just
-        --cert-file and --key-file, the server proves its own identity but lets any client read."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

@@ -3,7 +3,6 @@
 The older snapshot and today's cluster have different deployments, which tells the check whose data etcd is serving.
 """
 
-import os
 import re
 
 from labs import Mistake, node
@@ -15,6 +14,7 @@ HINTS = [
     "everything else alone.",
     "Once etcd is back up, run `crictl stop kube-apiserver`. The kubelet will restart it.",
 ]
+#: The order in which `labs test` plays the scripts in mistakes/ and the numbered steps of solution.sh.
 TOUR = [
     "1",
     "no-certificates",
@@ -31,21 +31,25 @@ TOUR = [
 ]
 PREFIX = "/registry/deployments/default/"
 SAVED = "/opt/backup/etcd-snapshot.db"
+DEPLOYMENTS = ["shop", "payment", "search", "mail", "billing", "reports", "chat", "photos"]
 
 
 def start(lab, rng):
     cp1 = node.create(lab, only_api_server=True)
 
-    # The first deployment ends up only in the old snapshot, the second in both, and the third only in today's data.
-    names = rng.sample(["shop", "payment", "search", "mail", "billing", "reports", "chat", "photos"], 3)
-    lab.secrets.update(previous=sorted(names[:2]), today=sorted(names[1:]), new=names[2])
-    lab.values.update(lost=names[0])
-    for name in names[:2]:
+    lost, kept, new = rng.sample(DEPLOYMENTS, 3)
+    lab.secrets.update(previous=sorted([lost, kept]), today=sorted([kept, new]), new=new)
+    lab.values.update(lost=lost)
+
+    # Save the older snapshot.
+    for name in (lost, kept):
         node.kubectl(cp1, "create", "deployment", name, "--image=nginx")
     cp1.path("/opt/backup").mkdir()
     node.must_etcdctl(cp1, "snapshot", "save", cp1.path("/opt/backup/previous.db"))
-    node.kubectl(cp1, "create", "deployment", names[2], "--image=nginx")
-    node.kubectl(cp1, "delete", "deployment", names[0])
+
+    # Make today's data differ from it in both directions.
+    node.kubectl(cp1, "create", "deployment", new, "--image=nginx")
+    node.kubectl(cp1, "delete", "deployment", lost)
     lab.write(
         "answers.txt",
         "# Once etcd is serving the restored data, will kubectl list it right away? yes or no\nprediction:\n",
@@ -54,12 +58,21 @@ def start(lab, rng):
 
 def check(lab):
     cp1 = node.nodes(lab)["cp1"]
-    (prediction,) = lab.yes_or_no("prediction")
+    prediction = lab.yes_or_no("prediction")
     check_snapshot(lab, cp1)
     check_etcd(lab, cp1)
+    check_api_server(lab, cp1)
+    return f"""etcd and kubectl both show the deployments from previous.db. You predicted `{prediction}`. The API server
+        caches objects in memory, so kubectl only sees restored data right away if you restore with --bump-revision and
+        --mark-compacted."""
+
+
+def check_api_server(lab, cp1):
+    """kubectl must list the restored deployments too."""
     node.require_ready(cp1, "kube-apiserver")
     status, shown = cp1.run("kubectl", "--request-timeout=60s", "get", "deployments", "-o", "name")
-    if status != 0 or sorted(re.findall(r"deployment.apps/(\S+)", shown)) != lab.secrets["previous"]:
+    deployments = sorted(re.findall(r"deployment.apps/(\S+)", shown))
+    if status != 0 or deployments != lab.secrets["previous"]:
         raise Mistake(
             "API server not restarted",
             """etcd has the restored deployments, but `kubectl get deployments` doesn't show them, because the API
@@ -68,14 +81,13 @@ def check(lab):
             kubelets.""",
             f"etcd has:        {' '.join(lab.secrets['previous'])}\nkubectl shows:   {' '.join(shown.split())[:60]}",
         )
-    return f"""etcd and kubectl both show the deployments from previous.db. You predicted `{prediction}`. The API server
-        caches objects in memory, so kubectl only sees restored data right away if you restore with --bump-revision and
-        --mark-compacted."""
 
 
-def check_etcd(lab, cp1):
+def host_data_dir(cp1):
+    """Returns the directory on the node that holds etcd's data. Raises a Mistake if it isn't on a volume."""
     manifest = node.manifest_of(cp1, "etcd")
-    if not (data := manifest.host_path(manifest.flag("data-dir"))):
+    data_dir = manifest.host_path(manifest.flag("data-dir"))
+    if not data_dir:
         raise Mistake(
             "data dir changed instead of the host path",
             """--data-dir in etcd.yaml is a path inside the container, and no volume is mounted there. etcd therefore
@@ -83,26 +95,32 @@ def check_etcd(lab, cp1):
             /var/lib/etcd and change the etcd-data volume's hostPath instead.""",
             ["etcd.yaml: --data-dir <- no volume is mounted here", "etcd.yaml: mountPath: .*/var/lib <- but here"],
         )
+    return data_dir
+
+
+def was_restored_into(lab, data_dir):
+    """Whether the student's last successful restore of previous.db wrote to this directory."""
+    for command in reversed(lab.recorded_commands("snapshot restore")):
+        if command.succeeded and "previous.db" in command.line:
+            return bool(re.search(rf"--data-dir[ =]{re.escape(data_dir)}/?( |$)", command.line))
+    return False
+
+
+def check_etcd(lab, cp1):
+    """etcd must be serving the deployments from the older snapshot."""
+    data_dir = host_data_dir(cp1)
     node.require_ready(cp1, "etcd")
-    served = node.must_etcdctl(cp1, "get", "--prefix", "--keys-only", PREFIX).replace(PREFIX, "").split()
+    keys = node.must_etcdctl(cp1, "get", "--prefix", "--keys-only", PREFIX).split()
+    served = [key.removeprefix(PREFIX) for key in keys]
     steps = [r"\$ .*snapshot restore", "etcd.yaml: path: (?!.*/pki|/livez|/readyz) <- etcd uses this directory"]
     if not served:
         raise Mistake(
             "host path without the restored data",
-            f"""etcd has no deployments. etcd.yaml points it at {data}, which didn't exist, so the DirectoryOrCreate
+            f"""etcd has no deployments. etcd.yaml points it at {data_dir}, which didn't exist, so the DirectoryOrCreate
             volume type created an empty directory. Compare that path with the --data-dir you restored to.""",
             steps,
         )
-    restores = [
-        command
-        for status, command in lab.recorded_commands()
-        if status == 0 and "snapshot restore" in command and "previous.db" in command
-    ]
-    if (
-        served == lab.secrets["today"]
-        and restores
-        and re.search(rf"--data-dir[ =]{re.escape(data)}/?( |$)", restores[-1])
-    ):
+    if was_restored_into(lab, data_dir) and served == lab.secrets["today"]:
         raise Mistake(
             "etcd not restarted",
             """The restored data is in the right place, but etcd still has the old files open. Its manifest didn't
@@ -124,42 +142,48 @@ def check_etcd(lab, cp1):
 
 
 def check_snapshot(lab, cp1):
+    """The student's own snapshot must be valid, and contain today's data."""
     saved = cp1.path(SAVED)
-    if os.path.exists(saved):
-        status, output = lab.run("etcdutl", "snapshot", "status", str(saved))
-        if status != 0:
-            raise Mistake("a corrupt snapshot", f"`etcdutl snapshot status` printed: {output}")
-        if f"{PREFIX}{lab.secrets['new']}".encode() not in saved.read_bytes():
-            raise Mistake(
-                "snapshot after the restore",
-                """etcd-snapshot.db doesn't contain today's deployments. Save it before you restore the older snapshot,
-                so that you don't lose the current data if the restore goes wrong.""",
-            )
-        return
+    if not saved.exists():
+        raise missing_snapshot_mistake(lab)
+    status, output = lab.run("etcdutl", "snapshot", "status", str(saved))
+    if status != 0:
+        raise Mistake("a corrupt snapshot", f"`etcdutl snapshot status` printed: {output}")
 
-    # There's no snapshot, so use the student's last attempt to explain why.
-    attempts = [(status, command.strip()) for status, command in lab.recorded_commands() if "snapshot save" in command]
-    status, command = attempts[-1] if attempts else (None, "")
-    explanation = f"You ran `{command}`. " if attempts else ""
-    if status == 0:
-        raise Mistake("no snapshot", f"{explanation}That saved a snapshot, but not as {SAVED}.")
-    if re.search(r"--(cert-file|key-file|trusted-ca-file)", command):
+    newest_key = PREFIX + lab.secrets["new"]
+    if newest_key.encode() not in saved.read_bytes():
         raise Mistake(
+            "snapshot after the restore",
+            """etcd-snapshot.db doesn't contain today's deployments. Save it before you restore the older snapshot,
+            so that you don't lose the current data if the restore goes wrong.""",
+        )
+
+
+def missing_snapshot_mistake(lab):
+    """Uses the student's last attempt to explain why there is no snapshot."""
+    advice = f"{SAVED} doesn't exist yet. Save the snapshot from a shell on the node: `nodes enter cp1`."
+    attempts = lab.recorded_commands("snapshot save")
+    if not attempts:
+        return Mistake("no snapshot", advice)
+
+    attempt = attempts[-1]
+    explanation = f"You ran `{attempt.line.strip()}`. "
+    if attempt.succeeded:
+        return Mistake("no snapshot", f"{explanation}That saved a snapshot, but not as {SAVED}.")
+    if re.search(r"--(cert-file|key-file|trusted-ca-file)", attempt.line):
+        return Mistake(
             "certificate flags taken from the manifest",
             f"""{explanation}--cert-file, --key-file and --trusted-ca-file are server flags. The etcdctl equivalents are
             --cert, --key and --cacert.""",
             ["snapshot save <- it failed", "etcd.yaml: --cert-file <- a server flag"],
         )
-    if attempts and "--cacert" not in command:
-        raise Mistake(
+    if "--cacert" not in attempt.line:
+        return Mistake(
             "no certificates",
             explanation + "This etcd requires a client certificate. Add --cacert, --cert and --key.",
             ["snapshot save <- it failed", "etcd.yaml: --client-cert-auth"],
         )
-    raise Mistake(
-        "no snapshot",
-        f"{explanation}{SAVED} doesn't exist yet. Save the snapshot from a shell on the node: `nodes enter cp1`.",
-    )
+    return Mistake("no snapshot", explanation + advice)
 
 
 LAB = node.KubernetesLab(HINTS, start, check, TOUR)

@@ -7,6 +7,10 @@ happened.
 import glob
 import json
 import re
+from dataclasses import dataclass
+from enum import Enum, auto
+from pathlib import Path
+from typing import Optional
 
 import labs
 from labs import Mistake
@@ -20,6 +24,23 @@ HINTS = [
     "pre-votes, which don't elect anyone.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
+#: A transfer-changed event has this target when the transfer has failed.
+NO_MEMBER = "0"
+
+
+class Ending(Enum):
+    """The ways to give up leadership that show in a trace. A crash records nothing."""
+
+    TRANSFER = auto()
+    RESIGNATION = auto()
+
+
+@dataclass
+class Leader:
+    name: str
+    term: int
+    voters: set[str]
+    ending: Optional[Ending]  # None if it crashed or is still leading.
 
 
 def start(lab, rng):
@@ -33,170 +54,238 @@ def start(lab, rng):
     )
 
 
-def elections(lab):
-    """Returns every leader so far as (term, name, voters' names, ending), sorted by term.
+# ---- Reconstructing the elections from the traces
 
-    The ending is "transfer", "resignation", or None if the leader crashed or is still leading. Members delete their
-    oldest events, which may include an election, so we also identify leaders by the first heartbeat in each file.
+
+def read_events(path):
+    """Yields a trace file's events, without any Raft messages except the first heartbeat sent.
+
+    Nearly all events are messages and decoding them is slow, so we filter the raw JSON. The heartbeat identifies a
+    leader even after its member has deleted the older file with its election.
     """
-    names = {}
-    leaders = {}
-    votes = {}
-    endings = {}
-    led_terms = {}  # for each run of a member, the last term that it led
-    for path in sorted(glob.glob(lab.path("traces/*/*.ndjson"))):
-        saw_heartbeat = False
-        for line in open(path, encoding="utf-8"):
+    saw_heartbeat = False
+    with open(path, encoding="utf-8") as file:
+        for line in file:
             if not line.endswith("\n"):
                 continue  # The member crashed while writing this line.
-            if '"raft-message-' in line and (saw_heartbeat or '-sent","message":{"type":"heartbeat",' not in line):
-                continue  # Nearly all events are messages, and decoding them is slow.
-            event = json.loads(line)
-            member = event["member"]
-            names[member] = path.split("/")[-2]
-            run = (member, event["epoch"])
-            if event["event"] == "raft-message-sent":
+            if '"raft-message-' in line:
+                is_sent_heartbeat = '-sent","message":{"type":"heartbeat",' in line
+                if saw_heartbeat or not is_sent_heartbeat:
+                    continue
                 saw_heartbeat = True
-                leaders[event["message"]["term"]] = member
-                led_terms[run] = event["message"]["term"]
-            elif event["event"] == "transfer-changed":
-                endings[event["term"]] = "transfer" if event["target"] != "0" else None  # 0 if the transfer has failed
-            elif event["event"] == "role-changed" and event["role"] == "leader":
-                leaders[event["term"]] = member
-                led_terms[run] = event["term"]
-            elif event["event"] in ("role-changed", "member-stopped") and run in led_terms:
-                endings[led_terms[run]] = endings.get(led_terms[run]) or "resignation"
-            elif event["event"] == "vote-counted" and event["granted"] and not event["pre"]:
-                votes.setdefault((member, event["term"]), set()).add(event["peer"])
-    return [
-        (term, names[leader], {names[voter] for voter in votes.get((leader, term), ())}, endings.get(term))
-        for term, leader in sorted(leaders.items())
-    ]
+            yield json.loads(line)
 
 
-def election_to_explain(lab, history):
+class ElectionHistory:
+    """Collects what the members' events say about each term. Events refer to members by ID."""
+
+    def __init__(self):
+        self.name_by_id = {}
+        self.leader_by_term = {}
+        self.ending_by_term = {}
+        self.voters_by_campaign = {}  # Keyed by candidate and term.
+        self.last_term_led = {}  # Keyed by run: a member and its epoch, which changes when it restarts.
+
+    def add(self, member_name, event):
+        kind = event["event"]
+        member = event["member"]
+        run = (member, event["epoch"])
+        self.name_by_id[member] = member_name
+
+        if kind == "raft-message-sent":
+            # This is a heartbeat, which only a leader sends.
+            self.leader_by_term[event["message"]["term"]] = member
+            self.last_term_led[run] = event["message"]["term"]
+        elif kind == "role-changed" and event["role"] == "leader":
+            self.leader_by_term[event["term"]] = member
+            self.last_term_led[run] = event["term"]
+        elif kind == "transfer-changed":
+            if event["target"] == NO_MEMBER:
+                self.ending_by_term.pop(event["term"], None)
+            else:
+                self.ending_by_term[event["term"]] = Ending.TRANSFER
+        elif kind in ("role-changed", "member-stopped") and run in self.last_term_led:
+            # A leader also steps down at the end of a transfer, so don't overwrite that ending.
+            self.ending_by_term.setdefault(self.last_term_led[run], Ending.RESIGNATION)
+        elif kind == "vote-counted" and event["granted"] and not event["pre"]:
+            voters = self.voters_by_campaign.setdefault((member, event["term"]), set())
+            voters.add(event["peer"])
+
+    def leaders(self):
+        leaders = []
+        for term, member in sorted(self.leader_by_term.items()):
+            voter_ids = self.voters_by_campaign.get((member, term), set())
+            voters = {self.name_by_id[voter] for voter in voter_ids}
+            leaders.append(Leader(self.name_by_id[member], term, voters, self.ending_by_term.get(term)))
+        return leaders
+
+
+def read_leaders(lab):
+    """Returns every leader so far, sorted by term."""
+    history = ElectionHistory()
+    for path in sorted(glob.glob(lab.path("traces/*/*.ndjson"))):
+        member_name = Path(path).parent.name
+        for event in read_events(path):
+            history.add(member_name, event)
+    return history.leaders()
+
+
+def election_to_explain(lab, leaders):
     """Returns the leaders before and after the election that the student is explaining.
 
     Stopping and starting members also causes elections, so we prefer the crash that matches the answer's term, and then
     the latest crash.
     """
-    # Pair each leader with its successor. `old[-1]` is the ending, which is None after a crash, and `new[0]` is the
-    # successor's term.
-    after_crashes = [(old, new) for old, new in zip(history, history[1:]) if old[-1] is None]
-    named = [
-        (old, new) for old, new in after_crashes if re.search(rf"(?m)^term:\W*{new[0]}\b", lab.read("answers.txt"))
-    ]
-    return (named or after_crashes or [history[-2:]])[-1]
+    elections = list(zip(leaders, leaders[1:]))
+    after_crashes = [(old, new) for old, new in elections if old.ending is None]
+    for old, new in reversed(after_crashes):
+        if re.search(rf"(?m)^term:\W*{new.term}\b", lab.read("answers.txt")):
+            return old, new
+    return after_crashes[-1] if after_crashes else elections[-1]
+
+
+# ---- Checking the answers
 
 
 def check(lab):
-    (prediction,) = lab.answers("prediction")
-    history = elections(lab)
-    down = [name for name in MEMBERS if not lab.process(name)]
-    last_term, last, *_ = history[-1]
-    if len(down) > 1 and (last in down or len(history) < 2):
+    prediction = lab.answer("prediction")
+    leaders = read_leaders(lab)
+    check_election_happened(lab, leaders)
+    old, new = election_to_explain(lab, leaders)
+    check_crash_recorded(old, new)
+
+    answered_leader = lab.answer("leader")
+    answered_term = lab.answer("term")
+    answered_votes = lab.answer("votes")
+    check_leader_and_term(old, new, answered_leader, answered_term)
+    check_votes(old, new, answered_votes)
+
+    voters = " and ".join(sorted(new.voters))
+    return f"""{new.name} was elected in term {new.term} by {voters}. You predicted term {prediction}. The
+        term usually goes up by one, but it can jump further if a split vote forces another election."""
+
+
+def elected_step(leader):
+    """Returns the diagram step that shows a leader's election."""
+    return f"{leader.name} becomes leader in term {leader.term}"
+
+
+def check_election_happened(lab, leaders):
+    down = [name for name in MEMBERS if not lab.is_running(name)]
+    last = leaders[-1]
+    is_first_leader = len(leaders) == 1
+    if len(down) > 1 and (last.name in down or is_first_leader):
         raise Mistake(
             "too few members for an election",
             f"""{" and ".join(down)} aren't running. A candidate needs two votes, so no one can be elected. Start them
             again and crash only the leader.""",
             [
-                f"{last} becomes leader in term {last_term}",
-                f".*PreVote t{last_term + 1}\\b.*never received <- 1 of 3 votes is not a majority",
+                elected_step(last),
+                f".*PreVote t{last.term + 1}\\b.*never received <- 1 of 3 votes is not a majority",
             ],
         )
-    if last in down:
+    if last.name in down:
         raise Mistake(
             "no new leader yet",
-            f"{last} has crashed, but the others haven't elected a leader yet. Check again in two seconds.",
+            f"{last.name} has crashed, but the others haven't elected a leader yet. Check again in two seconds.",
         )
-    if len(history) < 2:
+    if is_first_leader:
         raise Mistake(
             "no election yet",
-            f"{last} is still the leader in term {last_term}. Crash it with `member kill {last}`.",
+            f"{last.name} is still the leader in term {last.term}. Crash it with `member kill {last.name}`.",
         )
-    (old_term, old, _, ending), (term, new, voters, _) = election_to_explain(lab, history)
-    elected = f"{new} becomes leader in term {term}"
-    leader_steps = [f"{old} becomes leader in term {old_term} <- until the crash", f"{elected} <- the new leader"]
-    if ending == "resignation":
+
+
+def check_crash_recorded(old, new):
+    """The old leader must have crashed, and the votes for its successor must still be in the traces."""
+    if old.ending is Ending.RESIGNATION:
         raise Mistake(
-            "no crash yet", f"{old} did not crash while it was the leader. Crash {new} with `member kill {new}`."
+            "no crash yet",
+            f"{old.name} did not crash while it was the leader. Crash {new.name} with `member kill {new.name}`.",
         )
-    if ending == "transfer":
+    if old.ending is Ending.TRANSFER:
         raise Mistake(
             "leadership transferred without a crash",
-            f"""{old} transferred its leadership, which happens during a graceful shutdown or when you run `etcdctl
+            f"""{old.name} transferred its leadership, which happens during a graceful shutdown or when you run `etcdctl
             move-leader`. The others never had to detect a failure. Start all the members, then crash the leader with
             `member kill`.""",
             [
-                f"{old} becomes leader in term {old_term}",
-                f"{old} transfers leadership to {new}",
-                elected,
-                f"{old} stops",
+                elected_step(old),
+                f"{old.name} transfers leadership to {new.name}",
+                elected_step(new),
+                f"{old.name} stops",
             ],
         )
-    if not voters:
+    if not new.voters:
         raise Mistake(
             "old traces deleted",
-            f"""Members only keep about half a day of traces, and the votes for {new} have already been deleted. Start
-            {old} again, crash {new}, and explain that election instead.""",
+            f"""Members only keep about half a day of traces, and the votes for {new.name} have already been deleted.
+            Start {old.name} again, crash {new.name}, and explain that election instead.""",
         )
-    leader, answered_term, votes = lab.answers("leader", "term", "votes")
-    if leader == old:
+
+
+def check_leader_and_term(old, new, answered_leader, answered_term):
+    old_elected = f"{elected_step(old)} <- until the crash"
+    new_elected = f"{elected_step(new)} <- the new leader"
+    leader_steps = [old_elected, new_elected]
+    if answered_leader == old.name:
         raise Mistake(
             "old leader named",
-            f"""{old} was the leader in term {old_term}, until you crashed it. `etcdctl endpoint status` shows the
+            f"""{old.name} was the leader in term {old.term}, until you crashed it. `etcdctl endpoint status` shows the
             current leader.""",
             [*leader_steps, "answers.txt: ^leader"],
         )
-    if leader != new:
+    if answered_leader != new.name:
         raise Mistake(
             "wrong leader",
-            f"The traces don't show {leader} becoming the leader in term {term}.",
+            f"The traces don't show {answered_leader} becoming the leader in term {new.term}.",
             [*leader_steps, "answers.txt: ^leader"],
         )
-    if answered_term == str(old_term):
+    if answered_term == str(old.term):
         raise Mistake(
             "old term",
-            f"""Term {old_term} was {old}'s term. A candidate increments the term before it asks for votes, so that no
-            term can have two leaders.""",
-            [leader_steps[0], f"{new} becomes candidate in term {term}", leader_steps[1], "answers.txt: ^term"],
+            f"""Term {old.term} was {old.name}'s term. A candidate increments the term before it asks for votes, so
+            that no term can have two leaders.""",
+            [old_elected, f"{new.name} becomes candidate in term {new.term}", new_elected, "answers.txt: ^term"],
         )
-    if answered_term != str(term):
+    if answered_term != str(new.term):
         raise Mistake(
             "wrong term",
-            f"{new} did not become the leader in term {answered_term}. See `etcdctl endpoint status -w table`.",
+            f"{new.name} did not become the leader in term {answered_term}. See `etcdctl endpoint status -w table`.",
             [*leader_steps, "answers.txt: ^term"],
         )
+
+
+def check_votes(old, new, votes):
+    counted_votes = [f"{new.name} counts (its own vote|the vote from)"] * len(new.voters)
     vote_steps = [
-        f"{new} becomes candidate in term {term}",
-        *[f"{new} counts (its own vote|the vote from)" for _ in voters],
-        elected,
+        f"{new.name} becomes candidate in term {new.term}",
+        *counted_votes,
+        elected_step(new),
         "answers.txt: ^votes",
     ]
     given = set(re.findall(r"\bn\d\b", votes))
-    if old in given - voters:
+    if old.name in given and old.name not in new.voters:
         raise Mistake(
             "vote of the crashed member counted",
-            f"""{old} couldn't vote because it wasn't running. Its vote wasn't needed, since two out of three is a
+            f"""{old.name} couldn't vote because it wasn't running. Its vote wasn't needed, since two out of three is a
             majority.""",
             vote_steps,
         )
-    if given == voters - {new}:
+    if given == new.voters - {new.name}:
         raise Mistake(
             "own vote forgotten",
-            f"""{new} also voted for itself. Without that vote it would have had {len(given)} out of 3, which isn't a
-            majority.""",
+            f"""{new.name} also voted for itself. Without that vote it would have had {len(given)} out of 3, which
+            isn't a majority.""",
             vote_steps,
         )
-    if given != voters:
+    if given != new.voters:
         raise Mistake(
             "wrong votes",
-            f"""You answered `{votes}`, but those aren't the votes that {new} counted in term {term}. See the last
-            hint.""",
+            f"""You answered `{votes}`, but those aren't the votes that {new.name} counted in term {new.term}. See the
+            last hint.""",
             vote_steps,
         )
-    return f"""{new} was elected in term {term} by {" and ".join(sorted(voters))}. You predicted term {prediction}. The
-        term usually goes up by one, but it can jump further if a split vote forces another election."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

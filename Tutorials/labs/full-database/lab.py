@@ -1,10 +1,15 @@
-"""A full database: compact, defragment the followers and then the leader, and clear the alarm."""
+"""A full database: compact, defragment the followers and then the leader, and clear the alarm.
+
+Old values of one large key have used up the quota. The order of the repair matters, so besides the final state, the
+check looks at the student's commands and the members' logs.
+"""
 
 import json
 import re
+from dataclasses import dataclass
 
 import labs
-from labs import Mistake
+from labs import Mistake, server_log
 
 HINTS = [
     "Start by discarding the old values with `etcdctl compaction REVISION`. `etcdctl get /report --keys-only -w "
@@ -15,39 +20,90 @@ HINTS = [
 ]
 MEMBERS = ["n1", "n2", "n3"]
 QUOTA = 2_000_000
+REPORT_BYTES = 150_000
+ORDER_COUNT = 3
+#: Part of the etcd API's fixed error for a write that exceeds the quota.
+NO_SPACE_ERROR = "space exceeded"
+
+
+@dataclass
+class Defragmentation:
+    timestamp: str  # In ISO 8601 format, so it sorts as text.
+    was_leader: bool
 
 
 def start(lab, rng):
     # With the long timeout, the leader stays the same on a busy machine.
     lab.create_members(MEMBERS, flags=[f"--quota-backend-bytes={QUOTA}", "--election-timeout=5000"])
-    lab.secrets["keys"] = {f"/orders/{rng.randrange(1000, 9999)}": rng.choice(["paid", "sent"]) for _ in range(3)}
-    for key, value in lab.secrets["keys"].items():
+    orders = {}
+    for _ in range(ORDER_COUNT):
+        key = f"/orders/{rng.randrange(1000, 9999)}"
+        orders[key] = rng.choice(["paid", "sent"])
+    for key, value in orders.items():
         lab.etcdctl("put", key, value)
+    lab.secrets["keys"] = orders
+
     # `etcdctl defrag` starts with n1. Making n1 the leader forces the student to choose the order.
-    lab.etcdctl("move-leader", f"{lab.status_of('n1')['header']['member_id']:x}")
-    labs.wait_for(
-        lambda: "space exceeded" in lab.run("etcdctl", "put", "/report", text="x" * 150_000)[1], "the database is full"
-    )
-    labs.wait_for(lambda: "NOSPACE" in lab.etcdctl("alarm", "list"), "the NOSPACE alarm is raised")
+    n1_id = lab.status_of("n1")["header"]["member_id"]
+    lab.etcdctl("move-leader", f"{n1_id:x}")
+
+    fill_database(lab)
     response = json.loads(lab.etcdctl("get", "/report", "--keys-only", "-w", "json"))
     lab.secrets["revision"] = response["header"]["revision"]
     lab.write("answers.txt", "# Is compaction alone enough to let the shop write again? yes or no\nprediction:\n")
 
 
+def fill_database(lab):
+    """Overwrites /report until its history exceeds the quota."""
+
+    def is_write_rejected():
+        result = lab.run("etcdctl", "put", "/report", text="x" * REPORT_BYTES)
+        return NO_SPACE_ERROR in result.output
+
+    labs.wait_for(is_write_rejected, "the database is full")
+    labs.wait_for(lambda: "NOSPACE" in lab.etcdctl("alarm", "list"), "the NOSPACE alarm is raised")
+
+
+def repair_steps(lab):
+    """Returns the student's successful repair commands in order, each as "compact", "defrag" or "disarm"."""
+    steps = []
+    for command in lab.recorded_commands():
+        if command.succeeded:
+            steps += re.findall("compact|defrag|disarm", command.line)
+    return steps
+
+
 def last_defragmentation(lab, name):
     """Returns when this member last defragmented and whether it was the leader then, or None if it never has."""
     last = None
-    leads = False
-    for entry in map(json.loads, re.findall(r"(?m)^\{.*\}$", lab.read(f"logs/{name}.log"))):
-        if entry["msg"] == "leadership changed":
-            leads = entry["role"] == "leader"
-        elif entry["msg"] == "finished defragmenting directory":
-            last = entry["ts"], leads
+    is_leader = False
+    for entry in lab.log_entries(name):
+        if "role" in entry:  # A member logs its role whenever the leadership changes.
+            is_leader = entry["role"] == "leader"
+        elif entry["msg"] == server_log.DEFRAGMENTED:
+            last = Defragmentation(entry["ts"], was_leader=is_leader)
     return last
 
 
 def check(lab):
-    (prediction,) = lab.yes_or_no("prediction")
+    prediction = lab.yes_or_no("prediction")
+    check_no_shortcuts(lab)
+
+    steps = repair_steps(lab)
+    defragmentations = {name: last_defragmentation(lab, name) for name in MEMBERS}
+    check_compacted_and_defragmented(lab, steps, defragmentations)
+    check_compacted_first(lab, steps)
+    check_leader_last(defragmentations)
+    check_accepts_writes(lab)
+
+    kilobytes = lab.status_of("n1")["dbSize"] // 1000
+    return f"""The shop can write again, and each database file is about {kilobytes} kB. You
+        predicted `{prediction}`. Compaction alone isn't enough, because the quota applies to the file size, and the
+        alarm stays active until you clear it."""
+
+
+def check_no_shortcuts(lab):
+    """The student may neither raise the quota nor delete keys."""
     for name in MEMBERS:
         if lab.status_of(name).get("dbSizeQuota") != QUOTA:
             raise Mistake(
@@ -63,11 +119,9 @@ def check(lab):
             what's filling the database. Run `labs reset` to start over.""",
             [r"\$ etcdctl .*del <- the history remains"],
         )
-    # The student's successful commands, in order, as one word each.
-    done = " ".join(
-        word for status, command in lab.recorded_commands() if status == 0 for word in re.findall("compact|defrag|disarm", command)
-    )
-    check_files(lab, done)
+
+
+def check_accepts_writes(lab):
     if "NOSPACE" in lab.etcdctl("alarm", "list"):
         raise Mistake(
             "alarm not cleared",
@@ -76,19 +130,16 @@ def check(lab):
             ["raises the NOSPACE alarm", r"\$ etcdctl .*defrag <- the alarm remains"],
         )
     lab.etcdctl("put", "/check", "written")
-    return f"""The shop can write again, and each database file is about {lab.status_of("n1")["dbSize"] // 1000} kB. You
-        predicted `{prediction}`. Compaction alone isn't enough, because the quota applies to the file size, and the
-        alarm stays active until you clear it."""
 
 
-def check_files(lab, done):
-    """Raises a Mistake unless the history was compacted, and then each member defragmented, the leader last."""
-    last = {name: last_defragmentation(lab, name) for name in MEMBERS}
-    missing = [name for name in MEMBERS if not last[name]]
+def check_compacted_and_defragmented(lab, steps, defragmentations):
+    missing = [name for name in MEMBERS if not defragmentations[name]]
 
     # Reading a revision from shortly before the database filled up fails once it has been compacted.
-    is_compacted = lab.run("etcdctl", "get", "/report", "--keys-only", f"--rev={lab.secrets['revision'] - 2}")[0] != 0
-    if done.endswith("disarm") and (missing or not is_compacted):
+    old_revision = lab.secrets["revision"] - 2
+    is_compacted = not lab.run("etcdctl", "get", "/report", "--keys-only", f"--rev={old_revision}").succeeded
+    just_disarmed = bool(steps) and steps[-1] == "disarm"
+    if just_disarmed and (missing or not is_compacted):
         raise Mistake(
             "alarm cleared too early",
             """The alarm is only a symptom. As long as any member's file is full, the next large write will raise it
@@ -110,17 +161,24 @@ def check_files(lab, done):
             [r"\$ etcdctl .*compact <- all members", r"\$ etcdctl .*defrag <- only this member"],
         )
 
-    # The order was wrong if a file is still large, or if no defragmentation followed the first compaction.
-    large = [name for name in MEMBERS if lab.status_of(name)["dbSize"] > QUOTA / 2]
-    if large or "compact" in done and "defrag" not in done.partition("compact")[2]:
+
+def check_compacted_first(lab, steps):
+    """The order was wrong if a file is still large, or if no defragmentation followed the first compaction."""
+    has_large_file = any(lab.status_of(name)["dbSize"] > QUOTA / 2 for name in MEMBERS)
+    compacted_too_late = "compact" in steps and "defrag" not in steps[steps.index("compact") :]
+    if has_large_file or compacted_too_late:
         raise Mistake(
             "defragmented before the compaction",
             """The files couldn't shrink because they had no free pages yet. Wait until `etcdctl endpoint status -w
             table` shows that the space in use has dropped, then defragment again.""",
             [r"\$ etcdctl .*defrag <- nothing is free yet", r"\$ etcdctl .*compact <- frees pages inside the files"],
         )
-    for name, (moment, leads) in last.items():
-        if leads and moment < max(other for other, _ in last.values()):
+
+
+def check_leader_last(defragmentations):
+    latest = max(defragmentation.timestamp for defragmentation in defragmentations.values())
+    for name, defragmentation in defragmentations.items():
+        if defragmentation.was_leader and defragmentation.timestamp < latest:
             raise Mistake(
                 "leader defragmented before a follower",
                 f"""{name} was the leader, and in Go etcd all writes stall while the leader is defragmenting. Start with

@@ -1,4 +1,8 @@
-"""Join two control plane nodes with the real kubeadm, then replace a member whose WAL is corrupt."""
+"""Join two control plane nodes with the real kubeadm, then replace a member whose WAL is corrupt.
+
+The student runs `break-a-node` between the two parts. It saves the corrupt member's ID as the secret "broken", which
+tells the check that the second part has begun, and lets it tell the old member from its replacement.
+"""
 
 import json
 
@@ -13,6 +17,7 @@ HINTS = [
     """On the broken node, move etcd.yaml out of the manifests directory and delete /var/lib/etcd. Then run `kubeadm
     join phase etcd-join --control-plane`, which adds a learner, writes a new manifest and promotes the learner.""",
 ]
+#: The order in which `labs test` plays the scripts in mistakes/ and the numbered steps of solution.sh.
 TOUR = [
     "joined-without-the-certificates",
     "1",
@@ -26,22 +31,30 @@ TOUR = [
     "removed-but-not-added-again",
     "5",
 ]
+NODE_COUNT = 3
+#: `break-a-node` fills the first block of each WAL segment with this pattern.
+GARBAGE = b"\x55" * 8
+BLOCK_BYTES = 4096
 
 
 def start(lab, rng):
-    node.create(lab, count=3)
+    node.create(lab, count=NODE_COUNT)
     lab.secrets.update(victim=rng.choice(["cp2", "cp3"]))
 
 
-def members(cp1):
+def members(host):
     """Maps node names to etcd members. It matches by address, because a member has no name until it starts."""
-    listed = json.loads(node.must_etcdctl(cp1, "member", "list", "-w", "json"))["members"]
-    return {
-        name: member
-        for member in listed
-        for name, other in cp1.cluster.nodes.items()
-        if f"//{other.address}:" in member["peerURLs"][0]
-    }
+    response = json.loads(node.must_etcdctl(host, "member", "list", "-w", "json"))
+    members_by_node = {}
+    for member in response["members"]:
+        for name, candidate in host.cluster.nodes.items():
+            if f"//{candidate.address}:" in member["peerURLs"][0]:
+                members_by_node[name] = member
+    return members_by_node
+
+
+def wal_segments(host):
+    return list(host.path("/var/lib/etcd/member/wal").glob("*.wal"))
 
 
 def break_a_node(lab):
@@ -49,11 +62,13 @@ def break_a_node(lab):
     nodes = node.nodes(lab)
     listed = members(nodes["cp1"])
     victim = nodes[lab.secrets["victim"]]
-    if "broken" in lab.secrets or sum(not member.get("isLearner") for member in listed.values()) < 3:
+    voters = [member for member in listed.values() if not member.get("isLearner")]
+    if "broken" in lab.secrets or len(voters) < NODE_COUNT:
         raise SystemExit("break-a-node works once, after all three nodes have joined.")
-    for log in victim.path("/var/lib/etcd/member/wal").glob("*.wal"):
-        with open(log, "r+b") as file:
-            file.write(b"\x55" * 4096)
+
+    for segment in wal_segments(victim):
+        with open(segment, "r+b") as file:
+            file.write(GARBAGE * (BLOCK_BYTES // len(GARBAGE)))
     victim.must_run("crictl", "stop", "etcd")
     lab.secrets.update(broken=listed[victim.name]["ID"])
     lab.save()
@@ -64,13 +79,23 @@ def check(lab):
     nodes = node.nodes(lab)
     cp1 = nodes["cp1"]
     victim = nodes[lab.secrets["victim"]]
-    node.manifest_of(cp1, "etcd")
+    node.manifest_of(cp1, "etcd")  # Reports a broken manifest, which would otherwise look like a timeout.
     listed = members(cp1)
     diagram = draw(nodes, listed)
-    for other in nodes.values():
-        check_join(other, cp1, diagram)
+
+    for host in nodes.values():
+        check_join(host, cp1, diagram)
     if "broken" in lab.secrets:
         check_repair(victim, listed.get(victim.name), lab.secrets["broken"], diagram)
+    check_all_are_voters(nodes, listed, diagram)
+    if "broken" not in lab.secrets:
+        raise Mistake("nothing has broken yet", "All three nodes have joined. Now run `break-a-node`.", diagram)
+    check_all_are_ready(nodes, listed, diagram)
+    return f"""etcd has three healthy voters, and each node has a ready API server. The member on {victim.name} has a
+        new ID and a new copy of the data."""
+
+
+def check_all_are_voters(nodes, listed, diagram):
     if missing := [name for name in nodes if name not in listed]:
         raise Mistake(
             "only two members" if len(listed) == 2 else "not joined",
@@ -86,44 +111,44 @@ def check(lab):
                 promote {member["ID"]:x}`.""",
                 diagram,
             )
-    if "broken" not in lab.secrets:
-        raise Mistake("nothing has broken yet", "All three nodes have joined. Now run `break-a-node`.", diagram)
-    for other in nodes.values():
-        node.require_ready(other, "etcd")
-        if members(other).keys() != listed.keys():
+
+
+def check_all_are_ready(nodes, listed, diagram):
+    """Each node needs a ready API server, and a ready etcd that agrees with cp1 about the membership."""
+    for host in nodes.values():
+        node.require_ready(host, "etcd")
+        if members(host).keys() != listed.keys():
             raise Mistake(
                 "a cluster of its own",
-                f"""The etcd on {other.name} isn't in the same cluster as cp1. It needs an empty data directory,
+                f"""The etcd on {host.name} isn't in the same cluster as cp1. It needs an empty data directory,
                 --initial-cluster-state=existing, and an --initial-cluster that lists every member.""",
                 diagram,
             )
-        node.require_ready(other, "kube-apiserver")
-    return f"""etcd has three healthy voters, and each node has a ready API server. The member on {victim.name} has a
-        new ID and a new copy of the data."""
+        node.require_ready(host, "kube-apiserver")
 
 
-def check_join(other, cp1, diagram):
+def check_join(host, cp1, diagram):
+    """If a node has joined, it must have done so as a control plane node that shares cp1's CA."""
     authority = f"{node.PKI}/ca.crt"
-    if other.read(authority) not in ("", cp1.read(authority)):
+    if host.read(authority) not in ("", cp1.read(authority)):
         raise Mistake(
             "joined without the certificates",
-            f"""Without --certificate-key, kubeadm created new CAs on {other.name}, and cp1 doesn't trust them. Run
-            `kubeadm reset -f` on {other.name} and join again with the key.""",
+            f"""Without --certificate-key, kubeadm created new CAs on {host.name}, and cp1 doesn't trust them. Run
+            `kubeadm reset -f` on {host.name} and join again with the key.""",
             diagram,
         )
-    if other.read("/etc/kubernetes/kubelet.conf") and not other.read(authority):
+    if host.read("/etc/kubernetes/kubelet.conf") and not host.read(authority):
         raise Mistake(
             "joined as a worker",
-            f"""Without --control-plane, {other.name} gets neither etcd nor an API server. Run `kubeadm reset -f` there
-            and `kubectl delete node {other.name}` on cp1, and join again.""",
+            f"""Without --control-plane, {host.name} gets neither etcd nor an API server. Run `kubeadm reset -f` there
+            and `kubectl delete node {host.name}` on cp1, and join again.""",
             diagram,
         )
 
 
 def check_repair(victim, member, broken, diagram):
     """Raises a Mistake unless the victim node has a new member. `broken` is the corrupt member's ID."""
-    segments = list(victim.path("/var/lib/etcd/member/wal").glob("*.wal"))
-    is_corrupt = any(is_overwritten(segment) for segment in segments)
+    is_corrupt = any(is_overwritten(segment) for segment in wal_segments(victim))
     if not member:
         raise Mistake(
             "removed but not added again",
@@ -153,19 +178,32 @@ def check_repair(victim, member, broken, diagram):
         )
 
 
-def is_overwritten(log):
+def is_overwritten(segment):
     """Whether a WAL segment starts with the filler bytes that `break_a_node` writes."""
-    with open(log, "rb") as file:
-        return file.read(8) == b"\x55" * 8
+    with open(segment, "rb") as file:
+        return file.read(len(GARBAGE)) == GARBAGE
+
+
+def describe_member(member):
+    if not member:
+        return "no"
+    role = "learner" if member.get("isLearner") else "voter"
+    return f"{role} {member['ID']:x}"
+
+
+def describe_pod(pod):
+    if not pod:
+        return "no manifest"
+    return "ready" if pod["ready"] else "not ready"
 
 
 def draw(nodes, listed):
+    """Draws a table that compares the member list with what each node is running."""
     lines = ["node  in the member list        its etcd"]
-    for name, other in nodes.items():
+    for name, host in nodes.items():
         member = listed.get(name)
-        pod = other.pods().get("etcd")
-        role = f"{'learner' if member.get('isLearner') else 'voter'} {member['ID']:x}" if member else "no"
-        lines.append(f"{name:6}{role:26}{'no manifest' if not pod else 'ready' if pod['ready'] else 'not ready'}")
+        pod = host.pods().get("etcd")
+        lines.append(f"{name:6}{describe_member(member):26}{describe_pod(pod)}")
     return "\n".join(lines)
 
 

@@ -8,9 +8,10 @@ The check runs the student's script four times:
 4. The lease expires at that same point, but there's no other worker.
 """
 
-import os
 import shlex
 import time
+from dataclasses import dataclass
+from pathlib import Path
 
 import labs
 from labs import Mistake
@@ -50,6 +51,30 @@ QUEUE = """#!/bin/sh
 etcdctl lock account .lab/observed "$1" &
 until [ "$(etcdctl get account/ --prefix --keys-only | grep -c .)" -ge 2 ]; do sleep 0.05; done
 """
+# Runs the student's script and saves its exit status for the check.
+OBSERVED = """#!/bin/sh
+./deposit "$@"
+echo $? >.lab/status
+"""
+TEST_BALANCE = 1000
+#: What the other worker deposits in SLOW.
+OTHER_DEPOSIT = 100
+
+# Diagram steps that several mistakes share.
+LOCK_ACQUIRED = "writes account/ <- `deposit` has the lock"
+LEASE_EXPIRED = "deletes account/ <- its lease expires"
+OVERWRITTEN = [
+    "writes /balance <- another worker deposits 100",
+    "writes /balance <- your script overwrites that",
+    "reads /balance <- from `labs check`",
+]
+
+
+@dataclass
+class DepositResult:
+    change: int  # How much the balance grew, including any deposit by the other worker.
+    succeeded: bool  # Whether the student's script exited with 0.
+    output: str
 
 
 def start(lab, rng):
@@ -59,69 +84,80 @@ def start(lab, rng):
     lab.write("slow", SLOW, executable=True)
     lab.write("deposit", DEPOSIT, executable=True)
     lab.write(".lab/late/etcdctl", LATE.format(program=shlex.quote(labs.program("etcdctl"))), executable=True)
-    lab.write(".lab/observed", '#!/bin/sh\n./deposit "$@"\necho $? >.lab/status\n', executable=True)
+    lab.write(".lab/observed", OBSERVED, executable=True)
     lab.write(".lab/queue", QUEUE, executable=True)
     lab.write(
         "answers.txt", "# The balance after the deposit with EXPIRE=1, before you change the script\nprediction:\n"
     )
 
 
-def deposit(lab, *settings, script="observed"):
-    """Runs the student's script under the lock. Returns the balance change, whether it exited 0, and its output."""
-    # Start from a known balance of 1000, and put the student's own balance back afterward.
-    before = lab.etcdctl("get", "--print-value-only", "/balance").strip()
-    lab.etcdctl("put", "/balance", "1000")
+def read_balance(lab):
+    return lab.etcdctl("get", "--print-value-only", "/balance").strip()
+
+
+def deposit(lab, *variables, script="observed"):
+    """Runs the student's script under the lock, through a script in .lab. `variables` have the form NAME=value."""
+    # Start from a known balance, and put the student's own balance back afterward.
+    before = read_balance(lab)
+    lab.etcdctl("put", "/balance", str(TEST_BALANCE))
     lab.write(".lab/status", "")
     lab.since = time.time()
-    _, output = lab.run(
-        "env", *settings, "etcdctl", "lock", "account", lab.path(f".lab/{script}"), str(lab.values["amount"])
-    )
-    after = lab.etcdctl("get", "--print-value-only", "/balance").strip()
+    command = [lab.path(f".lab/{script}"), str(lab.values["amount"])]
+    result = lab.run("env", *variables, "etcdctl", "lock", "account", *command)
+    after = read_balance(lab)
     lab.etcdctl("put", "/balance", before)
     if not after.isdecimal():
         raise Mistake(
             "deposit does not work",
             f"After `deposit {lab.values['amount']}`, the balance was `{after}`, which is not a number.",
         )
-    return int(after) - 1000, lab.read(".lab/status").strip() == "0", output.strip()
+    exit_status = lab.read(".lab/status").strip()
+    return DepositResult(change=int(after) - TEST_BALANCE, succeeded=exit_status == "0", output=result.output.strip())
 
 
-def deposit_late(lab, expire):
+def deposit_late(lab, with_other_worker):
     """Expires the lease immediately before the script writes. Returns the balance change."""
-    if os.path.exists(lab.path(".lab/expired")):
-        os.remove(lab.path(".lab/expired"))
-    return deposit(lab, f"PATH={lab.path('.lab/late')}:{lab.environment()['PATH']}", f"LATE={expire}")[0]
+    Path(lab.path(".lab/expired")).unlink(missing_ok=True)
+    path_with_wrapper = f"{lab.path('.lab/late')}:{lab.environment()['PATH']}"
+    expire = "1" if with_other_worker else "alone"
+    return deposit(lab, f"PATH={path_with_wrapper}", f"LATE={expire}").change
 
 
 def check(lab):
     amount = lab.values["amount"]
-    (prediction,) = lab.answers("prediction")
-    lab.status_of("n1")
-    lost = ["writes account/ <- `deposit` has the lock", "deletes account/ <- its lease expires"]
-    overwritten = [
-        *lost,
-        "writes /balance <- another worker deposits 100",
-        "writes /balance <- your script overwrites that",
-        "reads /balance <- from `labs check`",
-    ]
+    prediction = lab.answer("prediction")
+    lab.check_responds("n1")
+    check_without_expiry(lab, amount)
+    check_expiry_during_pause(lab, amount)
+    check_expiry_before_write(lab)
+    check_expiry_without_other_worker(lab)
+    return f"""No deposit is lost, even if the lease expires at the last moment. You predicted {prediction}. The
+        original script left a balance of {lab.values["balance"] + amount}, because it overwrote the other worker's 100.
+        Now the write itself checks the lock and fails if the worker has lost it, a technique called fencing."""
 
-    # Run 1: the lease never expires, so the deposit must succeed.
-    change, success, output = deposit(lab, script="queue")
-    if change != amount or not success:
+
+def check_without_expiry(lab, amount):
+    """Run 1: the lease never expires, so the deposit must succeed."""
+    result = deposit(lab, script="queue")
+    if result.change != amount or not result.succeeded:
+        outcome = "success" if result.succeeded else "an error"
         raise Mistake(
             "deposit does not work",
             f"""Your script waited for the lock and held it to the end, but `deposit {amount}` changed the balance by
-            {change} and {"reported success" if success else "reported an error"}. If you're using a transaction, check
-            that its comparison is true while the lock exists. The output was: {output[:500] or "empty"}""",
+            {result.change} and reported {outcome}. If you're using a transaction, check that its comparison is true
+            while the lock exists. The output was: {result.output[:500] or "empty"}""",
             [
-                "writes account/ <- `deposit` has the lock",
+                LOCK_ACQUIRED,
                 "request: (txn|put /balance) <- from your script",
                 "deletes account/ <- it releases the lock",
             ],
         )
 
-    # Run 2: the lease expires during the pause, so only the other worker's 100 may arrive.
-    change, success, _ = deposit(lab, "EXPIRE=1")
+
+def check_expiry_during_pause(lab, amount):
+    """Run 2: the lease expires during the pause, so only the other worker's deposit may arrive."""
+    result = deposit(lab, "EXPIRE=1")
+    change = result.change
     if change == amount and "slow" not in lab.read("deposit"):
         raise Mistake(
             "the pause was removed",
@@ -129,64 +165,76 @@ def check(lab):
             lease to expire, for example when it's suspended, waits for a slow disk or retries a request. Put ./slow
             back and make the write after it safe.""",
             [
-                "writes account/ <- `deposit` has the lock",
+                LOCK_ACQUIRED,
                 "writes /balance <- no pause, so the lease did not expire this time",
                 "deletes account/ <- it releases the lock",
             ],
         )
-    if change == 100 + amount:
+    if change == OTHER_DEPOSIT + amount:
         raise Mistake(
             "balance read again without the lock",
             f"""The lease expired during ./slow, and another worker deposited 100. Your script read the new balance, so
             nothing was lost this time, but it deposited {amount} without holding the lock. If another worker writes
             between your read and your write, its deposit will be lost.""",
             [
-                *lost,
+                LOCK_ACQUIRED,
+                LEASE_EXPIRED,
                 "writes /balance <- another worker deposits 100",
                 "reads /balance <- your script reads this",
                 "writes /balance <- and writes without the lock",
                 "reads /balance <- from `labs check`",
             ],
         )
-    if change != 100:
+    if change != OTHER_DEPOSIT:
         raise Mistake(
             "write without the lock",
             f"""The lease expired during ./slow, and another worker deposited 100. Your script then wrote a value based
             on its stale read, so the balance changed by {change} instead of 100. A longer lease would only make this
             less likely.""",
-            overwritten,
+            [LOCK_ACQUIRED, LEASE_EXPIRED, *OVERWRITTEN],
         )
-    if success:
+    if result.succeeded:
         raise Mistake(
             "refused deposit reported as success",
             """The balance is correct, but your script exited with 0 without depositing anything. `etcdctl txn` exits
             with 0 even when it prints FAILURE. Exit with 1 in that case, so the caller knows to retry.""",
-            [*lost, "request: txn <- FAILURE, because the lock does not exist", "reads /balance <- from `labs check`"],
+            [
+                LOCK_ACQUIRED,
+                LEASE_EXPIRED,
+                "request: txn <- FAILURE, because the lock does not exist",
+                "reads /balance <- from `labs check`",
+            ],
         )
 
-    # Run 3: a last-moment expiry catches a script that checks the lock in a separate request.
-    change = deposit_late(lab, "1")
-    if change != 100:
+
+def check_expiry_before_write(lab):
+    """Run 3: a last-moment expiry catches a script that checks the lock in a separate request."""
+    change = deposit_late(lab, with_other_worker=True)
+    if change != OTHER_DEPOSIT:
         raise Mistake(
             "lock checked before the write",
             f"""The lease expired after your script checked the lock but before it wrote, so the balance changed by
             {change} instead of 100. The check and the write must be in the same transaction.""",
-            [lost[0], "reads account/ <- your script checks the lock", *overwritten[1:]],
+            [LOCK_ACQUIRED, "reads account/ <- your script checks the lock", LEASE_EXPIRED, *OVERWRITTEN],
         )
 
-    # Run 4: with no other worker, a script that only compares the balance would still write.
-    if deposit_late(lab, "alone") != 0:
+
+def check_expiry_without_other_worker(lab):
+    """Run 4: with no other worker, a script that only compares the balance would still write."""
+    if deposit_late(lab, with_other_worker=False) != 0:
         raise Mistake(
             "another key compared instead of the lock",
             """The lease expired before your script wrote, and this time no one else made a deposit. Your script had
             lost the lock but wrote anyway. Comparing /balance detects other deposits, but not a lost lock, and the next
             holder may be relying on the lock to protect other keys too. Compare the key in ETCD_LOCK_KEY in the same
             transaction.""",
-            [*lost, "writes /balance <- your script writes without the lock", "reads /balance <- from `labs check`"],
+            [
+                LOCK_ACQUIRED,
+                LEASE_EXPIRED,
+                "writes /balance <- your script writes without the lock",
+                "reads /balance <- from `labs check`",
+            ],
         )
-    return f"""No deposit is lost, even if the lease expires at the last moment. You predicted {prediction}. The
-        original script left a balance of {lab.values["balance"] + amount}, because it overwrote the other worker's 100.
-        Now the write itself checks the lock and fails if the worker has lost it, a technique called fencing."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

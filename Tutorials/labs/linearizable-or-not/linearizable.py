@@ -14,13 +14,16 @@ def linearizable(operations, value):
     """Whether these operations are possible if the key has this value before them."""
     complete = [operation for operation in operations if operation["end"] is not None]
     if not complete:
-        return True  # writes without a response may never have happened
+        return True  # Writes without a response may never have happened.
+
+    # Try each operation as the first to take effect, and backtrack if the rest can't follow it.
     for index, first in enumerate(operations):
         if any(other["end"] < first["start"] for other in complete):
-            continue  # another operation ended before this one started, so this one cannot be the first
+            continue  # Another operation ended before this one started.
         if first["kind"] == "read" and first["value"] != value:
-            continue
-        if linearizable(operations[:index] + operations[index + 1 :], first["value"]):
+            continue  # A read must return the current value.
+        remaining = operations[:index] + operations[index + 1 :]
+        if linearizable(remaining, first["value"]):
             return True
     return False
 
@@ -29,10 +32,12 @@ def answers(path, change=lambda operations: operations):
     """Returns the answer for each history in a file. `change` can alter the operations to imitate a wrong rule."""
     with open(path, encoding="utf-8") as file:
         histories = json.load(file)
-    return "".join(
-        f"{name}: {'yes' if linearizable(change(history['operations']), history['before']) else 'no'}\n"
-        for name, history in histories.items()
-    )
+    lines = []
+    for name, history in histories.items():
+        operations = change(history["operations"])
+        answer = "yes" if linearizable(operations, history["before"]) else "no"
+        lines.append(f"{name}: {answer}\n")
+    return "".join(lines)
 
 
 if __name__ == "__main__":

@@ -1,10 +1,13 @@
-"""Replication and a lost disk: replace one of three members while the cluster continues to work."""
+"""Replication and a lost disk: replace one of three members while the cluster continues to work.
+
+The check follows the steps of the repair: remove the old member, add a new one, start it, and let it catch up.
+"""
 
 import shutil
 import signal
 
 import labs
-from labs import Mistake
+from labs import Mistake, server_log
 
 HINTS = [
     "Remove the old member first. Find its ID with `etcdctl member list`, then run `etcdctl member remove ID`.",
@@ -13,20 +16,25 @@ HINTS = [
     "Start the new member with an empty data directory. The leader will send it all the data.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
+PHOTO_COUNT = 10
 
 
 def start(lab, rng):
     lab.create_members(MEMBERS)
-    lab.secrets["keys"] = {
-        f"/photos/{rng.randrange(100000, 999999)}": rng.choice(["cat", "sea", "moon"]) for _ in range(10)
-    }
-    for key, value in lab.secrets["keys"].items():
+    photos = {}
+    for _ in range(PHOTO_COUNT):
+        key = f"/photos/{rng.randrange(100000, 999999)}"
+        photos[key] = rng.choice(["cat", "sea", "moon"])
+    for key, value in photos.items():
         lab.etcdctl("put", key, value)
+
+    # Destroy one member's disk. Its replacement will have the same name, so the check needs the old ID.
     lost = rng.choice(MEMBERS)
-    status = lab.status_of(lost)["header"]
-    lab.secrets.update(old=status["member_id"], cluster=status["cluster_id"])
+    header = lab.status_of(lost)["header"]
+    lab.secrets.update(keys=photos, old=header["member_id"], cluster=header["cluster_id"])
     lab.stop_program(lost, signal.SIGKILL)
     shutil.rmtree(lab.path(f"{lost}.etcd"))
+
     survivors = [name for name in MEMBERS if name != lost]
     lab.values.update(
         lost=lost,
@@ -41,28 +49,41 @@ def start(lab, rng):
 
 def check(lab):
     lost = lab.values["lost"]
-    (prediction,) = lab.yes_or_no("prediction")
+    prediction = lab.yes_or_no("prediction")
+    check_survivors_untouched(lab, lost)
+
+    members = labs.parse_member_list(lab.etcdctl("member", "list"))
+    check_old_member_removed(lab, lost, members)
+    check_new_member_added(lab, lost, members)
+    check_new_member_started(lab, lost, members)
+    labs.check_no_learners(members)
+    if lab.keys("/photos/", lost) != lab.secrets["keys"]:
+        raise Mistake("a member lags behind", f"{lost} doesn't have all the keys yet. Check again in a moment.")
+    return f"""{lost} has joined with a new member ID and received all {len(lab.secrets["keys"])} keys from the leader.
+        You predicted `{prediction}`. The cluster kept accepting writes throughout, because two out of three members
+        make a quorum."""
+
+
+def is_in_original_cluster(lab, name):
+    return lab.cluster_id(name) == lab.secrets["cluster"]
+
+
+def check_survivors_untouched(lab, lost):
     survivors = [name for name in MEMBERS if name != lost]
     for name in survivors:
-        if (
-            lab.status_of(name)["header"]["cluster_id"] != lab.secrets["cluster"]
-            or lab.keys("/photos/", name) != lab.secrets["keys"]
-        ):
+        if not is_in_original_cluster(lab, name) or lab.keys("/photos/", name) != lab.secrets["keys"]:
             raise Mistake(
                 "a new cluster instead of a new member",
                 f"""{name} no longer has its original data. Two members were healthy, so there was no need to restart or
                 restore them. Run `labs reset` to start over.""",
                 [f"{name} starts"],
             )
-    listed = lab.etcdctl("member", "list")
 
-    # The columns are ID (in hex), status, name, peer URLs, client URLs and whether the member is a learner. The name is
-    # empty until the member first starts.
-    members = [line.split(", ") for line in listed.splitlines()]
-    has_learner = any(member[-1] == "true" for member in members)  # `endpoint health` fails on a learner.
-    rejected_adds = [command for status, command in lab.recorded_commands() if status != 0 and "member add" in command]
-    has_old_member = any(int(member[0], 16) == lab.secrets["old"] for member in members)
-    if len(members) > 3 or (has_old_member and rejected_adds):
+
+def check_old_member_removed(lab, lost, members):
+    was_add_rejected = any(not command.succeeded for command in lab.recorded_commands("member add"))
+    has_old_member = any(int(member.hex_id, 16) == lab.secrets["old"] for member in members)
+    if len(members) > len(MEMBERS) or (has_old_member and was_add_rejected):
         raise Mistake(
             "added before the old one was removed",
             f"""The failed member is still part of the cluster. Adding a fourth would raise the quorum to 3 with only 2
@@ -80,63 +101,55 @@ def check(lab):
                 f"logs/{lost}.log: already been bootstrapped",
             ],
         )
-    if len(members) < 3:
+
+
+def check_new_member_added(lab, lost, members):
+    if len(members) < len(MEMBERS):
         raise Mistake(
             "removed but not replaced",
             "The cluster has only two members, so it will lose quorum if either one fails. Add a third.",
             [f"proposes entry .*: remove {lost}", "configuration: voters <- both are needed for quorum"],
         )
-    wrong_url_member = next(
-        (
-            member
-            for member in members
-            if member[2] in (lost, "") and lab.values["lost_peer"] not in member[3].split(",")
-        ),
-        None,
-    )
-    if wrong_url_member:
-        raise Mistake(
-            "added with the wrong URL",
-            f"""You added a member at {wrong_url_member[3]}, but `member add` needs the peer URL from
-            --initial-advertise-peer-urls, {lab.values["lost_peer"]}, not the client endpoint. Fix it with `etcdctl
-            member update {wrong_url_member[0]} --peer-urls={lab.values["lost_peer"]}`.""",
-            [
-                r"\$ etcdctl .*member add",
-                f"{lost}.flags: --listen-client <- for clients",
-                f"{lost}.flags: --initial-advertise <- for peers",
-            ],
-        )
-    labs.wait_for(
-        lambda: (
-            has_learner
-            or not lab.process(lost)
-            or lab.run("etcdctl", "--endpoints", lab.values["lost_url"], "endpoint", "health")[0] == 0
-        ),
-        f"{lost} is healthy",
-    )
-    if "permanently removed" in lab.quote_last_error(lost):
-        lab.status_of(lost)  # raises a Mistake that explains this
-    problem = lab.quote_last_error(lost)
-    if not lab.process(lost) or lab.status_of(lost)["header"]["cluster_id"] != lab.secrets["cluster"]:
-        if f"{lab.secrets['old']:x}" in problem:
-            problem = ""  # This error dates from before the old member was removed.
+
+    peer_url = lab.values["lost_peer"]
+    for member in members:
+        is_replacement = member.name in (lost, "")  # It has no name until it first starts.
+        if is_replacement and peer_url not in member.peer_urls:
+            raise Mistake(
+                "added with the wrong URL",
+                f"""You added a member at {",".join(member.peer_urls)}, but `member add` needs the peer URL from
+                --initial-advertise-peer-urls, {peer_url}, not the client endpoint. Fix it with `etcdctl
+                member update {member.hex_id} --peer-urls={peer_url}`.""",
+                [
+                    r"\$ etcdctl .*member add",
+                    f"{lost}.flags: --listen-client <- for clients",
+                    f"{lost}.flags: --initial-advertise <- for peers",
+                ],
+            )
+
+
+def check_new_member_started(lab, lost, members):
+    # Give the member time to either join or exit. We can't wait for a learner, since `endpoint health` fails on one.
+    if not any(member.is_learner for member in members):
+        labs.wait_for(lambda: not lab.is_running(lost) or lab.is_healthy(lost), f"{lost} is healthy")
+
+    if lab.exited_with(lost, server_log.MEMBER_REMOVED):
+        lab.check_running(lost)  # This has a more specific explanation than the one below.
+    if not lab.is_running(lost) or not is_in_original_cluster(lab, lost):
+        # An error that mentions the old member's ID dates from before it was removed.
+        is_error_outdated = f"{lab.secrets['old']:x}" in lab.last_error(lost)
+        quoted_error = "" if is_error_outdated else lab.quote_last_error(lost)
         raise Mistake(
             "added but not started",
             f"""You've added {lost}, but it isn't running as part of the cluster. Set --initial-cluster-state=existing
             in its .flags file, since `new` would bootstrap a separate cluster. Then run `member start {lost}`.
-            {problem}""",
+            {quoted_error}""",
             [
                 "proposes entry .*: add",
                 "configuration: voters",
                 f"Append .*never received <- {lost} is not a member yet",
             ],
         )
-    labs.check_no_learners(listed)
-    if lab.keys("/photos/", lost) != lab.secrets["keys"]:
-        raise Mistake("a member lags behind", f"{lost} doesn't have all the keys yet. Check again in a moment.")
-    return f"""{lost} has joined with a new member ID and received all {len(lab.secrets["keys"])} keys from the leader.
-        You predicted `{prediction}`. The cluster kept accepting writes throughout, because two out of three members
-        make a quorum."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

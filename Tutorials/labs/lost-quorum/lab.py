@@ -4,7 +4,7 @@ import shutil
 import signal
 
 import labs
-from labs import Mistake
+from labs import Mistake, server_log
 
 HINTS = [
     "In this lab the survivor has every acknowledged write, but it can't reach quorum alone. `--force-new-cluster` "
@@ -16,21 +16,26 @@ HINTS = [
     "adding the next. If you get `unhealthy cluster`, try again in 5 seconds.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
+ACCOUNT_COUNT = 8
 
 
 def start(lab, rng):
     lab.create_members(MEMBERS, token="bank")
-    lab.secrets["accounts"] = {
-        f"/accounts/{rng.randrange(100000, 999999)}": str(rng.randrange(10, 5000)) for _ in range(8)
-    }
-    for account, amount in lab.secrets["accounts"].items():
+    accounts = {}
+    for _ in range(ACCOUNT_COUNT):
+        account = f"/accounts/{rng.randrange(100000, 999999)}"
+        accounts[account] = str(rng.randrange(10, 5000))
+    for account, amount in accounts.items():
         lab.etcdctl("put", account, amount)
-    names = [rng.choice(MEMBERS)]
-    names += [name for name in MEMBERS if name not in names]
-    lab.values.update(survivor=names[0], lost1=names[1], lost2=names[2], survivor_url=lab.values[names[0]])
-    # The survivor must have all writes. A linearizable read waits for them.
-    lab.etcdctl("--endpoints", lab.values[names[0]], "get", "--prefix", "/accounts/")
-    for name in names[1:]:
+    lab.secrets["accounts"] = accounts
+
+    survivor = rng.choice(MEMBERS)
+    lost = [name for name in MEMBERS if name != survivor]
+    lab.values.update(survivor=survivor, lost1=lost[0], lost2=lost[1], survivor_url=lab.endpoint(survivor))
+
+    # The survivor must have every write before we destroy the other disks. A linearizable read waits for that.
+    lab.etcdctl("--endpoints", lab.endpoint(survivor), "get", "--prefix", "/accounts/")
+    for name in lost:
         lab.stop_program(name, signal.SIGKILL)
         shutil.rmtree(lab.path(f"{name}.etcd"))
     lab.write(
@@ -39,49 +44,76 @@ def start(lab, rng):
 
 
 def check(lab):
-    (prediction,) = lab.yes_or_no("prediction")
+    prediction = lab.yes_or_no("prediction")
     survivor = lab.values["survivor"]
-    lab.status_of(survivor)
-    status, output = lab.run("etcdctl", "--endpoints", lab.values[survivor], "--command-timeout=2s", "member", "list")
+    lab.check_responds(survivor)
 
     # Listing the members needs a quorum. If there's none, work out how far the student has got.
-    if status != 0:
-        no_votes = [
-            f"{survivor} reaches its election timeout",
-            f"{survivor} counts its own (pre-)?vote",
-            "PreVote .*never received",
-            "PreVote .*never received <- 1 of 3 votes is not a majority",
-        ]
+    listing = lab.run("etcdctl", "--endpoints", lab.endpoint(survivor), "--command-timeout=2s", "member", "list")
+    if not listing.succeeded:
         lab.check_restarted(survivor)
-        if any(status == 0 and "member add" in command for status, command in lab.recorded_commands()):
-            for name in MEMBERS:
-                if not lab.process(name) and (
-                    lab.settings(name).get("initial-cluster-state") == "existing"
-                    or "permanently removed" in lab.quote_last_error(name)
-                ):
-                    lab.status_of(name)  # raises a Mistake with the reason
-            raise Mistake(
-                "added but not started",
-                f"""A two-member cluster needs both members for quorum, so {survivor} can't accept writes until the one
-                you added is running. Copy the --initial-cluster and --initial-cluster-state that `member add` printed
-                into the new member's .flags file, and start it.""",
-                [r"\$ etcdctl .*member add", "configuration: voters <- both are needed for quorum"],
+        check_no_pending_member(lab, survivor)
+        raise no_quorum_mistake(lab, survivor)
+
+    members = labs.parse_member_list(listing.output)
+    check_force_flag_removed(lab, survivor)
+    check_data_kept(lab, survivor)
+    check_membership(lab, survivor, members)
+
+    accounts = lab.secrets["accounts"]
+    for name in MEMBERS:
+        if lab.keys("/accounts/", name) != accounts:
+            raise Mistake("a member lags behind", f"{name} doesn't have all the accounts yet. Check again in a moment.")
+    return f"""All three members are serving the {len(accounts)} accounts. You predicted `{prediction}`. The survivor
+        did answer serializable reads, which don't need a quorum. Those reads can be stale, though, and it couldn't
+        acknowledge any writes."""
+
+
+def check_no_pending_member(lab, survivor):
+    """Raises a Mistake if the student has added a member, which explains why there is no quorum."""
+    if not any(command.succeeded for command in lab.recorded_commands("member add")):
+        return
+
+    # If the student has already configured or started the new member, report why it isn't running.
+    for name in MEMBERS:
+        is_configured_to_join = lab.settings(name).get("initial-cluster-state") == "existing"
+        if is_configured_to_join or lab.exited_with(name, server_log.MEMBER_REMOVED):
+            lab.check_running(name)
+    raise Mistake(
+        "added but not started",
+        f"""A two-member cluster needs both members for quorum, so {survivor} can't accept writes until the one
+        you added is running. Copy the --initial-cluster and --initial-cluster-state that `member add` printed
+        into the new member's .flags file, and start it.""",
+        [r"\$ etcdctl .*member add", "configuration: voters <- both are needed for quorum"],
+    )
+
+
+def no_quorum_mistake(lab, survivor):
+    """Explains why the survivor is stuck while it still has the original membership."""
+    no_votes = [
+        f"{survivor} reaches its election timeout",
+        f"{survivor} counts its own (pre-)?vote",
+        "PreVote .*never received",
+        "PreVote .*never received <- 1 of 3 votes is not a majority",
+    ]
+    for name in MEMBERS:
+        if lab.exited_with(name, server_log.ALREADY_BOOTSTRAPPED):
+            return Mistake(
+                "lost member started as if it were new",
+                f"""{name} has an empty disk, but the survivor remembers that it has run before. It refuses to
+                start, because it could otherwise help elect a leader that's missing writes it once acknowledged.
+                Turn the survivor into a single-member cluster, then add {name} as a new member.""",
+                no_votes,
             )
-        for name in MEMBERS:
-            if not lab.process(name) and "has already been bootstrapped" in lab.quote_last_error(name):
-                raise Mistake(
-                    "lost member started as if it were new",
-                    f"""{name} has an empty disk, but the survivor remembers that it has run before. It refuses to
-                    start, because it could otherwise help elect a leader that's missing writes it once acknowledged.
-                    Turn the survivor into a single-member cluster, then add {name} as a new member.""",
-                    no_votes,
-                )
-        raise Mistake(
-            "no quorum",
-            f"""{survivor} can't commit anything without a second member, not even the removal of the lost members. Run
-            `labs hint` if you're stuck.""",
-            no_votes,
-        )
+    return Mistake(
+        "no quorum",
+        f"""{survivor} can't commit anything without a second member, not even the removal of the lost members. Run
+        `labs hint` if you're stuck.""",
+        no_votes,
+    )
+
+
+def check_force_flag_removed(lab, survivor):
     if forced := [name for name in MEMBERS if "force-new-cluster" in lab.settings(name)]:
         raise Mistake(
             "force new cluster left in the flags",
@@ -93,6 +125,9 @@ def check(lab):
                 *[f"{name}.flags: --force-new-cluster <- again at the next start" for name in forced],
             ],
         )
+
+
+def check_data_kept(lab, survivor):
     accounts = lab.keys("/accounts/", survivor)
     if accounts != lab.secrets["accounts"]:
         raise Mistake(
@@ -101,29 +136,30 @@ def check(lab):
             was the only copy left. Always back up the surviving data before you repair a cluster.""",
             [f"{survivor} writes /accounts/ <- the last account", f"{survivor} restores term <- an empty disk"],
         )
-    count = len(output.splitlines())
-    if count < 3:
+
+
+def check_membership(lab, survivor, members):
+    """All three members must be voters in the same cluster."""
+    count = len(members)
+    if count < len(MEMBERS):
+        if count == 1:
+            diagram = [f"{survivor} counts its own (pre-)?vote: 1 granted", f"{survivor} becomes leader <- alone"]
+        else:
+            diagram = ["configuration: voters <- if either fails, quorum is lost"]
         raise Mistake(
             "fewer than three members",
             f"""The cluster is working again, but it only has {count} of its 3 members, so it can't survive another
             failure. Add the rest with `etcdctl member add`, one at a time.""",
-            [f"{survivor} counts its own (pre-)?vote: 1 granted", f"{survivor} becomes leader <- alone"]
-            if count == 1
-            else ["configuration: voters <- if either fails, quorum is lost"],
+            diagram,
         )
-    statuses = [lab.status_of(name) for name in MEMBERS]
-    if len({member_status["header"]["cluster_id"] for member_status in statuses}) > 1:
+
+    cluster_ids = {lab.cluster_id(name) for name in MEMBERS}
+    if len(cluster_ids) > 1:
         raise Mistake(
             "two clusters",
             "The members belong to different clusters. Start the added ones with --initial-cluster-state=existing.",
         )
-    labs.check_no_learners(output)
-    for name in MEMBERS:
-        if lab.keys("/accounts/", name) != accounts:
-            raise Mistake("a member lags behind", f"{name} doesn't have all the accounts yet. Check again in a moment.")
-    return f"""All three members are serving the {len(accounts)} accounts. You predicted `{prediction}`. The survivor
-        did answer serializable reads, which don't need a quorum. Those reads can be stale, though, and it couldn't
-        acknowledge any writes."""
+    labs.check_no_learners(members)
 
 
 LAB = labs.LocalLab(HINTS, start, check)

@@ -12,22 +12,30 @@ HINTS = [
     "and revisions.",
     "`etcdctl compaction N` deletes the history before revision N. Revision N itself remains readable.",
 ]
+KEY = "/config/limit"
+VALUE_COUNT = 8
+#: Writes to other keys before KEY's first one. They make its revisions too large to be confused with its versions.
+INITIAL_WRITES = 5
+#: The diagram step that draws the key's history as a table.
+REVISION_TABLE = f"revisions of {KEY}"
 
 
 def start(lab, rng):
+    """Writes a series of values to the key, and deletes it once along the way."""
     lab.create_members(["n1"])
-    limits = rng.sample(range(100, 999), 8)
-    before = rng.randrange(3, 6)  # how many values the key had before it was deleted
-    for position, limit in enumerate(limits):
-        # Write other keys in between, so the key's revisions are always too large to be confused with its versions.
-        for _ in range(rng.randrange(1, 4) if position else 5):
-            lab.etcdctl("put", f"/config/{rng.choice(['color', 'region', 'theme'])}", str(rng.randrange(100)))
-        if position == before:
-            lab.etcdctl("del", "/config/limit")
-        response = json.loads(lab.etcdctl("put", "/config/limit", str(limit), "-w", "json"))
-        if position == before - 1:
-            lab.secrets.update(lost=str(limit), lost_version=str(before), revision=str(response["header"]["revision"]))
-    lab.values.update(before=before, after=len(limits) - before)
+    limits = rng.sample(range(100, 999), VALUE_COUNT)
+    lost_version = rng.randrange(3, 6)  # The number of values that the key has before it's deleted.
+    for number, limit in enumerate(limits, 1):
+        other_writes = INITIAL_WRITES if number == 1 else rng.randrange(1, 4)
+        write_other_keys(lab, rng, other_writes)
+        if number == lost_version + 1:
+            lab.etcdctl("del", KEY)
+        response = json.loads(lab.etcdctl("put", KEY, str(limit), "-w", "json"))
+        if number == lost_version:
+            revision = response["header"]["revision"]
+            lab.secrets.update(lost=str(limit), lost_version=str(lost_version), revision=str(revision))
+
+    lab.values.update(before=lost_version, after=VALUE_COUNT - lost_version)
     lab.secrets.update(now=str(limits[-1]))
     lab.write(
         "answers.txt",
@@ -36,38 +44,63 @@ def start(lab, rng):
     )
 
 
+def write_other_keys(lab, rng, count):
+    """Advances the store's revision without changing KEY's version."""
+    for _ in range(count):
+        name = rng.choice(["color", "region", "theme"])
+        lab.etcdctl("put", f"/config/{name}", str(rng.randrange(100)))
+
+
+def is_readable(lab, revision):
+    return lab.run("etcdctl", "get", KEY, f"--rev={revision}").succeeded
+
+
 def check(lab):
+    prediction = lab.answer("prediction")
+    lab.check_responds("n1")
+    check_deleted_value_readable(lab)
+
+    value = lab.answer("value")
+    revision = lab.answer("revision")
+    check_answers(lab, value, revision)
+    check_compacted(lab, int(revision))
+    return f"""The history now starts at revision {revision}. You predicted version {prediction}. It's
+        {lab.values["after"]}, because deleting a key resets its version: the next put recreated the key at version
+        1."""
+
+
+def check_deleted_value_readable(lab):
     secrets = lab.secrets
-    (prediction,) = lab.answers("prediction")
-    lab.status_of("n1")
-    table = ["revisions of /config/limit"]
-    if lab.run("etcdctl", "get", "/config/limit", f"--rev={secrets['revision']}")[0] != 0:
+    if not is_readable(lab, secrets["revision"]):
         raise Mistake(
             "compacted too much",
             f"""Revision {secrets["revision"]} is no longer readable, and compaction can't be undone. Run `labs reset`
             to start over, and remember that `compaction N` keeps revision N.""",
-            [*table, rf"\$ etcdctl .*compact <- you need revision {secrets['revision']}"],
+            [REVISION_TABLE, rf"\$ etcdctl .*compact <- you need revision {secrets['revision']}"],
         )
-    value, revision = lab.answers("value", "revision")
+
+
+def check_answers(lab, value, revision):
+    secrets = lab.secrets
     if value == secrets["now"]:
         raise Mistake(
             "current value instead of the deleted one",
             f"""{value} is the key's current value. Use `--rev` to read it at an earlier revision.""",
-            [*table, f"answers.txt: ^value <- version {lab.values['after']}, after the ×"],
+            [REVISION_TABLE, f"answers.txt: ^value <- version {lab.values['after']}, after the ×"],
         )
     if value != secrets["lost"]:
         raise Mistake(
             "wrong value",
             f"{value} is not the last value before the deletion. `etcdctl watch /config/limit --rev=1` prints all "
             "changes.",
-            table,
+            [REVISION_TABLE],
         )
     if revision == secrets["lost_version"]:
         raise Mistake(
             "version instead of revision",
             """That's the version, which counts the writes to one key since it was created. The revision counts changes
             across the whole cluster, and `-w fields` prints it as ModRevision.""",
-            [*table, "answers.txt: ^revision <- the version, after the v"],
+            [REVISION_TABLE, "answers.txt: ^revision <- the version, after the v"],
         )
     if revision != secrets["revision"]:
         raise Mistake(
@@ -75,18 +108,18 @@ def check(lab):
             f"""{value} is the right value, but it wasn't written at revision {revision}. Pick any revision N where the
             key had this value and run `etcdctl get /config/limit --rev=N -w fields`. ModRevision tells you when it was
             written.""",
-            [*table, "answers.txt: ^revision"],
+            [REVISION_TABLE, "answers.txt: ^revision"],
         )
-    if lab.run("etcdctl", "get", "/config/limit", f"--rev={int(revision) - 1}")[0] == 0:
+
+
+def check_compacted(lab, revision):
+    if is_readable(lab, revision - 1):
         raise Mistake(
             "history not compacted",
-            f"""Your answers are correct, but revision {int(revision) - 1} is still readable. Compact the history so
+            f"""Your answers are correct, but revision {revision - 1} is still readable. Compact the history so
             that it starts at exactly revision {revision}.""",
-            [*table, "answers.txt: ^revision <- all columns before this one can be read"],
+            [REVISION_TABLE, "answers.txt: ^revision <- all columns before this one can be read"],
         )
-    return f"""The history now starts at revision {revision}. You predicted version {prediction}. It's
-        {lab.values["after"]}, because deleting a key resets its version: the next put recreated the key at version
-        1."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

@@ -1,12 +1,17 @@
-"""Rolling upgrade: roll back a failed upgrade, then redo it while a client keeps writing."""
+"""Rolling upgrade: roll back a failed upgrade, then redo it while a client keeps writing.
+
+Changing a member's --cluster-version flag stands in for replacing its binary. The final state doesn't show whether the
+student rolled back or kept quorum along the way, so the check rebuilds a timeline from the members' logs.
+"""
 
 import datetime
 import json
 import os
 import re
+from dataclasses import dataclass
 
 import labs
-from labs import Mistake
+from labs import Mistake, server_log
 
 HINTS = [
     "`member status` tells you why a member isn't running. Fix that member first, because the cluster needs both of "
@@ -21,155 +26,223 @@ SHOP = (
     "trap exit TERM; while sleep 0.2; do key=/orders/$(date +%s%N); etcdctl put $key paid >/dev/null 2>&1 && echo "
     "$key; done"
 )
+OLD_VERSION = "3.6"
+NEW_VERSION = "3.7"
+#: A flag that the server rejects at startup.
+BAD_FLAG = "--feature-gates=InitialCorruptionCheck=true"
+
+#: The timeline has a column for each member, and this one for the cluster version.
+CLUSTER = "cluster"
+#: What the timeline shows instead of a version while a member isn't serving.
 DOWN = "-"
+MAX_DIAGRAM_ROWS = 18
+
+
+@dataclass
+class VersionChange:
+    time: float
+    column: str
+    version: str
+
+
+@dataclass
+class TimelineRow:
+    time: float
+    versions: dict[str, str]  # By column.
 
 
 def start(lab, rng):
-    lab.create_members(MEMBERS, flags=["--cluster-version=3.6"])
-    labs.wait_for(
-        lambda: all(lab.status_of(name).get("storageVersion") == "3.6.0" for name in MEMBERS),
-        "the cluster has version 3.6",
-    )
+    lab.create_members(MEMBERS, flags=[f"--cluster-version={OLD_VERSION}"])
+    wait_for_storage_version(lab, OLD_VERSION)
     first, broken, last = rng.sample(MEMBERS, 3)
     lab.values.update(first=first, broken=broken, last=last)
 
     # Stage the failed upgrade: one member reaches 3.7, and the next gets a flag that makes it exit.
-    for name, extra_flag in (first, ""), (broken, "\n--feature-gates=InitialCorruptionCheck=true"):
-        lab.wait_until_healthy()
-        lab.write(
-            f"{name}.flags",
-            lab.read(f"{name}.flags").replace("--cluster-version=3.6", "--cluster-version=3.7" + extra_flag),
-        )
-        lab.stop_program(name)
-        lab.start_member(name)
-    labs.wait_for(lambda: not lab.process(broken), f"{broken} has exited")
-    # Not the etcdctl in bin, which would record these commands as the student's.
-    lab.start_program(
-        "client", ["sh", "-c", SHOP], PATH=f"{os.path.dirname(labs.program('etcdctl'))}:{os.environ['PATH']}"
-    )
+    upgrade(lab, first)
+    upgrade(lab, broken, extra_flags=[BAD_FLAG])
+    labs.wait_for(lambda: not lab.is_running(broken), f"{broken} has exited")
+
+    # The client bypasses the etcdctl wrapper in bin, which would record its commands as the student's.
+    binaries = os.path.dirname(labs.program("etcdctl"))
+    lab.start_program("client", ["sh", "-c", SHOP], PATH=f"{binaries}:{os.environ['PATH']}")
     lab.write("answers.txt", "# What is the cluster version, now that one member is running 3.7?\nprediction:\n")
 
 
+def upgrade(lab, name, extra_flags=()):
+    """Restarts a member with the new version, once the whole cluster is healthy."""
+    lab.wait_until_healthy()
+    new_flags = "\n".join([f"--cluster-version={NEW_VERSION}", *extra_flags])
+    flags = lab.read(f"{name}.flags").replace(f"--cluster-version={OLD_VERSION}", new_flags)
+    lab.write(f"{name}.flags", flags)
+    lab.stop_program(name)
+    lab.start_member(name)
+
+
+def wait_for_storage_version(lab, version):
+    def all_have_version():
+        return all(lab.status_of(name).get("storageVersion") == f"{version}.0" for name in MEMBERS)
+
+    labs.wait_for(all_have_version, f"the cluster has version {version}")
+
+
 def check(lab):
-    first = lab.values["first"]
-    (prediction,) = lab.answers("prediction")
+    prediction = lab.answer("prediction")
     lab.check_restarted(*MEMBERS)
-    check_order(lab)
+    check_quorum_kept(lab)
+    check_members_respond(lab)
+
+    not_upgraded = [name for name in MEMBERS if not lab.status_of(name)["version"].startswith(NEW_VERSION)]
+    check_rolled_back(lab, is_still_possible=bool(not_upgraded))
+    check_snapshot(lab)
+    check_all_upgraded(lab, not_upgraded)
+
+    # The client is still running, so only count the lines that it has finished writing.
+    acked = re.findall(r"(?m)^/orders/\d+(?=\n)", lab.read("logs/client.log"))
+    check_no_orders_lost(lab, acked)
+    return f"""The cluster is on 3.7 and has all {len(acked)} orders it acknowledged. You predicted `{prediction}`.
+        The cluster version stayed at 3.6 until the last member was upgraded. Run `versions` to see the timeline."""
+
+
+def check_members_respond(lab):
     for name in MEMBERS:
-        if not lab.process(name) and "invalid downgrade" in lab.quote_last_error(name):
+        if lab.exited_with(name, server_log.INVALID_DOWNGRADE):
             raise Mistake(
                 "rolled back too late",
                 f"""The cluster version is already 3.7, so {name} refuses to run as 3.6. Start it as 3.7 again. Going
                 back now requires a downgrade, which starts with `etcdctl downgrade enable 3.6`.""",
-                diagram(lab.directory, f"{name} cannot roll back"),
+                diagram(lab, f"{name} cannot roll back"),
             )
-        lab.status_of(name)  # raises a Mistake if it does not run
-    old = [name for name in MEMBERS if not lab.status_of(name)["version"].startswith("3.7")]
-    rows = [row for _, row in history(lab.directory)]
+        lab.check_responds(name)
 
-    # A rollback shows up as 3.7 followed by 3.6 in the member's history.
-    if not re.search(r"3\.7.*3\.6", " ".join(row[first] for row in rows)):
+
+def has_rolled_back(lab, name):
+    """Whether a member has served with the old version after serving with the new one."""
+    served = [row.versions[name] for row in timeline(lab)]
+    return NEW_VERSION in served and OLD_VERSION in served[served.index(NEW_VERSION) :]
+
+
+def check_rolled_back(lab, is_still_possible):
+    first = lab.values["first"]
+    if not has_rolled_back(lab, first):
+        advice = "Do it now." if is_still_possible else "It is too late for that, so run `labs reset` to start over."
         raise Mistake(
             "not rolled back",
             f"""You haven't rolled {first} back to 3.6. That only takes a restart, as long as the cluster version is
-            still 3.6. {"Do it now." if old else "It is too late for that, so run `labs reset` to start over."}""",
-            diagram(lab.directory, f"{first} stays at 3.7"),
+            still 3.6. {advice}""",
+            diagram(lab, f"{first} stays at 3.7"),
         )
-    status, output = lab.run("etcdutl", "snapshot", "status", "before.db", "-w", "json")
-    if status != 0 or json.loads(output).get("version") != "3.6.0":
+
+
+def check_snapshot(lab):
+    result = lab.run("etcdutl", "snapshot", "status", "before.db", "-w", "json")
+    if not result.succeeded or json.loads(result.output).get("version") != f"{OLD_VERSION}.0":
+        problem = "before.db is a 3.7 snapshot" if result.succeeded else "There is no snapshot named before.db"
         raise Mistake(
             "no snapshot of the old version",
-            f"""{"There is no snapshot named before.db" if status else "before.db is a 3.7 snapshot"}, so you have no
-            backup that etcd 3.6 could restore. Save one while the cluster version is still 3.6. If it's too late for
-            that, run `labs reset` to start over.""",
-            diagram(lab.directory, "no 3.6 snapshot"),
+            f"""{problem}, so you have no backup that etcd 3.6 could restore. Save one while the cluster version is
+            still 3.6. If it's too late for that, run `labs reset` to start over.""",
+            diagram(lab, "no 3.6 snapshot"),
         )
-    if old:
+
+
+def check_all_upgraded(lab, not_upgraded):
+    if not_upgraded:
         raise Mistake(
             "a member was not upgraded",
             f"""The cluster version is the lowest version that any member runs, so it will stay at 3.6 until you restart
-            {" and ".join(old)} with --cluster-version=3.7.""",
-            diagram(lab.directory, f"waits for {', '.join(old)}"),
+            {" and ".join(not_upgraded)} with --cluster-version=3.7.""",
+            diagram(lab, f"waits for {', '.join(not_upgraded)}"),
         )
-    labs.wait_for(
-        lambda: all(lab.status_of(name).get("storageVersion") == "3.7.0" for name in MEMBERS),
-        "the cluster has version 3.7",
-    )
-    acked = re.findall(r"(?m)^/orders/\d+(?=\n)", lab.read("logs/client.log"))
+    wait_for_storage_version(lab, NEW_VERSION)
+
+
+def check_no_orders_lost(lab, acked):
     if missing := set(acked) - set(lab.keys("/orders/")):
         raise Mistake(
             "orders were lost",
             f"""{len(missing)} acknowledged orders are missing. You don't need a restore to roll back, because the
             members keep their data directories. Run `labs reset` to start over.""",
-            diagram(lab.directory),
+            diagram(lab),
         )
-    return f"""The cluster is on 3.7 and has all {len(acked)} orders it acknowledged. You predicted `{prediction}`.
-        The cluster version stayed at 3.6 until the last member was upgraded. Run `versions` to see the timeline."""
 
 
-def check_order(lab):
+def check_quorum_kept(lab):
     """Raises a Mistake if the cluster lost quorum during the upgrade."""
-    for moment, row in history(lab.directory):
-        down = [name for name in MEMBERS if row[name] == DOWN]
+    for row in timeline(lab):
+        down = [name for name in MEMBERS if row.versions[name] == DOWN]
         if len(down) > 1:
             raise Mistake(
                 "two members down at once",
                 f"""{" and ".join(down)} were down at the same time, so the shop couldn't write. Before you restart a
                 member, use `etcdctl endpoint health` to check that the other two are healthy. Run `labs reset` to start
                 over.""",
-                diagram(lab.directory, "no quorum", until=moment),
+                diagram(lab, "no quorum", until=row.time),
             )
-        if row["cluster"] == "3.7":
+        # Once the upgrade is complete, the student is free to stop the lab.
+        if row.versions[CLUSTER] == NEW_VERSION:
             return
 
 
 # ---- Reconstructing the version history from the servers' logs
 
 
-def changes(directory, name):
-    """Yields (time, column, version) whenever this member started or stopped serving, or saw a new cluster version."""
-    member_version = cluster_version = "3.6"
-    with open(f"{directory}/logs/{name}.log", encoding="utf-8", errors="replace") as file:
-        entries = [json.loads(line) for line in file if line.startswith("{") and line.endswith("}\n")]
-    for entry in entries:
-        moment = datetime.datetime.strptime(entry["ts"], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
-        if entry["msg"] == "Running: ":
+def version_changes(lab, name):
+    """Yields a change whenever this member started or stopped serving, or saw a new cluster version."""
+    member_version = OLD_VERSION
+    cluster_version = OLD_VERSION
+    for entry in lab.log_entries(name):
+        time = datetime.datetime.strptime(entry["ts"], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
+        if entry["msg"] == server_log.STARTING:
             # The last --cluster-version flag wins. Without one, the member follows the cluster's version.
-            member_version = [cluster_version, *re.findall(r"-cluster-version[= ](3\.\d)", " ".join(entry["args"]))][-1]
-        if entry["msg"] in ("Running: ", "received signal; shutting down"):
-            yield moment, name, DOWN
-        elif entry["msg"] == "ready to serve client requests":
-            yield moment, name, member_version
-        elif entry["msg"] == "updated cluster version":
-            cluster_version = entry["to"][:3]
-            yield moment, "cluster", cluster_version
+            flag_values = re.findall(r"-cluster-version[= ](3\.\d)", " ".join(entry["args"]))
+            member_version = flag_values[-1] if flag_values else cluster_version
+            # A crash logs nothing, so this may be the first sign that the member was down.
+            yield VersionChange(time, name, DOWN)
+        elif entry["msg"] == server_log.SHUTTING_DOWN:
+            yield VersionChange(time, name, DOWN)
+        elif entry["msg"] == server_log.READY:
+            yield VersionChange(time, name, member_version)
+        elif entry["msg"] == server_log.CLUSTER_VERSION_UPDATED:
+            major, minor, *_ = entry["to"].split(".")
+            cluster_version = f"{major}.{minor}"
+            yield VersionChange(time, CLUSTER, cluster_version)
 
 
-def history(directory):
-    """Returns (time, versions) for every change since all the members were first serving."""
+def timeline(lab):
+    """Returns a row for every change since all the members were first serving."""
+    changes = []
+    for name in MEMBERS:
+        changes.extend(version_changes(lab, name))
+    changes.sort(key=lambda change: change.time)
+
     rows = []
-    row = {**dict.fromkeys(MEMBERS, DOWN), "cluster": "3.6"}
-    all_changes = [change for name in MEMBERS for change in changes(directory, name)]
-    for moment, name, version in sorted(all_changes, key=lambda change: change[0]):
-        if row[name] != version:
-            row = {**row, name: version}
-            if rows or DOWN not in row.values():
-                rows.append((moment, row))
+    current = {name: DOWN for name in MEMBERS}
+    current[CLUSTER] = OLD_VERSION
+    for change in changes:
+        if current[change.column] == change.version:
+            continue
+        current[change.column] = change.version
+        is_bootstrapping = not rows and DOWN in current.values()
+        if not is_bootstrapping:
+            rows.append(TimelineRow(change.time, current.copy()))
     return rows
 
 
-def diagram(directory, remark="", until=float("inf")):
+def diagram(lab, remark="", until=float("inf")):
+    """Draws the timeline's last rows up to a given time, with a remark next to the final one."""
+    rows = [row for row in timeline(lab) if row.time <= until]
     lines = ["time      n1    n2    n3    cluster   (-: not serving)"]
-    for moment, row in [(moment, row) for moment, row in history(directory) if moment <= until][-18:]:
-        lines.append(
-            f"{datetime.datetime.fromtimestamp(moment):%H:%M:%S}  "
-            + "".join(f"{version:6}" for version in row.values()).rstrip()
-        )
-    return "\n".join(lines) + (f"  <- {remark}" if remark else "")
+    for row in rows[-MAX_DIAGRAM_ROWS:]:
+        time = datetime.datetime.fromtimestamp(row.time)
+        cells = "".join(f"{version:6}" for version in row.versions.values())
+        lines.append(f"{time:%H:%M:%S}  {cells.rstrip()}")
+    if remark:
+        lines[-1] += f"  <- {remark}"
+    return "\n".join(lines)
 
 
 def versions(lab):
-    print(diagram(lab.directory))
+    print(diagram(lab))
 
 
 LAB = labs.LocalLab(

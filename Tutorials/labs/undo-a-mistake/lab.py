@@ -17,51 +17,73 @@ HINTS = [
     "are missing.",
 ]
 REGIONS = ["north", "south", "east", "west"]
+PRODUCTS = ["tea", "bread", "cheese"]
 
 
 def start(lab, rng):
-    region = lab.values["region"] = rng.choice(REGIONS)
+    affected_region = rng.choice(REGIONS)
+    lab.values["region"] = affected_region
     lab.create_members(["n1"])
     orders = {}
 
-    def order(place):
-        key = f"/orders/{place}/{rng.randrange(100, 999)}{len(orders)}"
-        orders[key] = f"{rng.randrange(2, 99)}-{rng.choice(['tea', 'bread', 'cheese'])}"
+    def place_order(region):
+        """Writes a random order and returns its key. Appending the order count keeps the keys distinct."""
+        key = f"/orders/{region}/{rng.randrange(100, 999)}{len(orders)}"
+        amount = rng.randrange(2, 99)
+        orders[key] = f"{amount}-{rng.choice(PRODUCTS)}"
         lab.etcdctl("put", key, orders[key])
         return key
 
-    canceled = order(region)
-    for place in REGIONS:
-        order(place)
+    # These orders are in the backup.
+    canceled = place_order(affected_region)
+    for region in REGIONS:
+        place_order(region)
     lab.etcdctl("snapshot", "save", "backup.db")
 
     # These changes come after the backup. They include a cancellation, which the student must not undo.
-    repeated = order(region)
+    repeated = place_order(affected_region)
     lab.etcdctl("del", canceled)
-    for place in [*rng.choices(REGIONS, k=rng.randint(2, 5)), region]:
-        order(place)
+    order_count = rng.randint(2, 5)
+    for region in rng.choices(REGIONS, k=order_count):
+        place_order(region)
+    place_order(affected_region)
 
     # The mistake, followed by writes that must survive the repair. One of them reuses a deleted key.
-    lab.etcdctl("del", "--prefix", f"/orders/{region}/")
-    later = [order(place) for place in rng.sample(REGIONS, 2)]
+    deleted_prefix = f"/orders/{affected_region}/"
+    lab.etcdctl("del", "--prefix", deleted_prefix)
+    later = [place_order(region) for region in rng.sample(REGIONS, 2)]
     orders[repeated] = "1-cake"
-    revision = json.loads(lab.etcdctl("put", repeated, orders[repeated], "-w", "json"))["header"]["revision"]
+    response = json.loads(lab.etcdctl("put", repeated, orders[repeated], "-w", "json"))
+
+    # Compact the history, or the student could simply read the orders at an earlier revision.
+    revision = response["header"]["revision"]
     lab.etcdctl("compact", "--physical", str(revision))
 
     # `orders` now becomes the state that the check expects.
     del orders[canceled]
-    deleted = [key for key in orders if f"/{region}/" in key and key not in [*later, repeated]]
+    written_after_mistake = {*later, repeated}
+    deleted = [key for key in orders if key.startswith(deleted_prefix) and key not in written_after_mistake]
     lab.secrets.update(orders=orders, deleted=deleted, later=later, repeated=repeated)
     lab.write("answers.txt", "# Can you recover today's orders? yes or no\nprediction:\n")
 
 
 def check(lab):
     wanted = lab.secrets["orders"]
-    (prediction,) = lab.yes_or_no("prediction")
+    prediction = lab.yes_or_no("prediction")
     lab.check_restarted("n1")
-    lab.status_of("n1")
+    lab.check_responds("n1")
     orders = lab.keys("/orders/")
+
+    # The diagram step that shows the mistaken deletion.
     deletion = f"request: delete /orders/{lab.values['region']}/ --prefix"
+    check_deleted_orders_restored(lab, orders, deletion)
+    check_later_writes_kept(lab, orders, deletion)
+    check_nothing_else_changed(orders, wanted)
+    return f"""All {len(wanted)} orders are there, from both before and after the mistake. You predicted `{prediction}`.
+        Compaction removes old revisions from the database, but the WAL still has the commands that created them."""
+
+
+def check_deleted_orders_restored(lab, orders, deletion):
     missing = [key for key in lab.secrets["deleted"] if key not in orders]
     if missing == lab.secrets["deleted"]:
         raise Mistake(
@@ -77,6 +99,9 @@ def check(lab):
             Recover the revision just before the mistake, and keep in mind that it wasn't the only deletion today.""",
             [f"writes {missing[-1]} <- this order is missing", deletion],
         )
+
+
+def check_later_writes_kept(lab, orders, deletion):
     if lost := [key for key in lab.secrets["later"] if key not in orders]:
         raise Mistake(
             "later orders lost",
@@ -85,21 +110,24 @@ def check(lab):
             [deletion, f"writes {lost[0]} <- acknowledged, now missing"],
         )
     repeated = lab.secrets["repeated"]
-    if orders.get(repeated) != wanted[repeated]:
+    if orders.get(repeated) != lab.secrets["orders"][repeated]:
         raise Mistake(
             "a newer order was replaced",
             f"""The customer wrote {repeated} again after the mistake, and you need to keep that newer value. You can
             find it in the history in n1.etcd.""",
             [deletion, f"writes {repeated} <- the customer", f"writes {repeated} <- the repair"],
         )
-    if wrong := sorted(key for key in orders | wanted if orders.get(key) != wanted.get(key)):
+
+
+def check_nothing_else_changed(orders, wanted):
+    all_keys = sorted(orders.keys() | wanted.keys())
+    wrong = [key for key in all_keys if orders.get(key) != wanted.get(key)]
+    if wrong:
         raise Mistake(
             "a wrong order",
             f"{wrong[0]} isn't the way the customer left it. Canceled orders must stay deleted.",
             [f"request: delete {wrong[0]} <- canceled", f"writes {wrong[0]}"],
         )
-    return f"""All {len(wanted)} orders are there, from both before and after the mistake. You predicted `{prediction}`.
-        Compaction removes old revisions from the database, but the WAL still has the commands that created them."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

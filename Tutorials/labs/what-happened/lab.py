@@ -19,7 +19,8 @@ HINTS = [
 ]
 
 
-def start(lab, _):
+def start(lab, _rng):
+    """Copies the recorded logs and metrics, which are the same for every student. No servers run in this lab."""
     for name in ("heartbeats", "clocks", "requests"):
         shutil.copytree(os.path.join(lab.folder, "captures", name), lab.path(name))
     lab.write(
@@ -29,15 +30,27 @@ def start(lab, _):
 
 
 def check(lab):
-    delay, member, key = lab.answers("heartbeats", "clocks", "requests")
-    if delay not in ("processor", "cpu"):
+    cause = lab.answer("heartbeats")
+    member = lab.answer("clocks")
+    key = lab.answer("requests")
+    check_heartbeats(cause)
+    check_clocks(member)
+    check_requests(key)
+    return "All three are correct. The warnings only described symptoms, and you found the causes."
+
+
+def check_heartbeats(cause):
+    if cause not in ("processor", "cpu"):
         mistakes = {"disk": "the disk was blamed", "network": "the network was blamed"}
         raise Mistake(
-            mistakes.get(delay, "no answer"),
+            mistakes.get(cause, "no answer"),
             """The leader measures this delay before it sends the heartbeat, which rules out the network. The warning
             about the disk is only a guess, and the metrics show that fsync accounts for almost none of the delay.""",
             "total heartbeat delay ############################  14.1 s\ntotal fsync time      #  0.4 s",
         )
+
+
+def check_clocks(member):
     if member != "node-3":
         raise Mistake(
             "the accused member was blamed",
@@ -46,6 +59,9 @@ def check(lab):
             "the same election, by each member's clock\n"
             "node-1  08:14:15.953\nnode-2  08:14:15.953\nnode-3  08:14:22.953  <- 7 s ahead",
         )
+
+
+def check_requests(key):
     if key.rstrip("/") != "/registry/events":
         raise Mistake(
             "a waiting request was blamed",
@@ -54,7 +70,6 @@ def check(lab):
             "keys returned       took\n                1   0.1 s  <- only waited\n"
             "            60000   1.4 s  <- the cause",
         )
-    return "All three are correct. The warnings only described symptoms, and you found the causes."
 
 
 LAB = labs.LocalLab(HINTS, start, check)

@@ -13,6 +13,7 @@ Tutorials/labs. From the top layer down:
     definition.py          the interface that those three kinds of lab implement
     diagram.py             draws a mistake from the events that the student's servers recorded
     lab.py, workspace.py   one student's copy of a lab: its members, files and processes
+    server_log.py          reads a member's log
     system.py, config.py   polling and ports; where the content and binaries are
     mistake.py             how a check reports that a lab isn't solved
 
@@ -23,7 +24,7 @@ READ NEXT  definition.py
 
 from labs.config import CONTENT, COURSE, TIMEOUT, load, program
 from labs.definition import Tool
-from labs.lab import Lab, check_no_learners
+from labs.lab import Lab, check_no_learners, parse_member_list
 from labs.local import LocalLab
 from labs.mistake import Mistake
 from labs.system import free_ports, wait_for
@@ -39,6 +40,7 @@ __all__ = [
     "check_no_learners",
     "free_ports",
     "load",
+    "parse_member_list",
     "program",
     "wait_for",
 ]

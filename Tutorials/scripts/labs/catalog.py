@@ -27,7 +27,9 @@ def all_labs() -> list[str]:
 
 def summaries() -> list[tuple[str, str]]:
     """Returns the name and topic of each lab in the tables of teaching/labs.md."""
-    return re.findall(r"(?m)^\| `(.*?)` \| (.*?) \|", Path(CONTENT, "../teaching/labs.md").read_text(encoding="utf-8"))
+    page = Path(CONTENT, "../teaching/labs.md").read_text(encoding="utf-8")
+    # A row starts with: | `name` | topic |
+    return re.findall(r"(?m)^\| `(.*?)` \| (.*?) \|", page)
 
 
 def find(name: str) -> Definition:
@@ -36,7 +38,8 @@ def find(name: str) -> Definition:
         return load(f"{name}/lab.py").LAB
     if name in source_labs():
         return Exercise(name)
-    sys.exit(
-        f"labs: there is no lab named `{name}`. Choose from: {', '.join(all_labs())}."
-        + ("" if source_labs() else " The source labs need a checkout of the repository.")
-    )
+
+    message = f"labs: there is no lab named `{name}`. Choose from: {', '.join(all_labs())}."
+    if not source_labs():
+        message += " The source labs need a checkout of the repository."
+    sys.exit(message)

@@ -16,6 +16,9 @@ from labs import assignments, catalog, commands, handout
 from labs.grading import grade, submission
 from labs.mistake import Mistake
 
+#: By shell convention, a process that a signal ended exits with this plus the signal's number.
+SIGNAL_STATUS_BASE = 128
+#: The name, module and summary of each larger command.
 MODULES = [
     ("submit", submission, "Pack your work into a zip file to hand in."),
     ("assign", assignments, "Create each student's archive for a graded recovery assignment."),
@@ -42,7 +45,7 @@ def add_command(
     return parser
 
 
-def add_lab_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_start_command(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     start = add_command(
         subparsers,
         "start",
@@ -59,40 +62,52 @@ def add_lab_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentPar
         metavar="NAME",
         help="your name, which determines the values in the task (default: the name in the current lab, or $USER)",
     )
-    for name, handler, summary, details in [
-        ("hint", commands.hint, "Show the next hint.", "The number of hints you use is recorded with your result."),
-        (
-            "check",
-            commands.check,
-            "Check your work and explain what's wrong.",
-            "Exits with status 0 if the lab is solved and 1 if it isn't.",
-        ),
-        (
-            "solve",
-            commands.solve,
-            "Show a solution, leaving your work as it is.",
-            "An operator lab is solved in a copy named `solution`, and a source lab prints a diff. "
-            "This counts as using every hint.",
-        ),
-        (
-            "reset",
-            commands.reset,
-            "Start the lab over.",
-            "This deletes everything in the lab's directory, including your own files.",
-        ),
-        ("stop", commands.stop, "Stop the lab's servers and keep its files.", "Use `labs start` to continue later."),
-        (
-            "cluster",
-            commands.cluster,
-            "Start three servers built from your code.",
-            "Needs a source lab and Linux. Each run starts with no data.",
-        ),
-    ]:
+
+
+def add_lab_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    """Adds the commands for working on an existing lab."""
+
+    def add_directory_command(
+        name: str, handler: Callable[[argparse.Namespace], int], summary: str, details: str
+    ) -> argparse.ArgumentParser:
         parser = add_command(subparsers, name, handler, summary, details)
         parser.add_argument(
             "directory", nargs="?", metavar="DIR", help="the lab's directory (default: the current lab)"
         )
-    subparsers.choices["check"].add_argument(
+        return parser
+
+    add_directory_command(
+        "hint", commands.hint, "Show the next hint.", "The number of hints you use is recorded with your result."
+    )
+    check = add_directory_command(
+        "check",
+        commands.check,
+        "Check your work and explain what's wrong.",
+        "Exits with status 0 if the lab is solved and 1 if it isn't.",
+    )
+    add_directory_command(
+        "solve",
+        commands.solve,
+        "Show a solution, leaving your work as it is.",
+        "An operator lab is solved in a copy named `solution`, and a source lab prints a diff. "
+        "This counts as using every hint.",
+    )
+    add_directory_command(
+        "reset",
+        commands.reset,
+        "Start the lab over.",
+        "This deletes everything in the lab's directory, including your own files.",
+    )
+    add_directory_command(
+        "stop", commands.stop, "Stop the lab's servers and keep its files.", "Use `labs start` to continue later."
+    )
+    add_directory_command(
+        "cluster",
+        commands.cluster,
+        "Start three servers built from your code.",
+        "Needs a source lab and Linux. Each run starts with no data.",
+    )
+    check.add_argument(
         "--all", action="store_true", help="instead, list the last recorded result of every lab under DIR"
     )
     run = add_command(subparsers, "run", commands.run, "Run your own script against your code.", "Needs a source lab.")
@@ -125,20 +140,7 @@ def add_tool_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentPa
     tool.add_argument("arguments", nargs=argparse.REMAINDER, help="the tool's arguments; try --help")
 
 
-def build_parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
-        prog="labs",
-        description="Self-checking exercises with real etcd servers.\n"
-        "Run `labs COMMAND --help` for details on a command.",
-        epilog="labs:\n" + "\n".join(f"    {name:22} {topic}" for name, topic in catalog.summaries()),
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-        allow_abbrev=False,
-    )
-    subparsers = parser.add_subparsers(title="commands", metavar="COMMAND", required=True)
-    add_lab_commands(subparsers)
-    add_tool_commands(subparsers)
-    for name, module, summary in MODULES:
-        module.add_arguments(add_command(subparsers, name, module.main, summary))
+def add_test_command(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     test = add_command(
         subparsers,
         "test",
@@ -150,20 +152,45 @@ def build_parser() -> argparse.ArgumentParser:
     test.add_argument(
         "--solution", action="store_true", help="skip the mistakes, and an operator lab's alternative solutions"
     )
+
+
+def build_parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="labs",
+        description="Self-checking exercises with real etcd servers.\n"
+        "Run `labs COMMAND --help` for details on a command.",
+        epilog="labs:\n" + "\n".join(f"    {name:22} {topic}" for name, topic in catalog.summaries()),
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+        allow_abbrev=False,
+    )
+    subparsers = parser.add_subparsers(title="commands", metavar="COMMAND", required=True)
+    add_start_command(subparsers)
+    add_lab_commands(subparsers)
+    add_tool_commands(subparsers)
+    for name, module, summary in MODULES:
+        command = add_command(subparsers, name, module.main, summary)
+        module.add_arguments(command)
+    add_test_command(subparsers)
     return parser
 
 
+def exit_on_signal(signal_number: int, _frame: object) -> None:
+    """Turns a signal into SystemExit, so that cleanup code gets to stop the servers."""
+    sys.exit(SIGNAL_STATUS_BASE + signal_number)
+
+
 def main(arguments: Sequence[str]) -> int:
+    # `labs` means `labs --help`, and `labs help COMMAND` means `labs COMMAND --help`.
     if not arguments or arguments[0] == "help":
         arguments = [*arguments[1:2], "--help"]
+
     # parse_args would reject leftovers too, but with the top-level usage instead of the command's.
     options, unknown = build_parser().parse_known_args(arguments)
     if unknown:
         options.parser.error(f"unrecognized arguments: {' '.join(unknown)}")
 
-    # Turn signals into SystemExit, so that cleanup code gets to stop the servers.
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda number, _: sys.exit(128 + number))
+    signal.signal(signal.SIGINT, exit_on_signal)
+    signal.signal(signal.SIGTERM, exit_on_signal)
     try:
         return options.handler(options)
     except Mistake as mistake:  # Outside a check, this means that setup or a build failed.

@@ -20,6 +20,10 @@ from labs.grading import submission
 from labs.lab import Lab
 from labs.workspace import is_workspace
 
+#: How long `member start` gives a misconfigured member to exit, so that it can report why.
+STARTUP_SECONDS = 0.3
+DEFAULT_CLIENT_URL = "http://localhost:2379"
+
 
 def open_lab(directory: str | None = None) -> tuple[Lab, Definition]:
     """Opens the given lab. The default is the one whose `env` this terminal sourced, or else the current directory."""
@@ -68,11 +72,10 @@ def resume(options: Namespace) -> int:
         options.parser.error("--student only applies to a new lab, so name the lab to start")
     lab, definition = open_lab()
     definition.resume(lab)
-    print(
-        "Started the servers. In a new terminal, run `source ./env` first."
-        if lab.programs()
-        else "This lab has no servers to start."
-    )
+    if lab.programs():
+        print("Started the servers. In a new terminal, run `source ./env` first.")
+    else:
+        print("This lab has no servers to start.")
     return 0
 
 
@@ -100,10 +103,10 @@ def reset(options: Namespace) -> int:
 def hint(options: Namespace) -> int:
     lab, definition = open_lab(options.directory)
     if lab.hints_used >= len(definition.hints):
-        print(
-            "There are no more hints."
-            + (" `labs solve` shows the solution." if definition.has_solution(lab.name) else "")
-        )
+        message = "There are no more hints."
+        if definition.has_solution(lab.name):
+            message += " `labs solve` shows the solution."
+        print(message)
         return 0
     text = definition.translate(lab, definition.hints[lab.hints_used])
     lab.hints_used += 1
@@ -169,21 +172,40 @@ def member(options: Namespace) -> int:
     known = sorted(name.removesuffix(".flags") for name in os.listdir(lab.directory) if name.endswith(".flags"))
     if unknown := [name for name in options.names if name not in known]:
         options.parser.error(f"there is no member named `{unknown[0]}`. This lab has: {', '.join(known) or 'none'}")
-    action = options.action
+
     names = options.names or known
-    for name in names:
-        if action in ("stop", "restart", "kill"):
-            lab.stop_program(name, signal.SIGKILL if action == "kill" else signal.SIGTERM)
-        if action in ("start", "restart") and not lab.process(name):
-            lab.start_member(name)
-    if action in ("start", "restart"):
-        time.sleep(0.3)  # Give a misconfigured member time to exit, so we can report why.
-    for name in names:
-        if lab.process(name) and action == "status":
-            print(f"{name}: running at {lab.settings(name).get('listen-client-urls', 'http://localhost:2379')}")
-        elif not lab.process(name) and action in ("status", "start", "restart"):
-            print(f"{name}: not running. {lab.quote_last_error(name)}")
+    if options.action == "status":
+        for name in names:
+            print_member_status(lab, name)
+    elif options.action in ("stop", "kill"):
+        stop_signal = signal.SIGKILL if options.action == "kill" else signal.SIGTERM
+        for name in names:
+            lab.stop_program(name, stop_signal)
+    else:
+        start_members(lab, names, restart=options.action == "restart")
     return 0
+
+
+def start_members(lab: Lab, names: list[str], restart: bool) -> None:
+    """Starts the members one at a time, and reports any that exit right away."""
+    for name in names:
+        if restart:
+            lab.stop_program(name)
+        if not lab.is_running(name):
+            lab.start_member(name)
+
+    time.sleep(STARTUP_SECONDS)
+    for name in names:
+        if not lab.is_running(name):
+            print_member_status(lab, name)
+
+
+def print_member_status(lab: Lab, name: str) -> None:
+    if lab.is_running(name):
+        urls = lab.settings(name).get("listen-client-urls", DEFAULT_CLIENT_URL)
+        print(f"{name}: running at {urls}")
+    else:
+        print(f"{name}: not running. {lab.quote_last_error(name)}")
 
 
 def tool(options: Namespace) -> int:
@@ -196,7 +218,8 @@ def tool(options: Namespace) -> int:
     parser = ArgumentParser(prog=chosen.name, description=chosen.description, allow_abbrev=False)
     for name, text in chosen.arguments.items():
         parser.add_argument(name, metavar=name.upper(), help=text)
-    chosen.run(lab, **vars(parser.parse_args(options.arguments)))
+    arguments = parser.parse_args(options.arguments)
+    chosen.run(lab, **vars(arguments))
     return 0
 
 
@@ -207,18 +230,26 @@ def test(options: Namespace) -> int:
             f"labs: can't test {missing[0]}, because this copy has no solution for it. "
             "Use a checkout of the repository."
         )
-    passed = failed = 0
+
+    passed = 0
+    failed = 0
     with tempfile.TemporaryDirectory(prefix="labs-") as directory:
         for name, definition in definitions.items():
-            since = time.monotonic()
+            case_started = time.monotonic()
             for case, problem in definition.try_cases(name, os.path.join(directory, name), options.solution):
-                seconds = time.monotonic() - since
-                print(f"{'FAILED' if problem else 'ok':6} {name}: {case} ({seconds:.1f} s)", flush=True)
+                print_case_result(f"{name}: {case}", problem, seconds=time.monotonic() - case_started)
                 if problem:
-                    print("       " + problem.replace("\n", "\n       "), flush=True)
                     failed += 1
                 else:
                     passed += 1
-                since = time.monotonic()
+                case_started = time.monotonic()
     print(f"{passed} passed, {failed} failed")
     return 1 if failed else 0
+
+
+def print_case_result(title: str, problem: str | None, seconds: float) -> None:
+    outcome = "FAILED" if problem else "ok"
+    print(f"{outcome:6} {title} ({seconds:.1f} s)", flush=True)
+    if problem:
+        for line in problem.split("\n"):
+            print(f"       {line}", flush=True)

@@ -25,17 +25,21 @@ def program(name: str) -> str:
     """Returns the path to a binary, or exits with advice on how to get it."""
     if ours := shutil.which(name, path=PROGRAMS):
         return os.path.realpath(ours)
-    advice = (
-        "Install it, for example with `sudo apt-get install openssl`."
-        if name == "openssl"
-        else "Set ETCD_PROGRAMS to the directory that contains it."
-    )
-    return shutil.which(name) or sys.exit(f"labs: can't find the {name} binary. {advice}")
+    if on_path := shutil.which(name):
+        return on_path
+
+    if name == "openssl":
+        advice = "Install it, for example with `sudo apt-get install openssl`."
+    else:
+        advice = "Set ETCD_PROGRAMS to the directory that contains it."
+    sys.exit(f"labs: can't find the {name} binary. {advice}")
 
 
 def binaries_directory() -> str:
     """Returns the directory that holds our binaries. It may not exist, since source labs work without them."""
-    return os.path.dirname(program("etcd")) if shutil.which("etcd", path=PROGRAMS) or shutil.which("etcd") else PROGRAMS
+    if shutil.which("etcd", path=PROGRAMS) or shutil.which("etcd"):
+        return os.path.dirname(program("etcd"))
+    return PROGRAMS
 
 
 def load(path: str) -> ModuleType:
@@ -43,7 +47,8 @@ def load(path: str) -> ModuleType:
 
     A path like lost-disk/lab.py can't be named in an import statement.
     """
-    specification = importlib.util.spec_from_file_location(re.sub(r"\W", "_", path), os.path.join(CONTENT, path))
+    module_name = re.sub(r"\W", "_", path)
+    specification = importlib.util.spec_from_file_location(module_name, os.path.join(CONTENT, path))
     assert specification and specification.loader, f"{path} isn't a Python file"
     module = importlib.util.module_from_spec(specification)
     specification.loader.exec_module(module)

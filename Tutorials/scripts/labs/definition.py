@@ -26,11 +26,13 @@ from labs.workspace import initialize
 
 #: The name of each case in `labs test`, with what went wrong, or None if it passed.
 CaseResults = Iterator[tuple[str, Optional[str]]]
+#: The result of a check that found no mistake, as stored in result.json and submission.json.
+SOLVED = "solved"
 
 
 class Verdict(NamedTuple):
     solved: bool
-    result: str  # "solved", or the name of the mistake.
+    result: str  # SOLVED, or the name of the mistake.
     explanation: str
     diagram: Diagram = ()
 
@@ -95,8 +97,9 @@ class Definition(ABC):
         A member with no data directory has lost its disk, and fixing that is the student's job.
         """
         for name in lab.programs():
-            data = lab.settings(name).get("data-dir")
-            if data and os.path.exists(lab.path(data)) and not lab.process(name):
+            data_dir = lab.settings(name).get("data-dir")
+            has_data = data_dir and os.path.exists(lab.path(data_dir))
+            if has_data and not lab.is_running(name):
                 lab.start_member(name)
 
     def run(self, lab: Lab, file: str) -> int:
@@ -130,7 +133,8 @@ class Definition(ABC):
     def evaluate(self, lab: Lab) -> Verdict:
         """Runs the check and records its result for `labs submit` and `labs check --all`."""
         try:
-            verdict = Verdict(True, "solved", " ".join(self.check(lab).split()))
+            closing_remark = " ".join(self.check(lab).split())
+            verdict = Verdict(solved=True, result=SOLVED, explanation=closing_remark)
         except Mistake as mistake:
             explanation = mistake.explanation
             if lab.needs_commands and not lab.recorded_commands():
@@ -138,11 +142,10 @@ class Definition(ABC):
                     " (This check also looks at your commands, but none were recorded. "
                     "Run `source ./env` in each terminal you use.)"
                 )
-            verdict = Verdict(False, mistake.name, explanation, mistake.diagram)
+            verdict = Verdict(solved=False, result=mistake.name, explanation=explanation, diagram=mistake.diagram)
         except self.check_errors as error:
-            verdict = Verdict(
-                False, "the check failed", f"{type(error).__name__}: {error}. Run `labs reset` to start over."
-            )
+            explanation = f"{type(error).__name__}: {error}. Run `labs reset` to start over."
+            verdict = Verdict(solved=False, result="the check failed", explanation=explanation)
 
         # Checking again after `labs stop` mustn't replace "solved" with "a member is not running".
         if not (self.checks_servers and lab.is_stopped()):

@@ -39,9 +39,15 @@ STUDENT_FILES = re.compile(
 )
 #: Matches only the innermost of nested blocks. A Raft stage's "The goal" block is part of its task.
 ANSWER = re.compile(
-    r"(?s)<details\b[^>]*>(?!<summary>The goal:)(?:\s*<summary>(?P<summary>[^\n]*?)</summary>)?"
-    r"(?:(?!<details\b).)*?</details>"
+    r"(?s)<details\b[^>]*>"
+    r"(?!<summary>The goal:)"
+    r"(?:\s*<summary>(?P<summary>[^\n]*?)</summary>)?"
+    r"(?:(?!<details\b).)*?"  # The body, as long as it doesn't open another block.
+    r"</details>"
 )
+#: An opening tag that is neither quoted as code nor the start of a "The goal" block.
+ANSWER_START = re.compile(r"(?i)(?<!`)<details\b(?!><summary>The goal:)")
+#: A Markdown link to a local file: [text](file#heading).
 LINK = re.compile(r"\[(?P<text>[^][]*)\]\((?P<file>[\w./+-]+)(#[^)]*)?\)")
 #: cluster.html embeds its JavaScript modules as URLs.
 MODULE = re.compile(r'(?<="data:text/javascript;charset=utf-8,)[^"]*hint\([^"]*')
@@ -49,7 +55,9 @@ MODULE = re.compile(r'(?<="data:text/javascript;charset=utf-8,)[^"]*hint\([^"]*'
 HINT_LIST = re.compile(r"(?m)^( +)hints: \[(.*|\n(\1 .*\n)+\1)\],$")
 #: A function or constant that builds a list of `hint(...)` calls outside that property.
 HINT_HELPER = re.compile(
+    # A top-level function that returns the list.
     r"(?m)^function \w+\(.*\n  return \[\n +hint\(.*\n( .*\n)+\}\n"
+    # A local constant whose list has at least one hint.
     r"|^  const \w+ = \[\n(?=(    .*\n)*    hint\()(    .*\n)+  \];\n"
 )
 
@@ -119,7 +127,7 @@ def without_answers(page: Path) -> str:
     text = page.read_text(encoding="utf-8")
     while ANSWER.search(text):
         text = ANSWER.sub(lambda block: f"**{block['summary'] or 'Details'}** (see the full book)", text)
-    if re.search(r"(?i)(?<!`)<details\b(?!><summary>The goal:)", text):
+    if ANSWER_START.search(text):
         raise ValueError(f"{page.name} has a malformed <details> block. Write its tags in lowercase, and close it.")
     return text
 

@@ -11,12 +11,19 @@ import json
 import os
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import TypedDict
 
+from labs import server_log
 from labs.config import program
 from labs.mistake import Mistake
 from labs.system import free_ports, wait_for
 from labs.workspace import Workspace
+
+#: How much of a failed command's output an explanation quotes.
+MAX_QUOTED_CHARACTERS = 500
+#: A dash or two, the name, and an optional value. A word that starts with a dash is the next flag.
+FLAG = re.compile(r"(?<!\S)--?([\w-]+)(?:[= ](?!-)(\S*))?")
 
 
 class MemberStatus(TypedDict, total=False):
@@ -27,6 +34,16 @@ class MemberStatus(TypedDict, total=False):
     storageVersion: str
     dbSize: int
     dbSizeQuota: int
+
+
+@dataclass
+class ListedMember:
+    """A row in the output of `etcdctl member list`."""
+
+    hex_id: str
+    name: str  # Empty until the member first starts.
+    peer_urls: list[str]
+    is_learner: bool
 
 
 class Lab(Workspace):
@@ -42,12 +59,14 @@ class Lab(Workspace):
         peers = {name: f"http://127.0.0.1:{ports.pop()}" for name in names}
         clients = {name: f"http://127.0.0.1:{ports.pop()}" for name in names}
         cluster = ",".join(f"{name}={url}" for name, url in peers.items())
-        self.values.update(
-            {f"{name}_peer": url for name, url in peers.items()},
-            **clients,
-            cluster=cluster,
-            etcdctl_endpoints=",".join(clients.values()),
-        )
+
+        # Publish the URLs, which the student sees as $N1, $N1_PEER and so on.
+        for name, url in peers.items():
+            self.values[f"{name}_peer"] = url
+        self.values.update(clients)
+        self.values["cluster"] = cluster
+        self.values["etcdctl_endpoints"] = ",".join(clients.values())
+
         for name in names:
             lines = [
                 f"--name={name}",
@@ -72,10 +91,13 @@ class Lab(Workspace):
         """
         flags = self.flags(name)
         self.write(f".lab/{name}.flags", "\n".join(flags))
+
         # etcd refuses to start if an option is set by both a flag and an environment variable.
         has_trace_flag = any(flag.startswith("--trace-dir") for flag in flags)
-        server = self.path("bin/etcd") if os.path.exists(self.path("bin/etcd")) else program("etcd")
-        self.start_program(name, [server, *flags], **({} if has_trace_flag else self.trace_environment(name)))
+        environment = {} if has_trace_flag else self.trace_environment(name)
+        student_build = self.path("bin/etcd")
+        server = student_build if os.path.exists(student_build) else program("etcd")
+        self.start_program(name, [server, *flags], **environment)
 
     def trace_environment(self, name: str) -> dict[str, str]:
         """Returns the environment variables that make a server record a trace, which diagram.py draws from.
@@ -90,7 +112,7 @@ class Lab(Workspace):
         }
 
     def wait_until_healthy(self) -> None:
-        wait_for(lambda: self.run("etcdctl", "endpoint", "health")[0] == 0, "all members are healthy")
+        wait_for(lambda: self.run("etcdctl", "endpoint", "health").succeeded, "all members are healthy")
 
     # ---- Configuration
 
@@ -108,27 +130,25 @@ class Lab(Workspace):
 
     def settings(self, name: str) -> dict[str, str]:
         """Parses a member's flags the way etcd does: `--name n1` means `--name=n1`, and the last occurrence wins."""
-        # Match a dash or two, the name, and an optional value. A word that starts with a dash is the next flag.
-        return dict(re.findall(r"(?<!\S)--?([\w-]+)(?:[= ](?!-)(\S*))?", " ".join(self.flags(name))))
+        command_line = " ".join(self.flags(name))
+        return dict(FLAG.findall(command_line))
+
+    def unapplied_flags(self, name: str) -> list[str]:
+        """Returns the flags that were added to a member's .flags file after it last started."""
+        started_with = self.read(f".lab/{name}.flags").split()
+        return [flag for flag in self.flags(name) if flag not in started_with]
 
     def check_restarted(self, *names: str) -> None:
         """Raises a Mistake if a running member's .flags file has a flag that the member wasn't started with."""
-        # Map each affected member to the first of its new flags. A later entry overwrites an earlier one with the same
-        # key, so going through the flags in reverse leaves the first. .lab/NAME.flags is the copy that `start_member`
-        # saved.
-        first_new_flags = {
-            name: flag
-            for name in names
-            for flag in reversed(self.flags(name))
-            if self.process(name) and flag not in self.read(f".lab/{name}.flags").split()
-        }
-        if first_new_flags:
+        outdated = [name for name in names if self.is_running(name) and self.unapplied_flags(name)]
+        if outdated:
             # The advice names every affected member, but the diagram shows only the first.
-            name, flag = next(iter(first_new_flags.items()))
+            name = outdated[0]
+            flag = self.unapplied_flags(name)[0]
             raise Mistake(
                 "changed but not restarted",
                 f"""A server reads its flags only when it starts, so the new ones have no effect yet. Run
-                `member restart {" ".join(first_new_flags)}`.""",
+                `member restart {" ".join(outdated)}`.""",
                 [f"{name} starts", f"{name}.flags: ^[^#]*{re.escape(flag)} <- changed later"],
             )
 
@@ -136,37 +156,34 @@ class Lab(Workspace):
 
     def etcdctl(self, *arguments: str, text: str | None = None) -> str:
         """Returns etcdctl's output. Raises a Mistake if it fails."""
-        status, output = self.run("etcdctl", *arguments, text=text)
-        if status != 0:
-            raise Mistake(
-                "the cluster does not respond", f"`etcdctl {' '.join(arguments)}` printed: {output.strip()[:500]}"
-            )
-        return output
+        result = self.run("etcdctl", *arguments, text=text)
+        if not result.succeeded:
+            excerpt = result.output.strip()[:MAX_QUOTED_CHARACTERS]
+            raise Mistake("the cluster does not respond", f"`etcdctl {' '.join(arguments)}` printed: {excerpt}")
+        return result.output
+
+    def is_healthy(self, name: str) -> bool:
+        return self.run("etcdctl", "--endpoints", self.endpoint(name), "endpoint", "health").succeeded
+
+    def log_entries(self, name: str) -> list[server_log.Entry]:
+        return server_log.entries(self.read(f"logs/{name}.log"))
+
+    def last_error(self, name: str) -> str:
+        """Returns the last error that a member logged since it started, or an empty string."""
+        return server_log.last_error(self.read(f"logs/{name}.log"), self.is_running(name))
 
     def quote_last_error(self, name: str) -> str:
-        """Returns a sentence that quotes a member's last logged error, such as "logs/n1.log says: ...".
-
-        Checks append it to their explanations. It's empty if there has been no error since the member last started.
-        """
-        error = ""
-        previous_line = ""
-        pid = self.process(name)
-        for line in self.read(f"logs/{name}.log").splitlines():
-            # The server logs one JSON object per line, but prints usage errors as plain text.
-            entry = json.loads(line) if line.startswith("{") and line.endswith("}") else {}
-            # All runs append to the same file. This message marks a new run, so earlier errors no longer apply.
-            if entry.get("msg") == "Running: ":
-                error = ""
-            elif line == "Usage:":
-                error = previous_line  # An unknown flag is reported just before the usage text.
-            elif pid or entry.get("msg") != "cannot reach a peer":  # An unreachable peer never makes a member exit.
-                error = entry.get("error", error)
-            previous_line = line
+        """Returns `last_error` as a sentence to append to an explanation, or an empty string."""
+        error = self.last_error(name)
         return f"logs/{name}.log says: {error}" if error else ""
 
-    def status_of(self, name: str) -> MemberStatus:
-        """Returns a member's `endpoint status`. Raises a Mistake if it doesn't respond."""
-        if not self.process(name) and "permanently removed" in self.quote_last_error(name):
+    def exited_with(self, name: str, error: str) -> bool:
+        """Whether a member is down because of `error`, which is one of etcd's fixed texts in server_log.py."""
+        return not self.is_running(name) and error in self.last_error(name)
+
+    def check_running(self, name: str) -> None:
+        """Raises a Mistake with the reason if a member isn't running."""
+        if self.exited_with(name, server_log.MEMBER_REMOVED):
             raise Mistake(
                 "started with the data of a removed member",
                 f"""{name} was started before it had --initial-cluster-state=existing, so
@@ -178,19 +195,33 @@ class Lab(Workspace):
                     f"{name} starts <- with the data directory of the removed member",
                 ],
             )
-        if not self.process(name):
+        if not self.is_running(name):
             raise Mistake(
                 "a member is not running",
                 f"{name} is not running. Start it with `member start {name}`. {self.quote_last_error(name)}",
             )
-        status, output = self.run("etcdctl", "--endpoints", self.endpoint(name), "endpoint", "status", "-w", "json")
-        if status != 0:
+
+    def check_responds(self, name: str) -> None:
+        """Raises a Mistake unless a member is running and answers requests."""
+        self.status_of(name)
+
+    def status_of(self, name: str) -> MemberStatus:
+        """Returns a member's `endpoint status`. Raises a Mistake if it doesn't respond."""
+        self.check_running(name)
+        result = self.run("etcdctl", "--endpoints", self.endpoint(name), "endpoint", "status", "-w", "json")
+        if not result.succeeded:
             raise Mistake(
-                "a member does not respond", f"{name} is running but isn't responding to etcdctl. {self.quote_last_error(name)}"
+                "a member does not respond",
+                f"{name} is running but isn't responding to etcdctl. {self.quote_last_error(name)}",
             )
 
         # The first line is a JSON array with one element per endpoint.
-        return json.loads(output.splitlines()[0])[0]["Status"]
+        endpoints = json.loads(result.output.splitlines()[0])
+        return endpoints[0]["Status"]
+
+    def cluster_id(self, name: str) -> int:
+        """Returns the ID of the cluster that a member belongs to. Raises a Mistake if it doesn't respond."""
+        return self.status_of(name)["header"]["cluster_id"]
 
     def keys(self, prefix: str, name: str | None = None) -> dict[str, str]:
         """Returns the key-value pairs under a prefix. Given a member's name, reads that member's local copy."""
@@ -201,14 +232,20 @@ class Lab(Workspace):
         return dict(zip(lines[::2], lines[1::2]))
 
 
-def check_no_learners(member_list: str) -> None:
-    """Raises a Mistake if the output of `etcdctl member list` contains a learner."""
-    # The columns are ID, status, name, peer URLs, client URLs and whether the member is a learner.
-    for member_id, _, name, *_, is_learner in (line.split(", ") for line in member_list.splitlines()):
-        if is_learner == "true":
+def parse_member_list(output: str) -> list[ListedMember]:
+    members = []
+    for line in output.splitlines():
+        hex_id, _status, name, peer_urls, _client_urls, is_learner = line.split(", ")
+        members.append(ListedMember(hex_id, name, peer_urls.split(","), is_learner == "true"))
+    return members
+
+
+def check_no_learners(members: list[ListedMember]) -> None:
+    for member in members:
+        if member.is_learner:
             raise Mistake(
                 "a learner was not promoted",
-                f"""{name} is a learner: it receives all writes, but doesn't vote, so the cluster
-                has only two voters and needs both. Promote it with `etcdctl member promote {member_id}`.""",
+                f"""{member.name} is a learner: it receives all writes, but doesn't vote, so the cluster
+                has only two voters and needs both. Promote it with `etcdctl member promote {member.hex_id}`.""",
                 ["configuration: voters .* learners <- a learner has no vote"],
             )

@@ -30,13 +30,19 @@ from pathlib import Path
 from shlex import quote
 
 from labs.config import CONTENT, TIMEOUT, program
-from labs.definition import CaseResults, Definition, Tool
+from labs.definition import SOLVED, CaseResults, Definition, Tool
 from labs.diagram import WIDTH, draw
 from labs.lab import Lab
 from labs.mistake import Mistake
 from labs.workspace import is_workspace
 
 MAX_DIAGRAM_LINES = 20
+#: The test case that runs no script, and which the check must therefore reject.
+UNTOUCHED = "untouched"
+#: A {{name}} in a task.
+PLACEHOLDER = re.compile(r"\{\{(\w+)\}\}")
+#: The position just before a numbered comment in a script, such as `# 2. Restore the snapshot`.
+STEP_START = re.compile(r"(?m)^(?=# \d\. )")
 CLIENTS = ["etcdctl", "etcdutl"]
 #: Runs the real client and records the command, so `labs check` can explain what went wrong. Requests for help aren't
 #: recorded, or `etcdctl defrag --help` would look like a successful defragmentation.
@@ -72,15 +78,12 @@ class LocalLab(Definition):
 
     def start(self, lab: Lab, rng: random.Random) -> None:
         for client in CLIENTS:
-            lab.write(
-                f"bin/{client}",
-                WRAPPER.format(program=quote(program(client)), name=client, directory=quote(lab.directory)),
-                executable=True,
-            )
+            wrapper = WRAPPER.format(program=quote(program(client)), name=client, directory=quote(lab.directory))
+            lab.write(f"bin/{client}", wrapper, executable=True)
         self._start(lab, rng)
 
     def task(self, lab: Lab) -> str:
-        return re.sub(r"\{\{(\w+)\}\}", lambda found: str(lab.values[found[1]]), self.content(lab, "task.md"))
+        return fill_placeholders(self.content(lab, "task.md"), lab.values)
 
     def check(self, lab: Lab) -> str:
         return self._check(lab) or ""
@@ -96,7 +99,8 @@ class LocalLab(Definition):
             Lab(copy).stop()
             shutil.rmtree(copy)
         fresh = self.create(lab.name, lab.student, copy)
-        if self.run_script(fresh, "solution.sh").returncode != 0 or not self.evaluate(Lab(copy)).solved:
+        script = self.run_script(fresh, "solution.sh")
+        if script.returncode != 0 or not self.evaluate(Lab(copy)).solved:
             print("\nlabs: the solution failed. See the logs in solution/logs.")
             return 1
         print(
@@ -123,7 +127,7 @@ class LocalLab(Definition):
         """
         text = self.content(lab, script)
         if step:
-            preamble, *steps = re.split(r"(?m)^(?=# \d\. )", text)
+            preamble, *steps = STEP_START.split(text)
             text = preamble + steps[step - 1]
         return subprocess.run(
             [*self.shell(lab), "-e" if quiet else "-ev", "-c", text, script],
@@ -140,10 +144,7 @@ class LocalLab(Definition):
     # ---- Testing the lab itself
 
     def try_cases(self, name: str, directory: str, only_solution: bool) -> CaseResults:
-        patterns = ["solution.sh"] if only_solution else ["solution*.sh", "mistakes/*.sh"]
-        content = Path(CONTENT, name)
-        scripts = [str(script.relative_to(content)) for pattern in patterns for script in content.glob(pattern)]
-        for case in ["untouched", *sorted(scripts)]:
+        for case in [UNTOUCHED, *case_scripts(name, only_solution)]:
             lab = None
             try:
                 lab = self.create(name, f"student of {case}", f"{directory}-{os.path.basename(case)}")
@@ -159,8 +160,10 @@ class LocalLab(Definition):
 
     def try_case(self, lab: Lab, case: str, step: int | None = None, is_checked: bool = True) -> str | None:
         """Runs a script and compares the check's verdict with the script's name. Returns what went wrong, or None."""
-        if case == "untouched":
-            return "the check accepts the untouched lab" if self.evaluate(Lab(lab.directory)).solved else None
+        if case == UNTOUCHED:
+            verdict = self.evaluate(Lab(lab.directory))
+            return "the check accepts the untouched lab" if verdict.solved else None
+
         script = self.run_script(lab, case, quiet=True, step=step)
         if script.returncode != 0:
             return f"the script exited with status {script.returncode}:\n{script.stdout}"
@@ -169,12 +172,28 @@ class LocalLab(Definition):
 
         lab = Lab(lab.directory)  # The script may have run a tool that changed the saved state.
         verdict = self.evaluate(lab)
-        expected = "solved" if case.startswith("solution") else Path(case).stem.replace("-", " ")
+        expected = SOLVED if case.startswith("solution") else Path(case).stem.replace("-", " ")
         if verdict.result != expected:
             return (
                 f"expected `{expected}`, but the check says `{verdict.result}`: {verdict.explanation}\n{script.stdout}"
             )
-        return None if verdict.solved else diagram_problem(lab, case, draw(lab, verdict.diagram))
+        if verdict.solved:
+            return None
+        return diagram_problem(lab, case, draw(lab, verdict.diagram))
+
+
+def fill_placeholders(task: str, values: dict[str, object]) -> str:
+    return PLACEHOLDER.sub(lambda placeholder: str(values[placeholder[1]]), task)
+
+
+def case_scripts(name: str, only_solution: bool) -> list[str]:
+    """Returns the scripts that test a lab, as paths relative to its directory."""
+    patterns = ["solution.sh"] if only_solution else ["solution*.sh", "mistakes/*.sh"]
+    content = Path(CONTENT, name)
+    scripts: list[Path] = []
+    for pattern in patterns:
+        scripts.extend(content.glob(pattern))
+    return sorted(str(script.relative_to(content)) for script in scripts)
 
 
 def diagram_problem(lab: Lab, case: str, diagram: str) -> str | None:
@@ -183,10 +202,15 @@ def diagram_problem(lab: Lab, case: str, diagram: str) -> str | None:
         expected = re.search("^# The diagram shows: (.*)", file.read(), re.M)
     if not expected:
         return f"the script has no `# The diagram shows:` line. The diagram is:\n{diagram}"
+
+    # The expected parts must appear in order, with anything in between. Line breaks and alignment don't matter.
     parts = string.Template(expected[1]).substitute(lab.environment()).split(" ... ")
-    if not re.search(".*".join(re.escape(part) for part in parts), " ".join(diagram.split())):
+    pattern = ".*".join(re.escape(part) for part in parts)
+    single_line = " ".join(diagram.split())
+    if not re.search(pattern, single_line):
         return f"the diagram does not show `{' ... '.join(parts)}`:\n{diagram}"
+
     lines = diagram.splitlines()
-    if len(lines) > MAX_DIAGRAM_LINES or max(map(len, lines)) > WIDTH:
+    if len(lines) > MAX_DIAGRAM_LINES or any(len(line) > WIDTH for line in lines):
         return f"the diagram is larger than {WIDTH} x {MAX_DIAGRAM_LINES}:\n{diagram}"
     return None

@@ -19,9 +19,10 @@ from pathlib import Path
 
 from labs.config import CONTENT, TIMEOUT, program
 from labs.definition import CaseResults, Tool
-from labs.lab import Lab
-from labs.local import LocalLab
+from labs.lab import MAX_QUOTED_CHARACTERS, Lab
+from labs.local import UNTOUCHED, LocalLab
 from labs.mistake import Mistake
+from labs.workspace import CommandResult
 
 # ../nodes is a standalone script whose modules import each other by their bare names, so it has to be on the path.
 # ruff: noqa: E402
@@ -33,6 +34,8 @@ from cluster import MANIFESTS, PROGRAM, Cluster, Node, Problem, wait_for
 from manifest import Invalid, Manifest
 
 PKI = "/etc/kubernetes/pki/etcd"
+#: The fixed texts with which Go's flag libraries reject a flag: the first in Kubernetes, and the second in etcd.
+UNKNOWN_FLAG_ERRORS = ("unknown flag", "not defined")
 
 
 class KubernetesLab(LocalLab):
@@ -64,7 +67,7 @@ class KubernetesLab(LocalLab):
             sys.exit(f"labs: {error}")
 
     def resume(self, lab: Lab) -> None:
-        if not lab.process("nodes"):
+        if not lab.is_running("nodes"):
             start_nodes(lab)
 
     def translate(self, lab: Lab, text: str) -> str:
@@ -77,8 +80,13 @@ class KubernetesLab(LocalLab):
     def try_cases(self, name: str, directory: str, only_solution: bool) -> CaseResults:
         lab = self.create(name, "student", directory)
         try:
-            unused = {path.stem for path in Path(lab.folder, "mistakes").iterdir()} - set(self.tour)
-            yield "untouched", f"TOUR is missing {unused}" if unused else self.try_case(lab, "untouched")
+            mistakes = {path.stem for path in Path(lab.folder, "mistakes").iterdir()}
+            untested = mistakes - set(self.tour)
+            if untested:
+                yield UNTOUCHED, f"TOUR is missing {untested}"
+            else:
+                yield UNTOUCHED, self.try_case(lab, UNTOUCHED)
+
             if only_solution:
                 yield "solution.sh", self.try_case(lab, "solution.sh")
             else:
@@ -122,18 +130,15 @@ def nodes(lab: Lab) -> dict[str, Node]:
     return Cluster(lab.directory).nodes
 
 
-def etcdctl(node: Node, *arguments: object) -> tuple[int, str]:
-    """Runs etcdctl against this node's member, ignoring the student's environment.
-
-    Returns the exit status and the output.
-    """
+def etcdctl(node: Node, *arguments: object) -> CommandResult:
+    """Runs etcdctl against this node's member, ignoring the student's environment."""
     flags = [
         "--endpoints=https://127.0.0.1:2379",
         f"--cacert={PKI}/ca.crt",
         f"--cert={PKI}/server.crt",
         f"--key={PKI}/server.key",
     ]
-    return node.run(
+    status, output = node.run(
         "env",
         "-i",
         program("etcdctl"),
@@ -142,35 +147,42 @@ def etcdctl(node: Node, *arguments: object) -> tuple[int, str]:
         "--command-timeout=30s",
         *arguments,
     )
+    return CommandResult(status, output)
 
 
 def must_etcdctl(node: Node, *arguments: object) -> str:
+    """Returns etcdctl's output. Raises a Mistake if it fails."""
     status, output = etcdctl(node, *arguments)
     if status != 0:
-        raise Mistake(
-            "etcd does not respond",
-            f"On {node.name}, `etcdctl {' '.join(map(str, arguments))}` printed: {output[:500]}",
-        )
+        command = " ".join(str(argument) for argument in arguments)
+        excerpt = output[:MAX_QUOTED_CHARACTERS]
+        raise Mistake("etcd does not respond", f"On {node.name}, `etcdctl {command}` printed: {excerpt}")
     return output
 
 
 def kubectl(node: Node, *arguments: str, text: str = "") -> str:
+    """Returns kubectl's output. Raises a Mistake if it fails."""
     status, output = node.run("kubectl", "--request-timeout=60s", *arguments, text=text)
     if status != 0:
-        raise Mistake("kubectl fails", f"On {node.name}, `kubectl {' '.join(arguments)}` printed: {output[-500:]}")
+        excerpt = output[-MAX_QUOTED_CHARACTERS:]
+        raise Mistake("kubectl fails", f"On {node.name}, `kubectl {' '.join(arguments)}` printed: {excerpt}")
     return output
 
 
-def manifest_of(node: Node, name: str) -> Manifest:
-    """Returns a pod's manifest, once the kubelet has seen the student's latest edits."""
+def wait_for_kubelet(node: Node) -> None:
+    """Waits until the kubelet has read the current manifests."""
 
     def is_seen() -> bool:
-        if not (status := node.status()):
+        status = node.status()
+        if not status:
             raise Mistake("the nodes are switched off", "Run `labs start`.")
         return status["manifests"] == kubelet.digest(node.manifests())
 
     wait_for(is_seen, "the kubelet reads the manifests")
-    files = node.manifests()
+
+
+def check_no_manifest_copy(files: dict[str, str], name: str) -> None:
+    """Raises a Mistake if the manifests directory has a backup of a pod's manifest, such as etcd.yaml.bak."""
     for file, text in files.items():
         defines_pod = not file.endswith(".yaml") and f"\n  name: {name}\n" in text
         has_similar_name = file != f"{name}.yaml" and file.startswith(name)
@@ -181,6 +193,13 @@ def manifest_of(node: Node, name: str) -> Manifest:
                 the same pod, it runs only one, which may be the old one. Move the copy to another directory.""",
                 [f"{file}: kind: Pod <- the kubelet reads this, too"],
             )
+
+
+def manifest_of(node: Node, name: str) -> Manifest:
+    """Returns a pod's manifest, once the kubelet has seen the student's latest edits."""
+    wait_for_kubelet(node)
+    files = node.manifests()
+    check_no_manifest_copy(files, name)
     try:
         if f"{name}.yaml" not in files:
             raise Invalid("it does not exist. If you moved it away, move it back")
@@ -206,7 +225,7 @@ def require_ready(node: Node, name: str) -> None:
             )
         has_failed = not pod["process"] and pod["started"] > since and pod["problem"] and not pod["was_stopped"]
         if has_failed:
-            is_misspelled = "unknown flag" in pod["problem"] or "not defined" in pod["problem"]
+            is_misspelled = any(error in pod["problem"] for error in UNKNOWN_FLAG_ERRORS)
             raise Mistake(
                 "a misspelled flag" if is_misspelled else f"{name} does not run",
                 f"The kubelet on {node.name} says: {pod['problem'].rstrip('.')}. `crictl logs {name}` shows more.",

@@ -13,6 +13,9 @@ from labs.config import TIMEOUT
 from labs.mistake import Mistake
 
 T = TypeVar("T")
+POLL_SECONDS = 0.05
+#: These are below Linux's ephemeral range, so an outgoing connection can't take a port while its member is down.
+PORTS = range(15000, 32000)
 
 
 def wait_for(condition: Callable[[], T], what: str, seconds: float = TIMEOUT) -> T:
@@ -24,7 +27,7 @@ def wait_for(condition: Callable[[], T], what: str, seconds: float = TIMEOUT) ->
     while not (result := condition()):
         if time.monotonic() > deadline:
             raise Mistake("too slow", f"Timed out after {seconds} seconds while waiting until {what}.")
-        time.sleep(0.05)
+        time.sleep(POLL_SECONDS)
     return result
 
 
@@ -40,16 +43,19 @@ def runs_in(directory: str, process: int) -> bool:
 
 
 def free_ports(count: int) -> list[int]:
-    """Picks unused ports below Linux's ephemeral range, so an outgoing connection can't take one while its member is
-    down."""
+    """Picks distinct unused ports at random."""
     ports: list[int] = []
     while len(ports) < count:
-        port = random.SystemRandom().randrange(15000, 32000)
-        with socket.socket() as attempt:
-            try:
-                attempt.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        if port not in ports:
+        port = random.SystemRandom().choice(PORTS)
+        if port not in ports and is_port_free(port):
             ports.append(port)
     return ports
+
+
+def is_port_free(port: int) -> bool:
+    with socket.socket() as attempt:
+        try:
+            attempt.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    return True

@@ -29,12 +29,36 @@ import zlib
 from collections.abc import Sequence
 from pathlib import Path
 from shlex import quote
+from typing import NamedTuple
 
 from labs.config import CONTENT, TIMEOUT, binaries_directory, program
 from labs.mistake import Mistake
 from labs.system import runs_in, wait_for
 
 STATE = ".lab/state.json"
+#: A `name: answer` line in answers.txt. Any quotes around the answer aren't captured.
+ANSWER_LINE = re.compile(r"^(\w+):[ \t]*[\"'`]?(.*?)[\"'`]?[ \t]*$", re.M)
+ABBREVIATIONS = {"y": "yes", "n": "no"}
+
+
+class CommandResult(NamedTuple):
+    status: int
+    output: str
+
+    @property
+    def succeeded(self) -> bool:
+        return self.status == 0
+
+
+class RecordedCommand(NamedTuple):
+    """An etcdctl or etcdutl command that the student ran."""
+
+    status: int
+    line: str
+
+    @property
+    def succeeded(self) -> bool:
+        return self.status == 0
 
 
 def is_workspace(directory: str) -> bool:
@@ -139,33 +163,37 @@ class Workspace:
 
     # ---- What the student did
 
-    def recorded_commands(self) -> list[tuple[int, str]]:
-        """Returns the exit status and command line of each recorded command, oldest first."""
+    def recorded_commands(self, containing: str = "") -> list[RecordedCommand]:
+        """Returns the student's commands whose command line contains the given text, oldest first."""
         self.needs_commands = True
-        records = [line.split("\t") for line in self.read(".lab/trace").splitlines() if "\t" in line]
-        return [(int(status), command) for status, command, *_ in records]
+        commands = []
+        for record in self.read(".lab/trace").splitlines():
+            if "\t" not in record:
+                continue
+            status, line, *_ = record.split("\t")
+            if containing in line:
+                commands.append(RecordedCommand(int(status), line))
+        return commands
 
-    def answers(self, *names: str) -> list[str]:
-        """Returns the named answers from answers.txt in lowercase. Raises a Mistake if one is missing."""
-        # Parse `name: answer` lines, dropping any quotes around the answer.
-        given = dict(re.findall(r"^(\w+):[ \t]*[\"'`]?(.*?)[\"'`]?[ \t]*$", self.read("answers.txt"), re.M))
-        for name in names:
-            if not given.get(name):
-                explanation = f"answers.txt has no answer to `{name}`. Write it after the colon."
-                if name == "prediction":
-                    explanation += " It's fine to guess wrong, but make your prediction before you try it."
-                raise Mistake("no answer", explanation)
-        return [{"y": "yes", "n": "no"}.get(given[name].lower(), given[name].lower()) for name in names]
+    def answer(self, name: str) -> str:
+        """Returns an answer from answers.txt in lowercase. Raises a Mistake if it's missing."""
+        answers = dict(ANSWER_LINE.findall(self.read("answers.txt")))
+        answer = answers.get(name, "").lower()
+        if not answer:
+            explanation = f"answers.txt has no answer to `{name}`. Write it after the colon."
+            if name == "prediction":
+                explanation += " It's fine to guess wrong, but make your prediction before you try it."
+            raise Mistake("no answer", explanation)
+        return ABBREVIATIONS.get(answer, answer)
 
-    def yes_or_no(self, *names: str) -> list[str]:
-        """Like `answers`, but each answer must be yes or no."""
-        answers = self.answers(*names)
-        for name, answer in zip(names, answers):
-            if answer not in ("yes", "no"):
-                raise Mistake(
-                    "no answer", f"Write `yes` or `no` after `{name}:` in answers.txt. It currently says `{answer}`."
-                )
-        return answers
+    def yes_or_no(self, name: str) -> str:
+        """Like `answer`, but only accepts yes or no."""
+        answer = self.answer(name)
+        if answer not in ("yes", "no"):
+            raise Mistake(
+                "no answer", f"Write `yes` or `no` after `{name}:` in answers.txt. It currently says `{answer}`."
+            )
+        return answer
 
     # ---- Processes
 
@@ -184,7 +212,7 @@ class Workspace:
             "PATH": f"{self.path('bin')}:{binaries_directory()}:{os.environ['PATH']}",
         }
 
-    def run(self, *command: str, text: str | None = None) -> tuple[int, str]:
+    def run(self, *command: str, text: str | None = None) -> CommandResult:
         """Runs a command with `text` as its input. Returns its exit status, and its stdout followed by its stderr."""
         result = subprocess.run(
             [program(command[0]), *command[1:]],
@@ -197,7 +225,7 @@ class Workspace:
             timeout=3 * TIMEOUT,
             check=False,
         )
-        return result.returncode, result.stdout + result.stderr
+        return CommandResult(result.returncode, result.stdout + result.stderr)
 
     def start_program(self, name: str, command: Sequence[str], **variables: str) -> None:
         """Starts a background process that outlives this command. Its output goes to logs/NAME.log."""
@@ -241,6 +269,9 @@ class Workspace:
         if is_workspace(self.path("solution")):
             Workspace(self.path("solution")).stop()
 
+    def is_running(self, name: str) -> bool:
+        return self.process(name) is not None
+
     def is_stopped(self) -> bool:
         """Whether the lab has background processes and all of them are down."""
-        return bool(self.programs()) and not any(self.process(name) for name in self.programs())
+        return bool(self.programs()) and not any(self.is_running(name) for name in self.programs())

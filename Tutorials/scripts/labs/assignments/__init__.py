@@ -29,6 +29,11 @@ SCENARIOS = {"quorum-loss": QuorumLoss, "deleted-orders": DeletedOrders}
 NAMES = tuple(SCENARIOS)
 #: In 32 random bytes, about 29 of the differences between neighbors are distinct.
 MIN_SEED_DIFFERENCES = 18
+MAX_SEED_CHARACTERS = 4096
+#: Leaves room for an extension within the usual limit of 255 bytes for a file name.
+MAX_NAME_BYTES = 200
+#: Path separators, the punctuation of a CSV row or an address list, and the marker for invalid UTF-8.
+FORBIDDEN_IN_NAME = re.compile(r'[/\\,;<>"\ufffd]')
 
 
 class Criterion(NamedTuple):
@@ -38,6 +43,12 @@ class Criterion(NamedTuple):
     feedback: str
 
 
+def looks_random(seed: bytes) -> bool:
+    # Counting distinct differences between neighbors catches both repetition and sequences such as 00 01 02.
+    differences = {(byte - next_byte) % 256 for byte, next_byte in zip(seed, seed[1:])}
+    return len(differences) >= MIN_SEED_DIFFERENCES and not seed.isascii()
+
+
 def read_seed(path: str | os.PathLike[str]) -> bytes:
     """Raises ValueError unless the file has a random-looking seed.
 
@@ -45,12 +56,11 @@ def read_seed(path: str | os.PathLike[str]) -> bytes:
     """
     try:
         with open(path, encoding="utf-8-sig", errors="replace") as file:
-            text = file.read(4096).strip()
+            text = file.read(MAX_SEED_CHARACTERS).strip()
     except OSError as error:
         raise ValueError(f"can't read the seed file {path}: {error.strerror}.") from None
     seed = bytes.fromhex(text) if re.fullmatch(r"([0-9a-fA-F]{2}){32,}", text) else b""
-    # Counting distinct differences between neighbors catches both repetition and sequences such as 00 01 02.
-    if len({(a - b) % 256 for a, b in zip(seed, seed[1:])}) < MIN_SEED_DIFFERENCES or seed.isascii():
+    if not looks_random(seed):
         raise ValueError(
             f"the seed in {path} is too weak: it must be 32 or more random bytes in hex. "
             "Create one with `openssl rand -hex 32`."
@@ -84,13 +94,18 @@ def grade(name: str, seed: bytes, student: str, snapshot: bytes) -> list[Criteri
         found = current_keys(snapshot)
     except Unreadable as problem:
         return zero(f"{name}.db can't be graded because {problem}. Save it again with `etcdctl snapshot save`.")
-    known = {key.encode() for goal in scenario.goals for key in goal.keys}
-    if not known & found.keys():
+
+    # Only give credit for this student's own data, in a cluster that has really been repaired.
+    known: set[bytes] = set()
+    for goal in scenario.goals:
+        known.update(key.encode() for key in goal.keys)
+    if known.isdisjoint(found):
         return zero(
             f"The snapshot has none of the keys assigned to {student}. If you recovered the data in your own archive, "
             "ask your teacher to check the name and the seed used for grading."
         )
-    if scenario.ticket and found.get(b"/recovered", Value(b"")).data.strip() != scenario.ticket.encode():
+    written_ticket = found.get(b"/recovered", Value(b"")).data.strip()
+    if scenario.ticket and written_ticket != scenario.ticket.encode():
         return zero(
             "/recovered doesn't hold your ticket, so nothing shows that the cluster accepts writes. See task.md."
         )
@@ -108,38 +123,58 @@ def matches(value: Value | None, expected: str | None) -> bool:
     return not value.has_lease and value.data.rstrip(b"\n") == expected.encode()
 
 
+def wrong_keys(goal: Goal, found: dict[bytes, Value]) -> list[bytes]:
+    return [key.encode() for key, expected in goal.keys.items() if not matches(found.get(key.encode()), expected)]
+
+
+def feedback_notes(goal: Goal, found: dict[bytes, Value]) -> list[str]:
+    """Returns sentences that describe what's wrong with a goal's keys, without naming any."""
+    wrong = wrong_keys(goal, found)
+    if wrong:
+        notes = [f"Some keys are missing, have the wrong value or should be absent. {goal.advice}"]
+    else:
+        notes = ["These keys are correct."]
+
+    if any(found[key].has_lease for key in wrong if key in found):
+        notes.append("A key attached to a lease doesn't count, because it will be deleted when the lease expires.")
+    values = [found[key.encode()] for key in goal.keys if key.encode() in found]
+    if any(value.data.endswith(b"\n") for value in values):
+        notes.append(
+            "Some values end with a newline, probably from a pipe into `etcdctl put`. "
+            "We ignore it, but an application might not."
+        )
+    return notes
+
+
 def score(goals: list[Goal], found: dict[bytes, Value], unknown: int) -> list[Criterion]:
     """Scales all goals by the first one. Otherwise doing nothing would earn the points for doing no harm."""
     criteria = []
     recovered_share = 1.0
     for goal in goals:
-        values = [(found.get(key.encode()), expected) for key, expected in goal.keys.items()]
-        wrong = [value for value, expected in values if not matches(value, expected)]
-
         # `unknown` counts the keys that the application never wrote. They only lower the last goal's score.
         unknown_count = unknown if goal is goals[-1] else 0
-        correct_count = len(goal.keys) - len(wrong)
+        correct_count = len(goal.keys) - len(wrong_keys(goal, found))
         share = correct_count / (len(goal.keys) + unknown_count)
-        notes = [
-            f"Some keys are missing, have the wrong value or should be absent. {goal.advice}"
-            if wrong
-            else "These keys are correct."
-        ]
-        if any(value and value.has_lease for value in wrong):
-            notes.append("A key attached to a lease doesn't count, because it will be deleted when the lease expires.")
-        if any(value and value.data.endswith(b"\n") for value, _ in values):
-            notes.append(
-                "Some values end with a newline, probably from a pipe into `etcdctl put`. "
-                "We ignore it, but an application might not."
-            )
+        points = int(goal.points * share * recovered_share)
+
+        notes = feedback_notes(goal, found)
         if unknown_count:
             notes.append(f"Keys that the application never wrote count against you, and there are {unknown_count}.")
         if recovered_share < 1:
             notes.append(f'The score is scaled by your result for "{goals[0].name}".')
-        criteria.append(Criterion(goal.name, int(goal.points * share * recovered_share), goal.points, " ".join(notes)))
+        criteria.append(Criterion(goal.name, points, goal.points, " ".join(notes)))
         if goal is goals[0]:
             recovered_share = share
     return criteria
+
+
+def is_valid_name(student: str) -> bool:
+    return (
+        student[0].isalnum()
+        and student.isprintable()
+        and not FORBIDDEN_IN_NAME.search(student)
+        and len(student.encode()) <= MAX_NAME_BYTES
+    )
 
 
 def read_roster(path: Path) -> list[str]:
@@ -149,12 +184,7 @@ def read_roster(path: Path) -> list[str]:
         student = unicodedata.normalize("NFC", line.strip())
         if not student or student.startswith("#"):
             continue
-        if (
-            not student[0].isalnum()
-            or not student.isprintable()
-            or re.search(r'[/\\,;<>"\ufffd]', student)
-            or len(student.encode()) > 200
-        ):
+        if not is_valid_name(student):
             raise ValueError(
                 f"{path}, line {number}: expected a single name or email address in UTF-8, but found {student[:60]!r}."
             )

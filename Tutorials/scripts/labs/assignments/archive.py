@@ -1,8 +1,9 @@
-"""archive.py: plays a scenario on real servers in a scratch lab, and packs the files that survive it with the task
-page."""
+"""archive.py: builds the archive that a student receives for a recovery assignment.
+
+We play the scenario on real servers in a scratch lab, and pack the files that survive it together with the task page.
+"""
 
 import io
-import re
 import subprocess
 import tarfile
 import tempfile
@@ -10,9 +11,11 @@ from pathlib import Path
 
 import labs
 from labs.assignments.scenario import Scenario
+from labs.local import fill_placeholders
 from labs.workspace import initialize
 
 FIXED_TIMESTAMP = 1_700_000_000
+BLOCK_BYTES = 1 << 16
 
 
 def require_our_etcd() -> None:
@@ -36,21 +39,22 @@ def build(name: str, student: str, scenario: Scenario) -> bytes:
             lab.stop()
         values = {**lab.values, "student": student}
         task = Path(labs.CONTENT, "assignments", f"{name}.md").read_text(encoding="utf-8")
-        lab.write("task.md", re.sub(r"\{\{(\w+)\}\}", lambda found: str(values[found[1]]), task))
+        lab.write("task.md", fill_placeholders(task, values))
         return pack(Path(directory), ["task.md", *sources], name)
 
 
 def pack(directory: Path, sources: list[str], name: str) -> bytes:
     """Sorts the files and omits their timestamps, which would show which member stopped last."""
-    paths = [
-        path
-        for source in sources
-        for path in [directory / source, *(directory / source).rglob("*")]
-        if path.suffix != ".tmp"
-    ]
+    paths = []
+    for source in sources:
+        paths.append(directory / source)
+        paths.extend((directory / source).rglob("*"))
+
     result = io.BytesIO()
     with tarfile.open(fileobj=result, mode="w:gz") as archive:
         for path in sorted(paths):
+            if path.suffix == ".tmp":
+                continue
             entry = tarfile.TarInfo(f"{name}/{path.relative_to(directory)}")
             data = b"" if path.is_dir() else contents(path)
             entry.type = tarfile.DIRTYPE if path.is_dir() else tarfile.REGTYPE
@@ -67,6 +71,8 @@ def contents(path: Path) -> bytes:
         return path.read_bytes()
     data = b""
     with path.open("rb") as file:
-        while any(block := file.read(1 << 16)):
+        while True:
+            block = file.read(BLOCK_BYTES)
             data += block
-    return data + block
+            if not any(block):
+                return data

@@ -7,46 +7,88 @@ etcd's tools as well as ours.
 """
 
 import labs
-from labs.assignments.scenario import FLAGS, Choices, Goal, Scenario, Writes, write
+from labs.assignments.scenario import FLAGS, Choices, Goal, Scenario, Writes, deletions, write
+
+#: How many shops the cleanup job leaves alone.
+UNTOUCHED_SHOPS = 3
+
+# What happens to each of a shop's orders depends on its index.
+#: Written at the start. The last two orders only arrive with the recent changes.
+INITIAL = slice(None, -2)
+#: Canceled just before the cleanup job reaches the shop.
+CANCELED = 0
+#: Updated or created just before the cleanup job reaches the shop.
+RECENT = slice(-4, None)
+#: What is left for the cleanup job to delete.
+NOT_CANCELED = slice(1, None)
+#: Written again after the backup, if the shop is still open.
+REWRITTEN = slice(1, 3)
+#: Canceled after the backup, in one of the untouched shops.
+CANCELED_LATER = 3
+#: Neither canceled nor rewritten, so the student has to restore these for the victim.
+LOST = slice(3, None)
+
+
+def random_orders(choose: Choices, keys: list[str]) -> Writes:
+    return {key: f"{choose.number(2, 99)}-teas-{choose.token()}" for key in keys}
 
 
 class DeletedOrders(Scenario):
     prefix = "/orders/"
 
     def __init__(self, choose: Choices) -> None:
-        def orders(keys: list[str]) -> Writes:
-            return {key: f"{choose.number(2, 99)}-teas-{choose.token()}" for key in keys}
-
         # The cleanup job rightly deletes the closed shops' orders, and wrongly deletes the victim's.
         shops = [choose.token() for _ in range(choose.number(7, 9))]
         self.victim = shops[0]
-        closed = shops[1:-3]
-        untouched = shops[-3:]
-        keys = {shop: [f"{self.prefix}{shop}/{choose.token()}" for _ in range(choose.number(9, 13))] for shop in shops}
+        self.closed = shops[1:-UNTOUCHED_SHOPS]
+        self.untouched = shops[-UNTOUCHED_SHOPS:]
+
+        self.keys_by_shop: dict[str, list[str]] = {}
+        for shop in shops:
+            order_count = choose.number(9, 13)
+            self.keys_by_shop[shop] = [f"{self.prefix}{shop}/{choose.token()}" for _ in range(order_count)]
+
+        self.before_backup = self.plan_before_backup(choose, shops)
+        self.after_backup = self.plan_after_backup(choose)
+        self.goals = self.plan_goals()
+
+    def plan_before_backup(self, choose: Choices, shops: list[str]) -> list[Writes]:
+        """Returns the transactions that create the orders and run the cleanup job."""
+        initial_orders: Writes = {}
+        for shop in sorted(shops):
+            initial_orders |= random_orders(choose, self.keys_by_shop[shop][INITIAL])
+        closed_markers: Writes = {f"/closed/{shop}": "yes" for shop in sorted(self.closed)}
+        transactions = [initial_orders, closed_markers]
 
         # Each shop has a cancellation and some updates just before the cleanup job reaches it, so going back too far
         # loses points.
-        self.before_backup: list[Writes] = [
-            orders([key for shop in sorted(shops) for key in keys[shop][:-2]]),
-            {f"/closed/{shop}": "yes" for shop in sorted(closed)},
-        ]
         for shop in choose.shuffled(shops):
-            self.before_backup += [{keys[shop][0]: None}, orders(keys[shop][-4:])]
-            if shop not in untouched:
-                self.before_backup.append(dict.fromkeys(keys[shop][1:]))
+            keys = self.keys_by_shop[shop]
+            transactions.append(deletions([keys[CANCELED]]))
+            transactions.append(random_orders(choose, keys[RECENT]))
+            if shop not in self.untouched:
+                transactions.append(deletions(keys[NOT_CANCELED]))
+        return transactions
 
-        # Later, customers of the open shops write orders 1 and 2 again, and one customer cancels an order.
-        self.after_backup = orders([key for shop in sorted([self.victim, *untouched]) for key in keys[shop][1:3]])
-        self.after_backup[keys[untouched[0]][3]] = None
+    def plan_after_backup(self, choose: Choices) -> Writes:
+        """Returns the customers' later changes, which a plain restore would lose."""
+        writes: Writes = {}
+        for shop in sorted([self.victim, *self.untouched]):
+            writes |= random_orders(choose, self.keys_by_shop[shop][REWRITTEN])
+        canceled_key = self.keys_by_shop[self.untouched[0]][CANCELED_LATER]
+        return writes | deletions([canceled_key])
 
-        # Replay the plan to find the expected results. The victim's order 0 was canceled and orders 1 and 2 were
-        # rewritten, so only those from 3 onward need restoring.
-        history = [pair for writes in [*self.before_backup, self.after_backup] for pair in writes.items()]
-        present = dict(history)
-        last_value = {key: value for key, value in history if value}
-        lost: Writes = {key: last_value[key] for key in keys[self.victim][3:]}
-        rest = {key: value for key, value in present.items() if key not in lost and key not in self.after_backup}
-        self.goals = [
+    def plan_goals(self) -> list[Goal]:
+        # Replay the plan to find each key's final state, and the last value it had before any deletion.
+        final: Writes = {}
+        last_value: Writes = {}
+        for writes in [*self.before_backup, self.after_backup]:
+            final |= writes
+            last_value |= {key: value for key, value in writes.items() if value is not None}
+
+        lost = {key: last_value[key] for key in self.keys_by_shop[self.victim][LOST]}
+        rest = {key: value for key, value in final.items() if key not in lost and key not in self.after_backup}
+        return [
             Goal(
                 "Deleted orders restored",
                 40,
@@ -68,7 +110,7 @@ class DeletedOrders(Scenario):
             Goal(
                 "Intended deletions kept",
                 20,
-                {key: None for key in rest if not rest[key]},
+                deletions([key for key, value in rest.items() if value is None]),
                 "Only one of the deletions was a mistake.",
             ),
         ]
@@ -78,6 +120,9 @@ class DeletedOrders(Scenario):
         for writes in self.before_backup:
             write(lab, "n1", writes)
         lab.etcdctl("snapshot", "save", "backup.db")
-        lab.etcdctl("compact", "--physical", str(write(lab, "n1", self.after_backup)))
+
+        # Compact, so that the deleted orders can't be read from the live member's history.
+        revision = write(lab, "n1", self.after_backup)
+        lab.etcdctl("compact", "--physical", str(revision))
         lab.stop_program("n1")
         return ["backup.db", "n1.etcd"]

@@ -11,9 +11,17 @@ import shutil
 import signal
 
 import labs
-from labs.assignments.scenario import FLAGS, Choices, Goal, Scenario, Writes, write
+from labs.assignments.scenario import FLAGS, Choices, Goal, Scenario, Writes, deletions, write
 
 MEMBERS = ["n1", "n2", "n3", "n4", "n5"]
+
+# What happens to each original account depends on its index. The ranges don't overlap, so every key belongs to exactly
+# one goal.
+UPDATED_IN_SECOND_BATCH = slice(0, 3)
+DELETED_IN_SECOND_BATCH = slice(3, 6)
+UPDATED_IN_THIRD_BATCH = slice(6, 9)
+DELETED_IN_THIRD_BATCH = slice(9, 13)
+UNCHANGED = slice(13, None)
 
 
 class QuorumLoss(Scenario):
@@ -26,24 +34,27 @@ class QuorumLoss(Scenario):
         def balances(keys: list[str]) -> Writes:
             return {key: f"{choose.number(10, 5000)}-EUR-{choose.token()}" for key in keys}
 
+        def batch(updated: list[str], deleted: list[str]) -> Writes:
+            opened = accounts(choose.number(2, 6))
+            return balances(updated + opened) | deletions(deleted)
+
         self.ticket = choose.token()
         self.members = choose.shuffled(MEMBERS)
 
         # The surviving disks: an up-to-date member's, a stale member's, and one from an unrelated staging cluster.
         self.disks = [f"disk-{choose.token()}" for _ in range(3)]
 
-        # Plan three batches of writes. The first opens accounts. The other two each update, open and delete a few,
-        # using separate slices so that every key belongs to one goal. Accounts from index 13 onward never change.
+        # Plan three batches of writes. The first opens accounts. The other two each update, open and delete a few.
         old = accounts(choose.number(24, 32))
         self.first = balances(old)
-        self.second = balances(old[:3] + accounts(choose.number(2, 6))) | dict.fromkeys(old[3:6])
-        self.third = balances(old[6:9] + accounts(choose.number(2, 6))) | dict.fromkeys(old[9:13])
+        self.second = batch(old[UPDATED_IN_SECOND_BATCH], old[DELETED_IN_SECOND_BATCH])
+        self.third = batch(old[UPDATED_IN_THIRD_BATCH], old[DELETED_IN_THIRD_BATCH])
         self.staging = [balances(old) for _ in range(choose.number(4, 6))]
         self.goals = [
             Goal(
                 "Older accounts",
                 20,
-                {key: self.first[key] for key in old[13:]},
+                {key: self.first[key] for key in old[UNCHANGED]},
                 "Check which cluster your data came from.",
             ),
             Goal("Changes after the backup", 30, self.second, "A backup has nothing that was written after it."),
@@ -57,30 +68,28 @@ class QuorumLoss(Scenario):
 
     def build(self, lab: labs.Lab) -> list[str]:
         current, stale, other = self.members[:3]
+        current_disk, stale_disk, staging_disk = self.disks
 
         # First create the decoy: a staging cluster with the original account names but different balances.
-        lab.create_members(MEMBERS, token=self.disks[2], flags=FLAGS)
+        lab.create_members(MEMBERS, token=staging_disk, flags=FLAGS)
         for writes in self.staging:
             write(lab, other, writes)
-        self.keep(lab, {other: self.disks[2]})
+        self.destroy_cluster_except(lab, {other: staging_disk})
 
         # In the real cluster, the backup gets one batch, the stale member two, and the current member all three.
-        lab.create_members(MEMBERS, token=self.disks[0], flags=FLAGS)
-        cluster = lab.status_of(current)["header"]["cluster_id"]
+        lab.create_members(MEMBERS, token=current_disk, flags=FLAGS)
+        cluster = lab.cluster_id(current)
         lab.values.update(ticket=self.ticket, cluster_id=cluster, cluster_hex=f"{cluster:x}")
         write(lab, current, self.first)
         lab.etcdctl("--endpoints", lab.endpoint(current), "snapshot", "save", "backup.db")
         write(lab, stale, self.second)
         lab.stop_program(stale)
-        labs.wait_for(
-            lambda: lab.run("etcdctl", "--endpoints", lab.endpoint(current), "endpoint", "health")[0] == 0,
-            "the cluster has a leader",
-        )
+        labs.wait_for(lambda: lab.is_healthy(current), "the cluster has a leader")
         write(lab, current, self.third)
-        self.keep(lab, {current: self.disks[0], stale: self.disks[1]})
+        self.destroy_cluster_except(lab, {current: current_disk, stale: stale_disk})
         return ["backup.db", *self.disks]
 
-    def keep(self, lab: labs.Lab, disks: dict[str, str]) -> None:
+    def destroy_cluster_except(self, lab: labs.Lab, disks: dict[str, str]) -> None:
         """Destroys the cluster, except for these members' data directories."""
         for member, disk in disks.items():
             lab.stop_program(member)

@@ -17,6 +17,7 @@ import labs
 Writes = dict[str, Optional[str]]
 #: Go etcd 3.6 refuses a data directory from 3.7, and 3.7 can't replay the v2 entries in a WAL from 3.5.
 FLAGS = ["--cluster-version=3.6"]
+TOKEN_DIGITS = 12
 
 
 class Goal(NamedTuple):
@@ -34,9 +35,12 @@ class Choices:
         self.counter = itertools.count()
 
     def token(self) -> str:
-        return hmac.digest(self.key, b"%d" % next(self.counter), "sha256").hex()[:12]
+        """Returns the next pseudorandom hex string, which is the HMAC of a counter."""
+        message = str(next(self.counter)).encode()
+        return hmac.digest(self.key, message, "sha256").hex()[:TOKEN_DIGITS]
 
     def number(self, low: int, high: int) -> int:
+        """Returns a number from `low` to `high`, inclusive."""
         return low + int(self.token(), 16) % (high - low + 1)
 
     def shuffled(self, items: list[str]) -> list[str]:
@@ -56,11 +60,16 @@ class Scenario(abc.ABC):
         """Plays the incident and returns the files to hand out. The task page is filled in from `lab.values`."""
 
 
+def deletions(keys: list[str]) -> Writes:
+    return {key: None for key in keys}
+
+
 def write(lab: labs.Lab, member: str, writes: Writes) -> int:
     """Writes in one transaction and returns its revision.
 
     The member has applied it by then, so it knows that it is committed.
     """
     requests = "".join(f"del {key}\n" if value is None else f"put {key} {value}\n" for key, value in writes.items())
+    # `etcdctl txn` reads three sections that each end with a blank line: comparisons, success and failure requests.
     response = lab.etcdctl("--endpoints", lab.endpoint(member), "txn", "-w", "json", text=f"\n{requests}\n\n")
     return json.loads(response)["header"]["revision"]

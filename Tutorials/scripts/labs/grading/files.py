@@ -18,6 +18,7 @@ from typing import Optional
 MAX_ENTRIES = 100_000
 MAX_PATH_BYTES = 1000
 MAX_NAME_BYTES = 255
+MAX_ZIP_INDEX_BYTES = 16 << 20
 #: Written by the examiner, compilers, package managers and archivers.
 GENERATED = {"last-run", "__pycache__", "target", "node_modules", "venv", "__MACOSX"}
 
@@ -68,9 +69,8 @@ def list_directory(top: Path) -> Listing:
             if is_ignored(path.name):
                 continue
             if path.is_symlink() or not path.is_dir():
-                found[PurePosixPath(path.relative_to(top))] = (
-                    functools.partial(read_file, path) if is_regular(path) else None
-                )
+                reader = functools.partial(read_file, path) if is_regular(path) else None
+                found[PurePosixPath(path.relative_to(top))] = reader
             elif not (path / ".lab").exists():  # A lab's directory holds server data, or a copy of our source.
                 pending.append(path)
             if len(found) + len(pending) > MAX_ENTRIES:
@@ -79,10 +79,12 @@ def list_directory(top: Path) -> Listing:
 
 
 class BoundedFile(io.FileIO):
-    """zipfile loads an archive's whole index with one read, so this is where an index with millions of entries can be
-    stopped."""
+    """A file that refuses large reads.
 
-    limit: Optional[int] = 16 << 20
+    zipfile loads an archive's whole index with one read, so this stops an index with millions of entries.
+    """
+
+    limit: Optional[int] = MAX_ZIP_INDEX_BYTES
 
     def read(self, size: Optional[int] = -1) -> bytes:
         if self.limit and size is not None and size > self.limit:
@@ -105,12 +107,9 @@ def list_zip(archive: zipfile.ZipFile) -> Listing:
         path = PurePosixPath(name)
         if name.endswith("/") or not path.parts:
             continue
-        if (
-            path.is_absolute()
-            or ".." in path.parts
-            or len(name.encode()) > MAX_PATH_BYTES
-            or any(len(part.encode()) > MAX_NAME_BYTES for part in path.parts)
-        ):
+        escapes = path.is_absolute() or ".." in path.parts
+        has_long_name = any(len(part.encode()) > MAX_NAME_BYTES for part in path.parts)
+        if escapes or has_long_name or len(name.encode()) > MAX_PATH_BYTES:
             raise Unreadable(f"the path {name[:100]} leads outside the zip file, or is too long")
         if not any(map(is_ignored, path.parts)):
             is_symlink = stat.S_ISLNK(entry.external_attr >> 16)  # The high bits hold the Unix file mode.

@@ -38,11 +38,16 @@ class Grader:
                 f"--seed-file and a recovery --assignment ({', '.join(assignments.NAMES)}) must be given together"
             )
         self.seed = assignments.read_seed(options.seed_file) if options.seed_file else b""
-        self.box = working_sandbox(options) if {"raft", "challenges"} & set(self.wanted) else None
+
+        # Only these two assignments run anything that a student wrote.
+        needs_sandbox = "raft" in self.wanted or "challenges" in self.wanted
+        self.box = working_sandbox(options) if needs_sandbox else None
         self.versions = ""
         if self.box and "raft" in self.wanted:
             self.versions = f"Compilers used for grading:\n{scoring.compiler_versions(self.box)}"
-        self.challenges = challenge_names(self.box, options.page) if self.box and "challenges" in self.wanted else []
+        self.challenges = []
+        if self.box and "challenges" in self.wanted:
+            self.challenges = challenge_names(self.box, options.page)
 
     def grade_all(self, students: dict[str, list[Path]]) -> list[Row]:
         rows = []
@@ -54,9 +59,10 @@ class Grader:
                 print(row.summary(), flush=True)
                 rows.append(row)
 
-        # Another student's code may have been hogging the CPU or the memory.
+        # Retry anyone who hit a limit, since another student's code may have been hogging the CPU or the memory.
+        ran_concurrently = jobs > 1 and len(rows) > 1
         for index, row in enumerate(rows):
-            if min(jobs, len(rows)) > 1 and any(result.hit_limit for result in row.results):
+            if ran_concurrently and any(result.hit_limit for result in row.results):
                 rows[index] = self.grade(row.student, students[row.student])
                 print(f"Again, alone: {rows[index].summary()}", flush=True)
         return rows
@@ -71,11 +77,15 @@ class Grader:
             results = [self.score(name, student, work) for name in self.wanted]
         except Exception as error:  # The other rows must not depend on this one.
             return Row(student, [], [f"the grader failed: {error!r}"])
-        # Don't also report work as missing when we couldn't read it.
-        problems = [
-            result.problem for result in results if result.problem and not (work.problems and result.is_missing)
-        ]
-        return Row(student, results, work.problems + problems, work.notes, work.solved_labs)
+
+        problems = list(work.problems)
+        for result in results:
+            # Don't also report work as missing when we couldn't read it.
+            if result.is_missing and work.problems:
+                continue
+            if result.problem:
+                problems.append(result.problem)
+        return Row(student, results, problems, work.notes, work.solved_labs)
 
     def score(self, name: str, student: str, work: submission.Submission) -> Result:
         if name == "raft":
@@ -84,13 +94,16 @@ class Grader:
         if name == "challenges":
             assert self.box
             return scoring.score_challenges(work.urls, self.challenges, self.box, self.options)
+        return self.score_recovery(name, student, work)
+
+    def score_recovery(self, name: str, student: str, work: submission.Submission) -> Result:
         criteria = assignments.grade(name, self.seed, student, work.snapshots.get(name, b""))
-        criteria = [each._replace(name=f"{name}: {each.name}") for each in criteria]
+        criteria = [criterion._replace(name=f"{name}: {criterion.name}") for criterion in criteria]
         if name not in work.snapshots:
             problem = f"missing: no {name}.db was found, or it is empty"
-            return Result([each._replace(feedback=problem) for each in criteria], problem, is_missing=True)
+            return Result([criterion._replace(feedback=problem) for criterion in criteria], problem, is_missing=True)
         # A zero can be the teacher's mistake, such as the wrong seed or a file name that isn't on the roster.
-        if not any(each.score for each in criteria):
+        if not any(criterion.score for criterion in criteria):
             return Result(criteria, f"no points: {criteria[0].feedback}", problem_reveals_score=True)
         return Result(criteria)
 
@@ -113,11 +126,11 @@ def save_sources(sources: dict[str, bytes], directory: Path) -> None:
 def is_single(options: argparse.Namespace) -> bool:
     """Whether the path to grade is one student's submission, rather than a directory of submissions."""
     path = options.submissions
-    has_work = any(
-        (path / name).is_file()
-        for name in ["run-raft", "challenges.txt", *(f"{name}.db" for name in assignments.NAMES)]
-    )
-    return bool(options.student or options.gradescope) or not path.is_dir() or has_work or (path / ".git").exists()
+    if options.student or options.gradescope or not path.is_dir():
+        return True
+    snapshots = [f"{name}.db" for name in assignments.NAMES]
+    has_work = any((path / name).is_file() for name in ["run-raft", "challenges.txt", *snapshots])
+    return has_work or (path / ".git").exists()
 
 
 def student_name(path: Path) -> str:
@@ -128,7 +141,10 @@ def find_students(options: argparse.Namespace) -> dict[str, list[Path]]:
     """Maps each student to their submissions. Names that differ only in case count as the same student."""
     top = options.submissions.resolve(strict=True)
     if is_single(options):
-        student = gradescope_student(options) if options.gradescope else options.student or student_name(top)
+        if options.gradescope:
+            student = gradescope_student(options)
+        else:
+            student = options.student or student_name(top)
         if "/" in student or student.startswith("."):
             raise ValueError(f"{student!r} can't be a student's name, because it has a slash or starts with a dot")
         return {student: [top]}
@@ -163,7 +179,7 @@ def working_sandbox(options: argparse.Namespace) -> sandbox.Sandbox:
         raise ValueError("the grading sandbox needs Linux. Use a Linux machine or Gradescope")
     if options.no_bubblewrap and os.geteuid() != 0:
         raise ValueError("--no-bubblewrap needs root, so that it can run student code as another user")
-    box = (sandbox.OtherUser if options.no_bubblewrap else sandbox.Bubblewrap)(options.tools)
+    box = sandbox.OtherUser(options.tools) if options.no_bubblewrap else sandbox.Bubblewrap(options.tools)
     if problem := sandbox_problem(box):
         needs = (
             "permission to change the user ID"
@@ -173,11 +189,19 @@ def working_sandbox(options: argparse.Namespace) -> sandbox.Sandbox:
         raise ValueError(
             f"the sandbox doesn't work: {problem}\nIt needs util-linux, a system-wide python3, and {needs}"
         )
-    secrets = [options.submissions, options.out, options.seed_file, options.gradescope, scoring.CHECKOUT, Path.home()]
-    for path in filter(None, [*secrets, Path(labs.program("examiner")), options.page]):
-        if exposure := box.exposure(path.resolve(), path in secrets):
-            raise ValueError(exposure)
+    check_files_protected(box, options)
     return box
+
+
+def check_files_protected(box: sandbox.Sandbox, options: argparse.Namespace) -> None:
+    """Raises ValueError if student code could read a secret, or change a file that determines the grades."""
+    secrets = [options.submissions, options.out, options.seed_file, options.gradescope, scoring.CHECKOUT, Path.home()]
+    graders = [Path(labs.program("examiner")), options.page]
+    for path in secrets + graders:
+        if path is None:
+            continue  # The option wasn't given.
+        if exposure := box.exposure(path.resolve(), is_secret=path in secrets):
+            raise ValueError(exposure)
 
 
 def sandbox_problem(box: sandbox.Sandbox) -> str:
@@ -187,16 +211,20 @@ def sandbox_problem(box: sandbox.Sandbox) -> str:
     try:
         trial = box.run(sandbox.tar({}), "python3 -c ''", 4 * labs.TIMEOUT)
     except subprocess.CalledProcessError as error:
-        return error.stderr.decode().strip().rpartition("\n")[2]
-    return "" if trial.status == 0 else trial.limit or trial.errors.strip() or f"exit status {trial.status}"
+        return scoring.last_line(error.stderr.decode())
+    if trial.status == 0:
+        return ""
+    return trial.limit or trial.errors.strip() or f"exit status {trial.status}"
 
 
 def challenge_names(box: sandbox.Sandbox, page: Path) -> list[str]:
     """Asks the page for its challenges. This also tests the browser, so students aren't blamed if it's broken."""
-    names, _, reason = scoring.replay([], box, page, 10 * labs.TIMEOUT)
-    if not names:
-        raise ValueError(f"{page} doesn't open in the sandbox ({reason}). Try `sudo apt-get install chromium`")
-    return names
+    trial = scoring.replay([], box, page, 10 * labs.TIMEOUT)
+    if not trial.challenge_names:
+        raise ValueError(
+            f"{page} doesn't open in the sandbox ({trial.stop_reason}). Try `sudo apt-get install chromium`"
+        )
+    return trial.challenge_names
 
 
 def check_options(options: argparse.Namespace) -> None:
@@ -209,22 +237,21 @@ def check_options(options: argparse.Namespace) -> None:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    add = parser.add_argument
     identity = parser.add_mutually_exclusive_group()
-    add(
+    parser.add_argument(
         "submissions",
         type=Path,
         help="a directory with one zip file or subdirectory per student, or a single submission",
     )
-    add("out", type=Path, help="a new directory for the results")
-    add(
+    parser.add_argument("out", type=Path, help="a new directory for the results")
+    parser.add_argument(
         "--assignment",
         action="append",
         default=[],
         choices=submission.ASSIGNMENTS,
         help="what to grade; can be repeated (default: raft)",
     )
-    add(
+    parser.add_argument(
         "--stages",
         type=int,
         default=9,
@@ -232,7 +259,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="N",
         help="the last Raft stage that is due (default: 9)",
     )
-    add(
+    parser.add_argument(
         "--seed-file",
         type=Path,
         metavar="FILE",
@@ -245,27 +272,29 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FILE",
         help="like --student, with the email in this submission_metadata.json",
     )
-    add(
+    parser.add_argument(
         "--no-bubblewrap",
         action="store_true",
         help="in a disposable container: run student code as another user instead; needs root",
     )
-    add("--runs", type=int, default=200, metavar="N", help="random runs per stage (default: 200, as in `examiner`)")
-    add(
+    parser.add_argument(
+        "--runs", type=int, default=200, metavar="N", help="random runs per stage (default: 200, as in `examiner`)"
+    )
+    parser.add_argument(
         "--seconds",
         type=int,
         default=1200,
         metavar="N",
         help="the timeout for each student's Raft, and for their challenges (default: 1200)",
     )
-    add(
+    parser.add_argument(
         "--jobs",
         type=int,
         default=os.cpu_count() or 1,
         metavar="N",
         help="submissions to grade at a time in bubblewrap (default: one per CPU)",
     )
-    add(
+    parser.add_argument(
         "--tools",
         type=os.path.realpath,
         action="append",
@@ -273,12 +302,22 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="DIR",
         help="a compiler's installation directory, which has `bin`",
     )
-    add(
+    parser.add_argument(
         "--page",
         type=Path,
         default=scoring.CHECKOUT / "Visualizer/Pictures/cluster.html",
         help="the cluster.html that the class used",
     )
+
+
+def print_class_summary(rows: list[Row], out: Path) -> None:
+    """Prints which Raft rules the class broke most often, and how many rows need the teacher's attention."""
+    broken_rules = [row.cells().get(scoring.BROKEN_RULE_COLUMN) for row in rows]
+    rule_counts = collections.Counter(rule for rule in broken_rules if rule)
+    for rule, count in rule_counts.most_common():
+        print(f"{count:5} broke {rule}")
+    with_problems = [row for row in rows if row.problems]
+    print(f"\nWrote {out / 'results.csv'}. Rows with a problem: {len(with_problems)} of {len(rows)}.")
 
 
 def main(options: argparse.Namespace) -> int:
@@ -301,9 +340,5 @@ def main(options: argparse.Namespace) -> int:
         # With instant scores, a student could solve a recovery assignment by guessing and resubmitting.
         visibility = "after_published" if has_recovery(options) else "visible"
         report.write_gradescope(rows[0], grader.versions, options.out, visibility)
-    broken_rules = [row.cells().get(scoring.BROKEN_RULE_COLUMN) for row in rows]
-    for rule, count in collections.Counter(filter(None, broken_rules)).most_common():
-        print(f"{count:5} broke {rule}")
-    with_problems = sum(bool(row.problems) for row in rows)
-    print(f"\nWrote {options.out / 'results.csv'}. Rows with a problem: {with_problems} of {len(rows)}.")
+    print_class_summary(rows, options.out)
     return 0 if all(row.results for row in rows) else 1

@@ -16,29 +16,43 @@ from subprocess import DEVNULL, PIPE, Popen, call
 START = b'{"type":"start","id":1,"members":[1,2,3],"term":0,"vote":0,"entries":[]}\n'
 #: Going through a shell also starts a script that has no #! line.
 RUN_RAFT = ["sh", "-c", "exec ./run-raft"]
+MAX_LINE_BYTES = 1 << 16
+MAX_BUILD_LOG_BYTES = 3500
 
 
 def answers_start() -> bool:
     """Sends run-raft a start message, and returns whether it prints a line that looks like JSON."""
     process = Popen(RUN_RAFT, stdin=PIPE, stdout=PIPE, stderr=DEVNULL)
     assert process.stdin and process.stdout
-    output = process.stdout
     with contextlib.suppress(BrokenPipeError):
         os.write(process.stdin.fileno(), START)
         process.stdin.close()
-    has_answered = any(line.lstrip().startswith(b"{") for line in iter(lambda: output.readline(1 << 16), b""))
+
+    has_answered = False
+    while line := process.stdout.readline(MAX_LINE_BYTES):
+        if line.lstrip().startswith(b"{"):
+            has_answered = True
+            break
     process.kill()
     return has_answered
+
+
+def check_runs_without_input() -> None:
+    """Exits with run-raft's output if it fails on empty input."""
+    with tempfile.TemporaryFile() as log:
+        status = call(RUN_RAFT, stdin=DEVNULL, stdout=log, stderr=log)
+        if status != 0:
+            log.seek(0)  # A compiler's first errors are the useful ones.
+            output = log.read(MAX_BUILD_LOG_BYTES).decode(errors="replace")
+            sys.exit(f"{output}\nrun-raft exited with status {status}.")
 
 
 def build() -> None:
     # run-raft both compiles and runs, so its exit status alone can't identify a build error: a correct Raft may crash
     # or spin when its input ends. The build has failed only if run-raft gives no answer, and also fails when there is
     # no input to crash on.
-    with tempfile.TemporaryFile() as log:
-        if not answers_start() and (status := call(RUN_RAFT, stdin=DEVNULL, stdout=log, stderr=log)):
-            log.seek(0)  # A compiler's first errors are the useful ones.
-            sys.exit(f"{log.read(3500).decode(errors='replace')}\nrun-raft exited with status {status}.")
+    if not answers_start():
+        check_runs_without_input()
     call(["tar", "-c", "."])
 
 
@@ -63,7 +77,8 @@ def timers() -> None:
     assert process.stdout
     for line in sys.stdin:
         print(line, end="", file=process.stdin, flush=True)
-        if not (answer := process.stdout.readline()):
+        answer = process.stdout.readline()
+        if not answer:
             return
         with contextlib.suppress(ValueError, LookupError, TypeError):  # The examiner explains a malformed answer.
             answer = with_correct_timer(line, answer)
@@ -71,4 +86,9 @@ def timers() -> None:
 
 
 if __name__ == "__main__":
-    {"build": build, "timers": timers}[sys.argv[1]]()
+    if sys.argv[1] == "build":
+        build()
+    elif sys.argv[1] == "timers":
+        timers()
+    else:
+        sys.exit(__doc__)

@@ -15,6 +15,12 @@ from labs.assignments import Criterion
 from labs.grading.scoring import Result
 from labs.grading.submission import printable
 
+# Limits on text that a student controls, in characters.
+MAX_NAME_LENGTH = 255
+MAX_PROBLEM_LENGTH = 300
+MAX_LINE_LENGTH = 1000
+MAX_FILE_NAME_LENGTH = 50
+
 
 @dataclasses.dataclass
 class Row:
@@ -27,37 +33,55 @@ class Row:
 
     @property
     def criteria(self) -> list[Criterion]:
-        return [criterion for result in self.results for criterion in result.criteria]
+        criteria = []
+        for result in self.results:
+            criteria.extend(result.criteria)
+        return criteria
 
     def cells(self) -> dict[str, object]:
         """Returns this student's row in results.csv, by column name."""
-        return {
-            "student": printable(self.student, 255),
+        cells: dict[str, object] = {
+            "student": printable(self.student, MAX_NAME_LENGTH),
             "score": sum(criterion.score for criterion in self.criteria) if self.results else "",
             "max score": sum(criterion.max_score for criterion in self.criteria) if self.results else "",
-            "problem": "; ".join(printable(problem, 300) for problem in self.problems),
-            **{criterion.name: criterion.score for criterion in self.criteria},
-            **{column: cell for result in self.results for column, cell in result.cells.items()},
-            "labs (self-reported)": " ".join(self.solved_labs),
+            "problem": "; ".join(printable(problem, MAX_PROBLEM_LENGTH) for problem in self.problems),
         }
+        for criterion in self.criteria:
+            cells[criterion.name] = criterion.score
+        for result in self.results:
+            cells.update(result.cells)
+        cells["labs (self-reported)"] = " ".join(self.solved_labs)
+        return cells
 
     def headline(self) -> str:
-        return ("{student}: {score}/{max score}" if self.results else "{student}: not graded").format_map(self.cells())
+        cells = self.cells()
+        grade = f"{cells['score']}/{cells['max score']}" if self.results else "not graded"
+        return f"{cells['student']}: {grade}"
 
     def summary(self) -> str:
         return f"{self.headline()}  {self.cells()['problem']}".strip()
 
     def overview(self, versions: str) -> str:
-        parts = [str(self.cells()["problem"]), *self.notes, *(result.details for result in self.results), versions]
+        """Returns the feedback that isn't about any one criterion. `versions` lists the compilers used."""
+        details = [result.details for result in self.results]
+        parts = [str(self.cells()["problem"]), *self.notes, *details, versions]
         return clean("\n\n".join(part.strip() for part in parts if part))
+
+    def feedback(self, versions: str) -> str:
+        """Returns the text of the student's feedback file."""
+        sections = [f"{self.headline()}\n", self.overview(versions)]
+        for criterion in self.criteria:
+            body = textwrap.indent(clean(criterion.feedback), "    ")
+            sections.append(f"{criterion.name}: {criterion.score}/{criterion.max_score}\n{body}")
+        return "\n".join(sections)
 
 
 def clean(text: str) -> str:
-    return "".join(printable(line, 1000) + "\n" for line in text.splitlines())
+    return "".join(printable(line, MAX_LINE_LENGTH) + "\n" for line in text.splitlines())
 
 
 def without_formula(cell: object) -> str:
-    """A spreadsheet evaluates a cell that starts with one of these signs.
+    """Adds an apostrophe to a cell that starts with =, +, @ or -, which a spreadsheet would evaluate as a formula.
 
     In some locales, each semicolon also starts a cell.
     """
@@ -69,31 +93,36 @@ def write_table(rows: list[Row], versions: str, out: Path) -> None:
     (out / "feedback").mkdir(exist_ok=True)
     table = []
     for number, row in enumerate(rows, 1):
-        name = re.sub(r"\W+", "-", row.student)[:50]
+        name = re.sub(r"\W+", "-", row.student)[:MAX_FILE_NAME_LENGTH]
         feedback = f"feedback/{number:02}-{name}.txt"
-        sections = [
-            f"{each.name}: {each.score}/{each.max_score}\n{textwrap.indent(clean(each.feedback), '    ')}"
-            for each in row.criteria
-        ]
-        (out / feedback).write_text(
-            "\n".join([f"{row.headline()}\n", row.overview(versions), *sections]), encoding="utf-8"
-        )
+        (out / feedback).write_text(row.feedback(versions), encoding="utf-8")
         table.append(row.cells() | {"feedback": feedback})
 
     # Excel needs the byte order mark to recognize UTF-8.
     with open(out / "results.csv", "w", encoding="utf-8-sig", newline="") as file:
-        # Rows can lack columns, so let the most complete row determine their order.
-        fullest_first = sorted(table, key=len, reverse=True)
-        columns = list(dict.fromkeys(column for cells in fullest_first for column in cells))
-        writer = csv.DictWriter(file, columns)
+        writer = csv.DictWriter(file, column_names(table))
         writer.writeheader()
-        writer.writerows({column: without_formula(cell) for column, cell in cells.items()} for cells in table)
+        for cells in table:
+            writer.writerow({column: without_formula(cell) for column, cell in cells.items()})
+
+
+def column_names(table: list[dict[str, object]]) -> list[str]:
+    """Rows can lack columns, so the most complete row determines their order."""
+    columns: list[str] = []
+    for cells in sorted(table, key=len, reverse=True):
+        columns += [column for column in cells if column not in columns]
+    return columns
 
 
 def write_gradescope(row: Row, versions: str, out: Path, visibility: str) -> None:
     tests = [
-        {"name": each.name, "score": each.score, "max_score": each.max_score, "output": clean(each.feedback)}
-        for each in row.criteria
+        {
+            "name": criterion.name,
+            "score": criterion.score,
+            "max_score": criterion.max_score,
+            "output": clean(criterion.feedback),
+        }
+        for criterion in row.criteria
     ]
     # `visibility` only promises to hide the tests, so the overview mustn't reveal anything about the scores.
     hidden = {result.problem for result in row.results if result.problem_reveals_score}

@@ -40,9 +40,14 @@ from typing import IO, NamedTuple, Optional
 MAX_THREADS = 256
 MAX_FILE_BYTES = 256 << 20
 MAX_MEMORY_BYTES = 2 << 30
+#: How much of the end of a command's stderr we keep.
+MAX_ERROR_BYTES = 4000
+READ_BYTES = 1 << 16
+LIMIT_CHECK_SECONDS = 0.2
+EXIT_POLL_SECONDS = 0.02
 #: We stop a run when less than this share of the machine's memory is available.
 MIN_AVAILABLE_MEMORY = 0.05
-SYSTEM = [
+SYSTEM_PATHS = [
     "/usr",
     "/bin",
     "/lib",
@@ -56,6 +61,9 @@ SYSTEM = [
 LIMITS = ["prlimit", f"--fsize={MAX_FILE_BYTES}", "--nofile=1024", "--core=0"]
 #: Every second ID, because each run also reserves the next one for KILL_ALL.
 STUDENT_USERS = range(40_000, 60_000, 2)
+MAX_USER_ATTEMPTS = 100
+#: The user and group ID of `nobody`.
+NOBODY = 65534
 SHARED_DIRECTORIES = ["/tmp", "/var/tmp", "/dev/shm", "/run/lock"]
 
 #: Once this is set, the runs in every thread clean up and raise SystemExit.
@@ -106,7 +114,8 @@ class Sandbox(abc.ABC):
         # The archive arrives on file descriptor 3, which leaves stdin free for the examiner's messages.
         unpack = 'export HOME="$PWD" TMPDIR="$PWD"; work=$(mktemp -d) && cd "$work" && tar -xf - <&3 || exit; exec 3<&-'
         with tempfile.TemporaryDirectory(prefix="labs-") as directory, self.isolation() as isolation:
-            script, packed = Path(directory, "run-raft"), Path(directory, "work.tar")
+            script = Path(directory, "run-raft")
+            packed = Path(directory, "work.tar")
             packed.write_bytes(archive)
             argv += [*isolation, "sh", "-c", f"{unpack}; {command}"]
             script.write_text(f"#!/bin/sh\nexec {shlex.join(argv)} 3<{shlex.quote(str(packed))}\n")
@@ -115,29 +124,33 @@ class Sandbox(abc.ABC):
 
 
 class Bubblewrap(Sandbox):
-    def visible(self) -> list[str]:
-        return [path for pattern in SYSTEM for path in glob.glob(pattern)] + self.tools
+    def visible_paths(self) -> list[str]:
+        """Returns the host paths that are mounted read-only in the sandbox."""
+        paths = []
+        for pattern in SYSTEM_PATHS:
+            paths.extend(glob.glob(pattern))
+        return paths + self.tools
 
     def exposure(self, path: Path, is_secret: bool) -> str:
-        if is_secret and any(path.is_relative_to(os.path.realpath(directory)) for directory in self.visible()):
+        if is_secret and any(path.is_relative_to(os.path.realpath(directory)) for directory in self.visible_paths()):
             return f"student code could read {path}. Move it out of /usr and the --tools directories"
         return ""
 
     @contextlib.contextmanager
     def isolation(self) -> Iterator[list[str]]:
-        words = ["choom", "-n", "1000", "--"]  # If memory runs out, the kernel kills these processes first.
+        argv = ["choom", "-n", "1000", "--"]  # If memory runs out, the kernel kills these processes first.
         if os.geteuid() == 0:  # The kernel doesn't apply the thread limit to root.
-            words += ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
-        words += ["bwrap", "--unshare-all", "--unshare-user", "--disable-userns", "--die-with-parent", "--new-session"]
-        words += ["--proc", "/proc", "--dev", "/dev"]
-        words += ["--size", str(MAX_FILE_BYTES), "--tmpfs", "/tmp", "--chdir", "/tmp"]
-        for path in self.visible():
-            words += ["--ro-bind", path, path]
+            argv += ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
+        argv += ["bwrap", "--unshare-all", "--unshare-user", "--disable-userns", "--die-with-parent", "--new-session"]
+        argv += ["--proc", "/proc", "--dev", "/dev"]
+        argv += ["--size", str(MAX_FILE_BYTES), "--tmpfs", "/tmp", "--chdir", "/tmp"]
+        for path in self.visible_paths():
+            argv += ["--ro-bind", path, path]
         # Descriptor 3 is a file of the teacher's, which /proc would let the same user reopen for writing. Swap it for a
         # read-only copy.
-        words += ["--ro-bind-data", "3", "/work.tar"]
-        words += ["--remount-ro", "/proc", "--remount-ro", "/dev", "--remount-ro", "/"]
-        yield [*words, *LIMITS, f"--nproc={MAX_THREADS}", "sh", "-c", 'exec "$@" 3</work.tar', "sh"]
+        argv += ["--ro-bind-data", "3", "/work.tar"]
+        argv += ["--remount-ro", "/proc", "--remount-ro", "/dev", "--remount-ro", "/"]
+        yield [*argv, *LIMITS, f"--nproc={MAX_THREADS}", "sh", "-c", 'exec "$@" 3</work.tar', "sh"]
 
 
 #: kill(-1) signals all of a user's processes at once, so forking can't outrun it. Only the killer's effective ID is the
@@ -157,17 +170,22 @@ except PermissionError:
 
 class OtherUser(Sandbox):
     def exposure(self, path: Path, is_secret: bool) -> str:
-        # Let the kernel answer. Whoever can write to a parent directory can replace what's in it, unless its sticky bit
-        # is set.
-        tests = [(path, '[ -r "$p" ] || [ -w "$p" ] || [ -x "$p" ]' if is_secret else '[ -w "$p" ]')]
-        tests += [(parent, '[ -w "$p" ] && [ ! -k "$p" ]') for parent in path.parents]
-        script = "".join(
-            f'p={shlex.quote(str(tested))}; if {test}; then echo "$p"; exit 1; fi\n' for tested, test in tests
-        )
-        ending = self.run(tar({}), script, 60)
-        if ending.status == 0:
+        def fail_if(condition: str, tested: Path) -> str:
+            return f'p={shlex.quote(str(tested))}; if {condition}; then echo "$p"; exit 1; fi\n'
+
+        # Let the kernel answer, by testing the permissions from inside the sandbox.
+        is_accessible = '[ -r "$p" ] || [ -w "$p" ] || [ -x "$p" ]'
+        is_writable = '[ -w "$p" ]'
+        script = fail_if(is_accessible if is_secret else is_writable, path)
+
+        # Whoever can write to a parent directory can replace what's in it, unless its sticky bit is set.
+        for parent in path.parents:
+            script += fail_if(f'{is_writable} && [ ! -k "$p" ]', parent)
+
+        outcome = self.run(tar({}), script, 60)
+        if outcome.status == 0:
             return ""
-        exposed = os.fsdecode(ending.output).strip() or str(path)
+        exposed = os.fsdecode(outcome.output).strip() or str(path)
         return f"student code could access {exposed}. Run `chmod go-rwx {shlex.quote(exposed)}`"
 
     @contextlib.contextmanager
@@ -176,24 +194,28 @@ class OtherUser(Sandbox):
             home = tempfile.mkdtemp(prefix="labs-", dir="/tmp")
             try:
                 os.chown(home, user, user)
-                words = ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"]
-                words += ["--no-new-privs", "--inh-caps=-all"]
+                argv = ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"]
+                argv += ["--no-new-privs", "--inh-caps=-all"]
                 # All members share this user, and therefore one thread limit.
-                yield [*words, "env", "-C", home, *LIMITS, f"--nproc={4 * MAX_THREADS}"]
+                yield [*argv, "env", "-C", home, *LIMITS, f"--nproc={4 * MAX_THREADS}"]
             finally:
-                # Both commands get their own session, so a second Ctrl-C can't reach them.
-                subprocess.run(
-                    [sys.executable, "-ISc", KILL_ALL, str(user)],
-                    check=True,
-                    capture_output=True,
-                    start_new_session=True,
-                )
-                # A leftover such as /tmp/raft would break the next build that uses the name. Unlike shutil.rmtree, rm
-                # copes with any depth.
-                leftovers = [home, *(path for path, owner in shared_files() if owner == user)]
-                subprocess.run(
-                    ["xargs", "-0", "rm", "-rf"], input=os.fsencode("\0".join(leftovers)), start_new_session=True
-                )
+                clean_up_after(user, home)
+
+
+def clean_up_after(user: int, home: str) -> None:
+    """Kills a user's processes, and then deletes their home directory and temporary files."""
+    # Both commands get their own session, so a second Ctrl-C can't reach them.
+    subprocess.run(
+        [sys.executable, "-ISc", KILL_ALL, str(user)],
+        check=True,
+        capture_output=True,
+        start_new_session=True,
+    )
+
+    # A leftover such as /tmp/raft would break the next build that uses the name. Unlike shutil.rmtree, rm
+    # copes with any depth.
+    leftovers = [home, *(path for path, owner in shared_files() if owner == user)]
+    subprocess.run(["xargs", "-0", "rm", "-rf"], input=os.fsencode("\0".join(leftovers)), start_new_session=True)
 
 
 def shared_files() -> Iterator[tuple[str, int]]:
@@ -213,7 +235,7 @@ def unused_user() -> Iterator[int]:
     taken = {account.pw_uid for account in pwd.getpwall()} | {status.get("Uid") for _, status in processes()}
     taken |= {owner for _, owner in shared_files()}
     with socket.socket(socket.AF_UNIX) as lock:
-        for user in random.sample(STUDENT_USERS, 100):
+        for user in random.sample(STUDENT_USERS, MAX_USER_ATTEMPTS):
             if taken.isdisjoint((user, user + 1)):
                 with contextlib.suppress(OSError):  # Another run holds this lock.
                     # An abstract socket name works as a lock that the kernel releases when the socket closes.
@@ -254,17 +276,22 @@ def supervise(command: list[str], seconds: float) -> RunResult:
                 limit = "timed out"
         process.kill()
     exit_if_interrupted()
-    return RunResult(process.returncode, bytes(output), errors[-4000:].decode(errors="replace"), limit)
+    error_tail = errors[-MAX_ERROR_BYTES:].decode(errors="replace")
+    return RunResult(process.returncode, bytes(output), error_tail, limit)
 
 
 def read_for_a_moment(pipes: dict[IO[bytes], bytearray]) -> None:
     """Appends to the buffer of each pipe, and removes the pipes that have reached EOF."""
-    end = time.monotonic() + 0.2
+    deadline = time.monotonic() + LIMIT_CHECK_SECONDS
     if not pipes:
-        time.sleep(0.02)
-    while pipes and (left := end - time.monotonic()) > 0:
-        for pipe in select.select(list(pipes), [], [], left)[0]:
-            if data := os.read(pipe.fileno(), 1 << 16):
+        time.sleep(EXIT_POLL_SECONDS)
+    while pipes:
+        seconds_left = deadline - time.monotonic()
+        if seconds_left <= 0:
+            return
+        readable, _, _ = select.select(list(pipes), [], [], seconds_left)
+        for pipe in readable:
+            if data := os.read(pipe.fileno(), READ_BYTES):
                 pipes[pipe] += data
             else:
                 del pipes[pipe]
@@ -304,5 +331,9 @@ def process_tree_memory(root: int) -> int:
     # Without a PID namespace, a daemon leaves the process tree, but it can't change its user ID.
     users = {statuses.get(process, {}).get("Uid", 0) for process in family} - {os.getuid()}
     students = {user for user in users if user in STUDENT_USERS}
-    counted = [status for process, status in statuses.items() if process in family or status.get("Uid") in students]
-    return 1024 * sum(status.get(kind, 0) for status in counted for kind in ("RssAnon", "RssShmem", "VmSwap"))
+
+    kibibytes = 0
+    for process, status in statuses.items():
+        if process in family or status.get("Uid") in students:
+            kibibytes += status.get("RssAnon", 0) + status.get("RssShmem", 0) + status.get("VmSwap", 0)
+    return 1024 * kibibytes

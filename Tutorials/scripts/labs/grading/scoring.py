@@ -29,8 +29,11 @@ BROWSER = CHECKOUT / "Tests/Processes/harness/ui/browser.py"
 MEMBER = f"exec python3 -I -c {shlex.quote(Path(__file__).with_name('member.py').read_text())}"
 STAGE_POINTS = 10
 GOAL_POINTS = 5
+#: We only measure the cost per write if the Raft passes this stage.
+COST_STAGE = 2
 #: The share of a stage's points that remains if we had to correct the timer resets.
 TIMER_SHARE = 0.8
+# The examiner's IDs for the rules that get special treatment.
 TIMER_RULE = "Course-T3"
 NO_ANSWER_RULE = "Course-P2"
 CRASH_RULE = "Course-P4"
@@ -89,23 +92,37 @@ class ExaminerResult(TypedDict, total=False):
 class StageRun:
     points: int
     report: str
-    rule: str = ""
-    limit: str = ""
+    rule: str = ""  # The rule that the Raft broke, if any.
+    limit: str = ""  # Why the run was cut short, if it was.
+
+
+@dataclasses.dataclass
+class Replay:
+    challenge_names: list[str]
+    #: One per URL, unless the replay stopped early.
+    verdicts: list[ChallengeVerdict]
+    stop_reason: str
+
+
+def last_line(text: str) -> str:
+    return text.strip().split("\n")[-1]
 
 
 def compiler_versions(box: Sandbox) -> str:
     """Lists the compiler versions inside the sandbox, where the PATH differs from the teacher's."""
-    script = "".join(
-        f"printf '{name}: '; if command -v {name} >/dev/null; "
-        f"then {name} {flag} 2>&1 | head -n 1; else echo not installed; fi\n"
-        for name, flag in map(str.split, VERSION_COMMANDS)
-    )
+    script = ""
+    for command in VERSION_COMMANDS:
+        name = command.split()[0]
+        script += (
+            f"printf '{name}: '; if command -v {name} >/dev/null; "
+            f"then {command} 2>&1 | head -n 1; else echo not installed; fi\n"
+        )
     return box.run(tar({}), script, 4 * labs.TIMEOUT).output.decode(errors="replace")
 
 
-def examiner_result(ending: RunResult) -> ExaminerResult:
+def examiner_result(outcome: RunResult) -> ExaminerResult:
     """Returns an empty result if the examiner ended before it had printed a whole line."""
-    line, newline, _ = ending.output.partition(b"\n")
+    line, newline, _ = outcome.output.partition(b"\n")
     return json.loads(line) if newline else {}
 
 
@@ -114,6 +131,19 @@ def stage_criteria(runs: list[StageRun], stages: int) -> list[Criterion]:
     return [
         Criterion(f"Raft stage {number}", run.points, STAGE_POINTS, run.report) for number, run in enumerate(runs, 1)
     ]
+
+
+def stage_problem(runs: list[StageRun]) -> str:
+    """Describes the first limit that a stage hit, or else the first crash. Empty if there was neither."""
+    for number, run in enumerate(runs, 1):
+        if run.limit:
+            return f"{run.limit} in stage {number}"
+
+    # In an interpreted language, a crash is often the only sign that the teacher's version is too old.
+    for number, run in enumerate(runs, 1):
+        if run.rule.startswith(CRASH_RULE):
+            return f"crashed in stage {number}"
+    return ""
 
 
 def score_raft(files: dict[str, bytes], box: Sandbox, options: argparse.Namespace) -> Result:
@@ -138,25 +168,26 @@ class Exam:
     deadline: float
 
     def result(self, stages: int) -> Result:
+        runs = self.score_stages(stages)
+        broken_rules = [run.rule for run in runs if run.rule]
+        cells = {BROKEN_RULE_COLUMN: broken_rules[0] if broken_rules else ""}
+        if len(runs) >= COST_STAGE and runs[COST_STAGE - 1].points == STAGE_POINTS:
+            cells |= self.cost()
+        hit_limit = any(run.limit for run in runs)
+        return Result(stage_criteria(runs, stages), stage_problem(runs), cells=cells, hit_limit=hit_limit)
+
+    def score_stages(self, stages: int) -> list[StageRun]:
+        """Scores the stages in order, stopping early if the time runs out or the Raft hangs."""
         runs = []
         for stage in range(1, stages + 1):
-            runs.append(self.score_stage(stage))
-            if runs[-1].limit and time.monotonic() > self.deadline:
+            run = self.score_stage(stage)
+            runs.append(run)
+            if run.limit and time.monotonic() > self.deadline:
                 break
             # A Raft that hangs even in the basic scenario would make us wait again in every later stage.
-            if runs[-1].limit and not runs[-1].points:
+            if run.limit and run.points == 0:
                 break
-        problem = next((f"{run.limit} in stage {number}" for number, run in enumerate(runs, 1) if run.limit), "")
-        # In an interpreted language, a crash is often the only sign that the teacher's version is too old.
-        crash = next(
-            (f"crashed in stage {number}" for number, run in enumerate(runs, 1) if run.rule.startswith(CRASH_RULE)), ""
-        )
-        cells = {BROKEN_RULE_COLUMN: next((run.rule for run in runs if run.rule), "")}
-
-        # Only measure the cost per write if the Raft passes stage 2.
-        if len(runs) >= 2 and runs[1].points == STAGE_POINTS:
-            cells |= self.cost()
-        return Result(stage_criteria(runs, stages), problem or crash, cells=cells, hit_limit=bool(problem))
+        return runs
 
     def score_stage(self, stage: int) -> StageRun:
         """Runs a stage. If it breaks the timer rule, retries with corrected resets and keeps the better score."""
@@ -173,59 +204,77 @@ class Exam:
         # The examiner prints nothing until a stage ends. Run the goal on its own first, so that its points survive a
         # timeout.
         points = 0
-        ending = self.examine(command, "--stage", str(stage), "--seed", "0")
-        if ending.status == 0:
+        outcome = self.examine(command, "--stage", str(stage), "--seed", "0")
+        if outcome.status == 0:
             points = GOAL_POINTS
-            ending = self.examine(command, "--stage", str(stage), "--runs", str(self.random_runs))
-        result = examiner_result(ending)
+            outcome = self.examine(command, "--stage", str(stage), "--runs", str(self.random_runs))
+        result = examiner_result(outcome)
         text = result["text"] + "\n" if result else ""
-        report = text.encode()[:MAX_REPORT_BYTES].decode(errors="replace") + ending.errors
-        if ending.status == 0:
+        report = text.encode()[:MAX_REPORT_BYTES].decode(errors="replace") + outcome.errors
+        if outcome.status == 0:
             return StageRun(STAGE_POINTS, report)
 
         if rule := result.get("rule"):
             report += f"To draw this run: examiner --stage {stage} --seed {result['seed']}\n"
             return StageRun(points, report, rule, "no answer" if rule.startswith(NO_ANSWER_RULE) else "")
-        limit = ending.limit or "the examiner crashed"
+        limit = outcome.limit or "the examiner crashed"
         return StageRun(points, f"{report}Stopped: {limit}.", limit=limit)
 
     def cost(self) -> dict[str, str]:
         cost = examiner_result(self.examine("exec ./run-raft", "--cost"))
-        return {"messages per write": cost["messages"], "bytes per write": cost["bytes"]} if "messages" in cost else {}
+        if "messages" not in cost:
+            return {}
+        return {"messages per write": cost["messages"], "bytes per write": cost["bytes"]}
 
     def examine(self, command: str, *arguments: str) -> RunResult:
         examiner = [labs.program("examiner"), "--json", "--patience", str(labs.TIMEOUT), *arguments]
         return self.box.run(self.built, command, self.deadline - time.monotonic(), examiner)
 
 
-def replay(urls: list[str], box: Sandbox, page: Path, seconds: float) -> tuple[list[str], list[ChallengeVerdict], str]:
-    """Runs replay.py. Returns the names of all challenges, the verdicts, and the reason if it stopped early."""
+def replay(urls: list[str], box: Sandbox, page: Path, seconds: float) -> Replay:
+    """Runs replay.py in the sandbox."""
     files = {
         "cluster.html": page.read_bytes(),
         "urls.json": json.dumps(urls).encode(),
         "replay.py": Path(__file__).with_name("replay.py").read_bytes(),
         "browser.py": BROWSER.read_bytes(),
     }
-    ending = box.run(tar(files), "exec python3 -u replay.py", seconds)
-    lines = [json.loads(line) for line in ending.output.split(b"\n")[:-1]]
-    names = lines[0] if lines else []
-    reason = ending.limit or ending.errors.strip().rpartition("\n")[2]
-    return names, lines[1:], reason
+    outcome = box.run(tar(files), "exec python3 -u replay.py", seconds)
+
+    # Anything after the last newline was cut off by a limit or a crash.
+    *complete_lines, _ = outcome.output.split(b"\n")
+    records = [json.loads(line) for line in complete_lines]
+    return Replay(
+        challenge_names=records[0] if records else [],
+        verdicts=records[1:],
+        stop_reason=outcome.limit or last_line(outcome.errors),
+    )
+
+
+def challenge_criterion(name: str, verdicts: list[ChallengeVerdict]) -> Criterion:
+    """Scores a challenge by the student's best attempt at it."""
+    attempts = [verdict for verdict in verdicts if verdict["challenge"] == name]
+    if not attempts:
+        return Criterion(f"challenge {name}", score=0, max_score=1, feedback="No URL for this challenge was replayed.")
+    best = max(attempts, key=lambda verdict: (verdict["solved"], verdict["text"]))
+    return Criterion(f"challenge {name}", score=int(best["solved"]), max_score=1, feedback=best["text"])
 
 
 def score_challenges(urls: list[str], names: list[str], box: Sandbox, options: argparse.Namespace) -> Result:
     """One point for each challenge that one of the URLs solves."""
-    _, verdicts, reason = replay(urls, box, options.page, options.seconds) if urls else ([], [], "")
-    criteria = []
-    for name in names:
-        attempts = [(verdict["solved"], verdict["text"]) for verdict in verdicts if verdict["challenge"] == name]
-        is_solved, text = max(attempts, default=(False, "No URL for this challenge was replayed."))
-        criteria.append(Criterion(f"challenge {name}", int(is_solved), 1, text))
+    if not urls:
+        criteria = [challenge_criterion(name, []) for name in names]
+        return Result(criteria, "missing: no challenges.txt with URLs was found", is_missing=True)
+
+    replayed = replay(urls, box, options.page, options.seconds)
+    verdicts = replayed.verdicts
+    criteria = [challenge_criterion(name, verdicts) for name in names]
+
+    # A URL that the page rejected belongs to no challenge, so its error goes in the details.
     details = "\n".join(
         f"URL {number}: {verdict['text']}" for number, verdict in enumerate(verdicts, 1) if not verdict["challenge"]
     )
     if len(verdicts) < len(urls):
-        return Result(criteria, f"the replay stopped at URL {len(verdicts) + 1}: {reason}", details, hit_limit=True)
-    if not urls:
-        return Result(criteria, "missing: no challenges.txt with URLs was found", is_missing=True)
+        problem = f"the replay stopped at URL {len(verdicts) + 1}: {replayed.stop_reason}"
+        return Result(criteria, problem, details, hit_limit=True)
     return Result(criteria, details=details)

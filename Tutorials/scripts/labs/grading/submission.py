@@ -22,11 +22,12 @@ import sys
 import zipfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePosixPath
-from typing import NamedTuple
+from typing import NamedTuple, Optional
 
 import labs
 from labs import assignments
 from labs.assignments.snapshot import MAX_BYTES as MAX_SNAPSHOT_BYTES
+from labs.definition import SOLVED
 from labs.grading import files
 from labs.grading.files import Listing, Unreadable
 
@@ -36,6 +37,8 @@ MAX_RAFT_BYTES = 10_000_000
 MAX_RAFT_FILES = 2000
 MAX_RAFTS = 30
 MAX_URLS = 30
+MAX_LAB_REPORTS = 100
+MAX_LAB_NAME_LENGTH = 40
 OTHER_ARCHIVES = (".tar", ".gz", ".tgz", ".xz", ".7z", ".rar")
 
 
@@ -44,6 +47,11 @@ class LabReport(NamedTuple):
     lab: str
     hints: str
     result: str
+
+
+class RaftSources(NamedTuple):
+    text_files: dict[str, bytes]  # By relative path.
+    notes: list[str]
 
 
 @dataclasses.dataclass
@@ -68,17 +76,20 @@ def read(path: Path, wanted: Sequence[str]) -> Submission:
     """Reads the wanted assignments from a directory, a zip file or a bare snapshot."""
     try:
         if path.suffix.lower() == ".db" and len(wanted) == 1 and files.is_regular(path):
-            return find_work({PurePosixPath(f"{wanted[0]}.db"): functools.partial(files.read_file, path)}, wanted)
+            reader = functools.partial(files.read_file, path)
+            return find_work({PurePosixPath(f"{wanted[0]}.db"): reader}, wanted)
         with files.listing(path) as listing:
             work = find_work(listing, wanted)
-        if work != Submission():
+        is_empty = work == Submission()
+        if not is_empty:
             return work
 
         # Course platforms often put each student's upload in a directory of its own.
         zips = [name for name in listing if name.suffix.lower() == ".zip"]
         if zips and path.is_dir():
             return read(path / only(zips, "zip file"), wanted)
-        if archives := zips or [name for name in listing if name.suffix.lower() in OTHER_ARCHIVES]:
+        archives = zips or [name for name in listing if name.suffix.lower() in OTHER_ARCHIVES]
+        if archives:
             raise Unreadable(f"no work was found. If it's inside {archives[0]}, unpack that first")
         return work
     except (Unreadable, OSError) as error:
@@ -90,7 +101,9 @@ def find_work(listing: Listing, wanted: Sequence[str]) -> Submission:
     for name in wanted:
         try:
             if name == "raft":
-                work.raft, work.notes = find_raft(listing)
+                raft = find_raft(listing)
+                work.raft = raft.text_files
+                work.notes = raft.notes
             elif name == "challenges":
                 work.urls = find_urls(listing)
             elif snapshot := find_file(listing, f"{name}.db", MAX_SNAPSHOT_BYTES):
@@ -103,18 +116,36 @@ def find_work(listing: Listing, wanted: Sequence[str]) -> Submission:
 def only(paths: list[PurePosixPath], what: str) -> PurePosixPath:
     """Returns the single path in a nonempty list. Raises Unreadable if there are several."""
     if len(paths) > 1:
-        raise Unreadable(
-            f"there is more than one {what} ({', '.join(map(str, sorted(paths)[:3]))}). Keep only the one to be graded"
-        )
+        examples = ", ".join(str(path) for path in sorted(paths)[:3])
+        raise Unreadable(f"there is more than one {what} ({examples}). Keep only the one to be graded")
     return paths[0]
+
+
+def read_within_limit(listing: Listing, path: PurePosixPath, limit: int) -> Optional[bytes]:
+    """Returns a file's contents, or None if it's larger than `limit` or isn't a regular file."""
+    reader = listing[path]
+    if reader is None:
+        return None
+    content = reader(limit + 1)  # The extra byte shows whether the file goes on.
+    return content if len(content) <= limit else None
+
+
+def read_text(listing: Listing, path: PurePosixPath) -> Optional[bytes]:
+    """Returns a source file's contents, or None if it's binary, too large or not a regular file."""
+    content = read_within_limit(listing, path, MAX_TEXT_BYTES)
+    if content is None:
+        return None
+    text = unix_text(content)
+    return None if b"\0" in text else text
 
 
 def find_file(listing: Listing, name: str, limit: int) -> bytes:
     """The contents of the one file with this name, or no bytes if there is none."""
-    if not (paths := [path for path in listing if path.name == name]):
+    paths = [path for path in listing if path.name == name]
+    if not paths:
         return b""
-    reader = listing[only(paths, name)]
-    if not reader or len(content := reader(limit + 1)) > limit:
+    content = read_within_limit(listing, only(paths, name), limit)
+    if content is None:
         raise Unreadable(f"{name} must be a regular file of at most {limit:,} bytes")
     return content
 
@@ -127,8 +158,11 @@ def unix_text(content: bytes) -> bytes:
 
 
 def find_urls(listing: Listing) -> list[str]:
-    lines = unix_text(find_file(listing, "challenges.txt", MAX_TEXT_BYTES)).decode(errors="replace").splitlines()
-    urls = list(dict.fromkeys(line.split("#", 1)[-1].strip() for line in lines if "challenge=" in line))
+    """Returns the distinct URL fragments in challenges.txt, in order."""
+    content = find_file(listing, "challenges.txt", MAX_TEXT_BYTES)
+    lines = unix_text(content).decode(errors="replace").splitlines()
+    fragments = [line.split("#", 1)[-1].strip() for line in lines if "challenge=" in line]
+    urls = list(dict.fromkeys(fragments))
     if len(urls) > MAX_URLS:
         raise Unreadable(f"challenges.txt has more than {MAX_URLS} URLs")
     return urls
@@ -138,12 +172,13 @@ def claimed_labs(listing: Listing) -> list[str]:
     """Returns the labs reported as solved. They earn no points, so a missing or malformed report is ignored."""
     try:
         reports = json.loads(find_file(listing, "submission.json", MAX_TEXT_BYTES))["labs"]
-        return sorted({printable(report["lab"], 40) for report in reports[:100] if report["result"] == "solved"})
+        solved = [report["lab"] for report in reports[:MAX_LAB_REPORTS] if report["result"] == SOLVED]
+        return sorted({printable(name, MAX_LAB_NAME_LENGTH) for name in solved})
     except (Unreadable, ValueError, LookupError, TypeError, RecursionError):
         return []
 
 
-def find_raft(listing: Listing) -> tuple[dict[str, bytes], list[str]]:
+def find_raft(listing: Listing) -> RaftSources:
     """The source files of the student's Raft, and notes for the feedback."""
     directories = [path.parent for path in listing if path.name == "run-raft"]
     if len(directories) > MAX_RAFTS:
@@ -151,23 +186,24 @@ def find_raft(listing: Listing) -> tuple[dict[str, bytes], list[str]]:
 
     # A clone of this repository also has our templates. The student may have copied one, or edited it in place.
     copies = [path for path in directories if not path.match("build-your-own/templates/*")]
-    edited = [path for path in directories if sources(listing, path)[0] not in templates()]
+    edited = [path for path in directories if sources(listing, path).text_files not in templates()]
 
     # Prefer an edited copy, then a template edited in place, and finally an unedited copy.
-    candidates = [path for path in copies if path in edited] or edited or copies
-    return sources(listing, only(candidates, "directory with a run-raft")) if candidates else ({}, [])
+    edited_copies = [path for path in copies if path in edited]
+    candidates = edited_copies or edited or copies
+    if not candidates:
+        return RaftSources(text_files={}, notes=[])
+    return sources(listing, only(candidates, "directory with a run-raft"))
 
 
 @functools.cache
 def templates() -> list[dict[str, bytes]]:
-    return [
-        sources(files.list_directory(path), PurePosixPath())[0]
-        for path in Path(labs.COURSE, "templates").iterdir()
-        if path.is_dir()
-    ]
+    """Returns the files in each of the course's unedited templates."""
+    directories = [path for path in Path(labs.COURSE, "templates").iterdir() if path.is_dir()]
+    return [sources(files.list_directory(path), PurePosixPath()).text_files for path in directories]
 
 
-def sources(listing: Listing, directory: PurePosixPath) -> tuple[dict[str, bytes], list[str]]:
+def sources(listing: Listing, directory: PurePosixPath) -> RaftSources:
     """Returns a directory's text files by relative path, and notes that tell the student what was left out."""
     text_files: dict[str, bytes] = {}
     skipped = []
@@ -175,24 +211,25 @@ def sources(listing: Listing, directory: PurePosixPath) -> tuple[dict[str, bytes
         if path.name in ("challenges.txt", "submission.json"):
             continue
         name = str(path.relative_to(directory))
-        reader = listing[path]
         if any(str(parent) in text_files for parent in PurePosixPath(name).parents):
             raise Unreadable(f"a directory in the path {name} is also a file")
-        if (
-            reader
-            and len(content := reader(MAX_TEXT_BYTES + 1)) <= MAX_TEXT_BYTES
-            and b"\0" not in (text := unix_text(content))
-        ):
+
+        text = read_text(listing, path)
+        if text is not None:
             text_files[name] = text
         else:
             skipped.append(name)
-        if len(text_files) + len(skipped) > MAX_RAFT_FILES or sum(map(len, text_files.values())) > MAX_RAFT_BYTES:
+
+        total_bytes = sum(len(content) for content in text_files.values())
+        if len(text_files) + len(skipped) > MAX_RAFT_FILES or total_bytes > MAX_RAFT_BYTES:
             raise Unreadable(
                 f"the directory with run-raft has more than {MAX_RAFT_FILES:,} files "
                 f"or {MAX_RAFT_BYTES:,} bytes of text"
             )
     notes = [f"Your Raft: {directory / 'run-raft'}"]
-    return text_files, notes + ([f"Left out (binary, over 1 MB or a symlink): {', '.join(skipped)}"] if skipped else [])
+    if skipped:
+        notes.append(f"Left out (binary, over 1 MB or a symlink): {', '.join(skipped)}")
+    return RaftSources(text_files, notes)
 
 
 # ---- On the student's machine
@@ -204,6 +241,7 @@ def lab_reports(directory: Path) -> Iterator[LabReport]:
     def warn(error: OSError) -> None:
         print(f"labs: {printable(error.filename)} cannot be read by this user.", file=sys.stderr)
 
+    # os.walk only descends into the subdirectories that we leave in `names`.
     for root, names, _ in os.walk(directory, onerror=warn):
         if ".lab" in names:
             names.clear()  # The copy that `labs solve` makes inside a lab doesn't count.
@@ -219,10 +257,11 @@ def lab_report(lab: Path, top: Path) -> LabReport:
         state = json.loads(contents(lab / ".lab/state.json"))
         last_check = lab / ".lab/result.json"
         result = json.loads(contents(last_check)) if last_check.exists() else "never checked"
-        fields = [state["student"], state["lab"], state["hints"], result]
+        return LabReport(
+            printable(state["student"]), printable(state["lab"]), printable(state["hints"]), printable(result)
+        )
     except (OSError, ValueError, LookupError, TypeError, RecursionError):
-        fields = ["?", os.path.relpath(lab, top), "?", "cannot be read"]
-    return LabReport(*map(printable, fields))
+        return LabReport(student="?", lab=printable(os.path.relpath(lab, top)), hints="?", result="cannot be read")
 
 
 def pack(work: Submission, reports: list[LabReport], path: Path) -> None:
@@ -254,11 +293,10 @@ def main(options: argparse.Namespace) -> int:
     try:
         work = find_work(files.list_directory(options.directory), ASSIGNMENTS)
         reports = list(lab_reports(options.directory))
-        if work.problems or not (work.raft or work.urls or work.snapshots or reports):
-            raise Unreadable(
-                "; ".join(work.problems)
-                or f"{options.directory.resolve()} has no lab, run-raft, snapshot or challenge URL"
-            )
+        if work.problems:
+            raise Unreadable("; ".join(work.problems))
+        if not (work.raft or work.urls or work.snapshots or reports):
+            raise Unreadable(f"{options.directory.resolve()} has no lab, run-raft, snapshot or challenge URL")
         pack(work, reports, Path(f"{options.name}.zip"))
     except (Unreadable, OSError) as error:
         sys.exit(f"labs: nothing was packed: {error}.")
