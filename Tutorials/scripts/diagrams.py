@@ -5,6 +5,7 @@ import html
 import re
 import subprocess
 
+#: An SVG attribute that holds positions or sizes.
 GEOMETRY = re.compile(r' (?:c?[xy]|d|points|width|height|viewBox|transform)="[^"]*"')
 NUMBER = re.compile(r"-?[\d.]+")
 #: How far anything may move, in points. Each version of a font has slightly different metrics, which can shift the
@@ -23,7 +24,8 @@ def labels(svg):
 
 
 def coordinates(svg):
-    return map(float, NUMBER.findall("".join(GEOMETRY.findall(svg))))
+    attributes = "".join(GEOMETRY.findall(svg))
+    return [float(number) for number in NUMBER.findall(attributes)]
 
 
 def without_coordinates(svg):
@@ -31,9 +33,10 @@ def without_coordinates(svg):
 
 
 def same_diagram(old, new):
+    """Whether two SVG documents have the same shapes and text, in nearly the same positions."""
     if not has_reference_graphviz():
         # Newer versions write the same shapes differently, so only the text can be compared.
         return labels(old) == labels(new)
-    return without_coordinates(old) == without_coordinates(new) and all(
-        abs(a - b) <= TOLERANCE for a, b in zip(coordinates(old), coordinates(new))
-    )
+    if without_coordinates(old) != without_coordinates(new):
+        return False
+    return all(abs(before - after) <= TOLERANCE for before, after in zip(coordinates(old), coordinates(new)))

@@ -38,6 +38,7 @@ CREDITS = {
     "libfreetype6": "This software is based in part on the work of the FreeType Team, https://freetype.org",
     "Swift runtime": "Its character tables derive from data by Unicode, Inc., https://www.unicode.org/license.txt",
 }
+LINE_WIDTH = 80
 INTRODUCTION = """Third-party software
 
 etcd in Swift is distributed together with the software below, each under its own license. We haven't
@@ -68,6 +69,7 @@ def source_url(name, version):
 
 @functools.cache
 def package(name):
+    """Describes an installed package."""
     fields = "${Package}|${Version}|${source:Package}|${source:Version}|${Built-Using}"
     record = output("dpkg-query", "--show", f"--showformat={fields}", name)
     name, version, source, source_version, built_using = record.split("|")
@@ -76,9 +78,8 @@ def package(name):
     file = Path("/usr/share/doc", name, "copyright")
     if not file.exists():
         sys.exit(f"licenses.py: {file} is missing. Reinstall {name} with its documentation.")
-    return Component(
-        name, version, tuple(source_url(*source) for source in sources), file.read_text("utf-8", "replace")
-    )
+    urls = tuple(source_url(source_name, source_version) for source_name, source_version in sources)
+    return Component(name, version, urls, license=file.read_text(encoding="utf-8", errors="replace"))
 
 
 def swift_runtime(file):
@@ -89,10 +90,13 @@ def swift_runtime(file):
             tag = json.loads(output(directory / "bin/swiftc", "-print-target-info"))["swiftCompilerTag"]
             text = license_file.read_text("utf-8")
             if file.name.startswith(("libdispatch", "libBlocksRuntime")):
-                return Component(
-                    "libdispatch", tag, (f"https://github.com/swiftlang/swift-corelibs-libdispatch/tree/{tag}",), text
-                )
-            return Component("Swift runtime", tag, (f"https://github.com/swiftlang/swift/tree/{tag}",), text)
+                name = "libdispatch"
+                repository = "swift-corelibs-libdispatch"
+            else:
+                name = "Swift runtime"
+                repository = "swift"
+            url = f"https://github.com/swiftlang/{repository}/tree/{tag}"
+            return Component(name, version=tag, sources=(url,), license=text)
     return None
 
 
@@ -110,7 +114,8 @@ def components_of(files):
     packages = owners(files)
     components = {}
     for file in files:
-        component = package(packages[file.resolve()]) if file.resolve() in packages else swift_runtime(file)
+        package_name = packages.get(file.resolve())
+        component = package(package_name) if package_name else swift_runtime(file)
         if not component:
             sys.exit(
                 f"licenses.py: no package owns {file}, so its license is unknown. Use your distribution's copy instead."
@@ -134,8 +139,9 @@ def entry(component, files):
 
 
 def section(title, text):
-    rule = "=" * 80
-    return f"{rule}\n{textwrap.fill(title, 80, break_on_hyphens=False)}\n{rule}\n\n{text}"
+    rule = "=" * LINE_WIDTH
+    heading = textwrap.fill(title, LINE_WIDTH, break_on_hyphens=False)
+    return f"{rule}\n{heading}\n{rule}\n\n{text}"
 
 
 def notice(components):
@@ -149,11 +155,9 @@ def notice(components):
     parts += [section(", ".join(names), text) for text, names in names_by_license.items()]
 
     mentioned = set(re.findall(r"common-licenses/([\w.-]*\w)", "\n".join(names_by_license)))
-    parts += [
-        section(str(file), file.read_text("utf-8"))
-        for file in sorted(COMMON_LICENSES.iterdir())
-        if file.name in mentioned
-    ]
+    for file in sorted(COMMON_LICENSES.iterdir()):
+        if file.name in mentioned:
+            parts.append(section(str(file), file.read_text("utf-8")))
     return "\n".join(parts)
 
 

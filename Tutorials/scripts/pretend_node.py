@@ -10,6 +10,7 @@ writes are enough for pods to be scheduled, rolling updates to progress and Jobs
 """
 
 import base64
+import contextlib
 import datetime
 import http.client
 import json
@@ -20,6 +21,14 @@ import tempfile
 import threading
 import time
 import urllib.parse
+from http import HTTPStatus
+
+HEARTBEAT_SECONDS = 10
+LEASE_SECONDS = 40
+REQUEST_TIMEOUT_SECONDS = 30
+#: The API server ends each watch after this long, before an idle one would hit the request timeout.
+WATCH_SECONDS = 20
+WATCH_RETRY_SECONDS = 0.2
 
 
 class Unavailable(Exception):
@@ -31,31 +40,32 @@ class APIClient:
 
     def __init__(self, kubeconfig):
         fields = dict(re.findall(r"([a-z-]+): (\S+)", pathlib.Path(kubeconfig).read_text()))
-        authority, certificate, key = (
-            base64.b64decode(fields[f"{name}-data"])
-            for name in ("certificate-authority", "client-certificate", "client-key")
-        )
+        authority = base64.b64decode(fields["certificate-authority-data"])
+        certificate = base64.b64decode(fields["client-certificate-data"])
+        key = base64.b64decode(fields["client-key-data"])
         self.address = urllib.parse.urlsplit(fields["server"]).netloc
         self.tls = ssl.create_default_context(cadata=authority.decode())
+
+        # The ssl module can only load a client certificate from a file.
         with tempfile.NamedTemporaryFile(buffering=0) as file:
             file.write(certificate + key)
             self.tls.load_cert_chain(file.name)
 
-    def lines(self, method, path, body=None):
-        """Yields the status code, and then the lines of the response."""
+    @contextlib.contextmanager
+    def request(self, method, path, body=None):
+        """Provides the response as a stream of lines. Raises Unavailable on a network or server error."""
         # The API server uses the user agent as the manager name in managedFields.
         headers = {
             "User-Agent": "kubelet",
             "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json",
         }
-        connection = http.client.HTTPSConnection(self.address, context=self.tls, timeout=30)
+        connection = http.client.HTTPSConnection(self.address, context=self.tls, timeout=REQUEST_TIMEOUT_SECONDS)
         try:
             connection.request(method, path, None if body is None else json.dumps(body), headers)
             response = connection.getresponse()
-            if response.status >= 500 or response.status == 429:
+            if response.status >= HTTPStatus.INTERNAL_SERVER_ERROR or response.status == HTTPStatus.TOO_MANY_REQUESTS:
                 raise Unavailable(response.reason)
-            yield response.status
-            yield from response
+            yield response
         except (OSError, http.client.HTTPException) as error:
             raise Unavailable(error) from None
         finally:
@@ -63,8 +73,10 @@ class APIClient:
 
     def call(self, method, path, body=None):
         """Returns the response, or None if the request was rejected."""
-        status, *lines = self.lines(method, path, body)
-        return b"".join(lines) if status < 300 else None
+        with self.request(method, path, body) as response:
+            content = b"".join(response)
+        is_success = response.status < HTTPStatus.MULTIPLE_CHOICES
+        return content if is_success else None
 
     def has(self, path):
         return self.call("GET", path) is not None
@@ -91,15 +103,15 @@ class PretendNode:
         }
         status = {"capacity": capacity, "allocatable": capacity, "conditions": [ready]}
         labels = {"kubernetes.io/hostname": self.name, "kubernetes.io/os": "linux"}
-        return bool(
-            self.api.call(
-                "POST", "/api/v1/nodes", {"metadata": {"name": self.name, "labels": labels}, "status": status}
-            )
-            or self.api.call("PATCH", f"/api/v1/nodes/{self.name}/status", {"status": status})
-        )
+        node = {"metadata": {"name": self.name, "labels": labels}, "status": status}
+        if self.api.call("POST", "/api/v1/nodes", node):
+            return True
+        return bool(self.api.call("PATCH", f"/api/v1/nodes/{self.name}/status", {"status": status}))
 
     def read(self):
-        return json.loads(self.api.call("GET", f"/api/v1/nodes/{self.name}") or "{}")
+        """Returns the Node object, or an empty dictionary if the API server doesn't provide it."""
+        response = self.api.call("GET", f"/api/v1/nodes/{self.name}")
+        return json.loads(response) if response else {}
 
     def accepts_pods(self):
         """Whether the Node is free of Kubernetes' own taints, such as node.kubernetes.io/not-ready."""
@@ -107,8 +119,8 @@ class PretendNode:
         return not any(taint["key"].startswith("node.kubernetes.io/") for taint in taints)
 
     def start(self):
-        for work, pause in ((self.send_heartbeat, 10), (self.watch_pods, 0.2)):
-            threading.Thread(target=self.repeat, args=(work, pause), daemon=True).start()
+        threading.Thread(target=self.repeat, args=(self.send_heartbeat, HEARTBEAT_SECONDS), daemon=True).start()
+        threading.Thread(target=self.repeat, args=(self.watch_pods, WATCH_RETRY_SECONDS), daemon=True).start()
 
     @staticmethod
     def repeat(work, pause):
@@ -121,11 +133,17 @@ class PretendNode:
 
     def send_heartbeat(self):
         leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
-        spec = {"holderIdentity": self.name, "leaseDurationSeconds": 40, "renewTime": now("%Y-%m-%dT%H:%M:%S.%fZ")}
+        spec = {
+            "holderIdentity": self.name,
+            "leaseDurationSeconds": LEASE_SECONDS,
+            "renewTime": now("%Y-%m-%dT%H:%M:%S.%fZ"),
+        }
         if not self.api.call("PATCH", f"{leases}/{self.name}", {"spec": spec}):
             self.api.call("POST", leases, {"metadata": {"name": self.name}, "spec": spec})
+
         # If heartbeats stop for too long, the controller manager marks the node as not ready. Report it as ready again.
-        if any(condition["status"] == "Unknown" for condition in self.read().get("status", {}).get("conditions", [])):
+        conditions = self.read().get("status", {}).get("conditions", [])
+        if any(condition["status"] == "Unknown" for condition in conditions):
             self.register()
 
     def watch_pods(self):
@@ -133,14 +151,16 @@ class PretendNode:
 
         Each watch starts with all existing pods, so none is missed in between.
         """
-        events = self.api.lines(
-            "GET", f"/api/v1/pods?watch&timeoutSeconds=20&fieldSelector=spec.nodeName%3D{self.name}"
-        )
-        if next(events) != 200:
-            return
-        for line in events:
-            if line.endswith(b"\n") and (event := json.loads(line))["type"] in ("ADDED", "MODIFIED"):
-                self.handle(event["object"])
+        path = f"/api/v1/pods?watch&timeoutSeconds={WATCH_SECONDS}&fieldSelector=spec.nodeName%3D{self.name}"
+        with self.api.request("GET", path) as response:
+            if response.status != HTTPStatus.OK:
+                return
+            for line in response:
+                if not line.endswith(b"\n"):
+                    continue  # The connection ended in the middle of this event.
+                event = json.loads(line)
+                if event["type"] in ("ADDED", "MODIFIED"):
+                    self.handle(event["object"])
 
     def handle(self, pod):
         """Completes a pod's deletion, or reports it as started if it isn't ready yet."""
@@ -159,11 +179,10 @@ class PretendNode:
 def status_of(pod):
     """The status a kubelet would report if the pod's containers ran successfully."""
     keeps_running = pod["spec"]["restartPolicy"] == "Always"
-    state = (
-        {"running": {"startedAt": now()}}
-        if keeps_running
-        else {"terminated": {"exitCode": 0, "reason": "Completed", "finishedAt": now()}}
-    )
+    if keeps_running:
+        state = {"running": {"startedAt": now()}}
+    else:
+        state = {"terminated": {"exitCode": 0, "reason": "Completed", "finishedAt": now()}}
     conditions = {"PodScheduled": True, "Initialized": True, "ContainersReady": keeps_running, "Ready": keeps_running}
     return {
         "phase": "Running" if keeps_running else "Succeeded",

@@ -23,21 +23,45 @@ import textwrap
 
 TUTORIALS = pathlib.Path(__file__).resolve().parents[2]
 EXCERPT = re.compile(
-    r"(?m)^(?P<words>```.* from=(?P<path>\S+)(?: name=(?P<name>.+))?)\n(?P<code>(?:.*\n)*?)```$"
-    r"(?:\n\n(?P<link>\[.*, lines? \d.*\]\(.*\))$)?"
+    r"(?m)^(?P<words>```.* from=(?P<path>\S+)(?: name=(?P<name>.+))?)\n"  # The opening fence and its info string.
+    r"(?P<code>(?:.*\n)*?)```$"
+    r"(?:\n\n(?P<link>\[.*, lines? \d.*\]\(.*\))$)?"  # The source link from an earlier refresh.
 )
+INDENT = "    "
+#: The attributes and modifiers before a Swift keyword, such as `@inlinable public private(set) `.
+MODIFIERS = r"(?:[\w()@]+ )*"
 
 
 class NoExcerpt(Exception):
-    pass
+    """Why an excerpt can't be found. The message continues a sentence that starts with the source file's name."""
 
 
-def owner(lines, number):
-    """The name of the type that contains this line."""
-    # The enclosing type is the nearest one above that's indented one level (four spaces) less.
-    indentation = re.match(" *", lines[number])[0][4:]
+def indentation_of(line):
+    return re.match(" *", line)[0]
+
+
+def enclosing_type(lines, index):
+    """Returns the name of the nearest type above this line that's indented one level less, or None."""
+    indentation = indentation_of(lines[index])[len(INDENT) :]
     start = re.compile(rf"{indentation}(?:\w+ )*(?:struct|enum|class|extension) (\w+)")
-    return next((found[1] for line in reversed(lines[:number]) if (found := start.match(line))), None)
+    for line in reversed(lines[:index]):
+        if declaration := start.match(line):
+            return declaration[1]
+    return None
+
+
+def declares(line, name):
+    """Whether a line declares this name. Ignores variables indented by more than a level, which we assume are local."""
+    function_or_type = rf" *{MODIFIERS}(?:func|struct|enum|class|protocol)"
+    variable = rf" {{0,4}}{MODIFIERS}(?:var|let)"
+    return bool(re.match(rf"(?:{function_or_type}|{variable}) {re.escape(name)}\b", line))
+
+
+def parameters_at(lines, index):
+    """Returns the start of a declaration's parameter list, which may be wrapped onto the next line."""
+    signature = " ".join(lines[index : index + 2])
+    _, _, parameters = signature.partition("(")
+    return parameters.lstrip()
 
 
 def find(lines, label):
@@ -47,18 +71,12 @@ def find(lines, label):
     """
     path, _, parameters = label.partition("(")
     type_name, _, name = path.rpartition(".")
-    # Skip variables indented by more than one level, which we assume are local.
-    modifiers = r"(?:[\w()@]+ )*"
-    start = re.compile(
-        rf"(?: *{modifiers}(?:func|struct|enum|class|protocol)| {{0,4}}{modifiers}(?:var|let)) {re.escape(name)}\b"
-    )
-    candidates = [number for number, line in enumerate(lines) if start.match(line)]
-    candidates = [
-        number
-        for number in candidates
-        if " ".join(lines[number : number + 2]).partition("(")[2].lstrip().startswith(parameters.removesuffix(")"))
-    ]
-    return [number for number in candidates if owner(lines, number) == type_name] or candidates
+    parameters = parameters.removesuffix(")")
+
+    named = [index for index, line in enumerate(lines) if declares(line, name)]
+    candidates = [index for index in named if parameters_at(lines, index).startswith(parameters)]
+    in_type = [index for index in candidates if enclosing_type(lines, index) == type_name]
+    return in_type or candidates
 
 
 def has_open_bracket(code):
@@ -71,13 +89,17 @@ def extent(lines, label):
     if len(found) != 1:
         advice = ". Add the start of the parameter list, as in `name(_ first:)`" if found else ""
         raise NoExcerpt(f"has {len(found)} declarations of `{label}`{advice}")
-    first = last = found[0]
-    indentation = re.match(" *", lines[first])[0]
+    first = found[0]
+    last = first
+
     # A parameter list can span several lines. A declaration without a body ends once its brackets are balanced.
     while has_open_bracket("".join(lines[first : last + 1])):
         last += 1
-    if lines[last].endswith("{") or lines[last + 1].lstrip().startswith(("->", "throws", "{")):
-        last = lines.index(indentation + "}", last)
+    has_body = lines[last].endswith("{") or lines[last + 1].lstrip().startswith(("->", "throws", "{"))
+    if has_body:
+        last = lines.index(indentation_of(lines[first]) + "}", last)
+
+    # Include the doc comment and attributes above it.
     while lines[first - 1].lstrip().startswith(("///", "@")):
         first -= 1
     return first, last
@@ -117,6 +139,8 @@ def refreshed(text, folder):
 def main():
     if sys.argv[1:] not in ([], ["--check"]):
         sys.exit(__doc__)
+    only_check = "--check" in sys.argv
+
     errors = []
     for page in sorted([*TUTORIALS.glob("*.md"), *TUTORIALS.glob("*/*.md")]):
         try:
@@ -126,11 +150,12 @@ def main():
             continue
         if text == page.read_text():
             continue
-        if sys.argv[1:]:
+        if only_check:
             errors.append(f"{page.relative_to(TUTORIALS)} is stale. Run `bash Tests/run.sh refresh`.")
         else:
             page.write_text(text)
-    sys.exit("\n".join(errors) or 0)
+    if errors:
+        sys.exit("\n".join(errors))
 
 
 if __name__ == "__main__":

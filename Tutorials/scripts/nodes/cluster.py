@@ -32,6 +32,22 @@ MANIFESTS = "/etc/kubernetes/manifests"
 CONTROL_PLANE_HOST = "control-plane"
 RECIPE_MACHINES = ["n1", "n2", "n3", "admin"]
 TIMEOUT_SECONDS = 300 * int(os.environ.get("ETCD_TEST_SLOWER") or 1)
+POLL_SECONDS = 0.1
+#: How much of the end of a failed command's output an error quotes.
+MAX_QUOTED_CHARACTERS = 500
+#: Hidden files, vim's numbered test files and sed's temporary copies.
+TEMPORARY_FILE = re.compile(r"\.|\d+$|sed\w{6}$")
+#: The leading slash of a path that belongs on a node's disk.
+NODE_PATH_ROOT = re.compile(
+    r"(?<![\w.-])/"  # A slash that starts a path,
+    r"(?=(etc/kubernetes|var/lib|var/log|opt)\b"  # to one of these directories,
+    r"(?!\S*/cp1/))"  # unless the path already leads to the node's disk.
+)
+#: The first three octets of an address that belongs in a cluster's own loopback range.
+NETWORK_PREFIX = re.compile(
+    r"(?<!-address=)\b(?:127|10)\.0\.0\.(?=\d)"  # Flags ending in -address keep their values,
+    r"|(?<=bind-address=)127\.0\.0\."  # except for a loopback bind-address.
+)
 
 
 class Problem(Exception):
@@ -39,11 +55,12 @@ class Problem(Exception):
 
 
 def wait_for(condition, what):
+    """Polls until `condition` returns a truthy value, and returns it. Raises a Problem on timeout."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while not (result := condition()):
         if time.monotonic() > deadline:
             raise Problem(f"Not within {TIMEOUT_SECONDS} seconds: {what}.")
-        time.sleep(0.1)
+        time.sleep(POLL_SECONDS)
     return result
 
 
@@ -65,6 +82,12 @@ def identify(process):
     return None
 
 
+def is_alive(identity):
+    """Whether the process that `identify` described is still running."""
+    pid, _start_time = identity
+    return identify(pid) == identity
+
+
 class Cluster:
     def __init__(self, directory):
         self.directory = pathlib.Path(directory).resolve()
@@ -75,9 +98,10 @@ class Cluster:
             raise Problem(f"There are no nodes in {self.directory}. `nodes start` creates them.") from None
         self.has_namespaces = self.settings["loopback"] is None
         self.has_kubernetes = bool(self.settings["components"])
-        names = (
-            [f"cp{number + 1}" for number in range(self.settings["count"])] if self.has_kubernetes else RECIPE_MACHINES
-        )
+        if self.has_kubernetes:
+            names = [f"cp{index + 1}" for index in range(self.settings["count"])]
+        else:
+            names = RECIPE_MACHINES
         self.nodes = {name: Node(self, name, number) for number, name in enumerate(names, 1)}
         self.first = self.nodes[names[0]]
 
@@ -91,16 +115,9 @@ class Cluster:
         if self.has_namespaces:
             return text
 
-        # Move absolute paths onto the node's disk, unless they already lead there (through /cp1/).
-        text = re.sub(
-            r"(?<![\w.-])/(?=(etc/kubernetes|var/lib|var/log|opt)\b(?!\S*/cp1/))", lambda _: f"{self.first.disk}/", text
-        )
-
-        # Move 127.0.0.x and 10.0.0.x into this cluster's loopback range. Flags ending in -address keep their values,
-        # except for a loopback bind-address.
-        return re.sub(
-            r"(?<!-address=)\b(?:127|10)\.0\.0\.(?=\d)|(?<=bind-address=)127\.0\.0\.", self.settings["loopback"], text
-        )
+        # The replacement is a function so that a backslash in the disk's path isn't taken as an escape.
+        text = NODE_PATH_ROOT.sub(lambda _: f"{self.first.disk}/", text)
+        return NETWORK_PREFIX.sub(self.settings["loopback"], text)
 
 
 class Node:
@@ -114,8 +131,11 @@ class Node:
     def path(self, path):
         """Maps a path on this node to one that works from the host and from any node."""
         path = os.path.normpath(path)
-        is_own = any(is_below(path, own) for own in OWN_DIRECTORIES) and not is_below(path, str(self.cluster.directory))
-        return self.disk / path[1:] if is_own else pathlib.Path(path)
+        is_in_own_directory = any(is_below(path, directory) for directory in OWN_DIRECTORIES)
+        is_already_mapped = is_below(path, str(self.cluster.directory))
+        if is_in_own_directory and not is_already_mapped:
+            return self.disk / path.removeprefix("/")
+        return pathlib.Path(path)
 
     def read(self, path):
         """Returns a file's contents, or an empty string if it can't be read."""
@@ -127,14 +147,15 @@ class Node:
         """Returns the kubelet's latest status (see `Kubelet.publish`), or None if it isn't running."""
         with contextlib.suppress(FileNotFoundError):
             status = json.loads(self.status_file.read_text())
-            return status if identify(status["kubelet"][0]) == status["kubelet"] else None
+            return status if is_alive(status["kubelet"]) else None
         return None
 
     def pods(self):
         """Returns each pod's status, corrected for processes that have exited since the kubelet last checked."""
-        pods = (self.status() or {}).get("pods", {})
+        status = self.status()
+        pods = status.get("pods", {}) if status else {}
         for pod in pods.values():
-            if pod["process"] and identify(pod["process"][0]) != pod["process"]:
+            if pod["process"] and not is_alive(pod["process"]):
                 pod.update(process=None, ready=False, problem=None)
         return pods
 
@@ -145,11 +166,13 @@ class Node:
         """
         directory = self.path(MANIFESTS)
         names = sorted(os.listdir(directory)) if directory.is_dir() else []
-        return {
-            name: text
-            for name in names
-            if not re.match(r"\.|\d+$|sed\w{6}$", name) and (text := self.read(f"{MANIFESTS}/{name}"))
-        }
+        manifests = {}
+        for name in names:
+            if TEMPORARY_FILE.match(name):
+                continue
+            if text := self.read(f"{MANIFESTS}/{name}"):
+                manifests[name] = text
+        return manifests
 
     def run(self, *command, text=""):
         """Runs a command on this node. Returns its exit status and its combined stdout and stderr."""
@@ -165,7 +188,9 @@ class Node:
         return done.returncode, done.stdout
 
     def must_run(self, *command, text=""):
+        """Returns a command's output. Raises a Problem if it fails."""
         status, output = self.run(*command, text=text)
         if status != 0:
-            raise Problem(f"`{' '.join(map(str, command))}` failed on {self.name}: {output.strip()[-500:]}")
+            command_line = " ".join(str(argument) for argument in command)
+            raise Problem(f"`{command_line}` failed on {self.name}: {output.strip()[-MAX_QUOTED_CHARACTERS:]}")
         return output

@@ -17,9 +17,16 @@ import re
 import shutil
 import subprocess
 import sys
+from typing import NamedTuple
 
 import namespaces
 from manifest import Invalid
+
+
+class BindMount(NamedTuple):
+    source: str  # On the node.
+    target: str  # In the container.
+    read_only: bool
 
 
 def start(node, manifest, log):
@@ -27,28 +34,24 @@ def start(node, manifest, log):
     cluster = node.cluster
     root = node.cluster.private / "containers" / f"{node.name}-{manifest.name}"
     name, *arguments = manifest.command
-    if not (program := cluster.settings["programs"].get(os.path.basename(name))):
+    program = cluster.settings["programs"].get(os.path.basename(name))
+    if not program:
         raise Invalid(f"there is no program `{name}`. This kubelet can run {', '.join(cluster.settings['programs'])}")
-    volumes = [
-        (source, mount.inside, mount.read_only) for mount in manifest.mounts if (source := prepare_volume(node, mount))
-    ]
+
+    volumes = volume_mounts(node, manifest)
     shutil.rmtree(root, ignore_errors=True)
     root.mkdir(parents=True)
 
-    # Without namespaces we can't mount anything, so rewrite the path in each --flag=/path instead.
-    if not cluster.has_namespaces:
+    if cluster.has_namespaces:
+        image_paths = [*cluster.settings["image"], "/etc/hosts"]
+        mounts = [BindMount(path, path, read_only=True) for path in image_paths] + volumes
+    else:
+        # Without namespaces we can't mount anything, so we rewrite the paths in the flags instead.
+        mounts = []
+        arguments = [translate_flag(argument, node, manifest, root) for argument in arguments]
 
-        def translate(found):
-            return str(node.path(host)) if (host := manifest.host_path(found[0])) else f"{root}{found[0]}"
-
-        arguments = [re.sub(r"(?<==)/.*", translate, argument) for argument in arguments]
-    image = [(path, path, True) for path in cluster.settings["image"] + ["/etc/hosts"]]
-
-    # Sorting the volumes by target mounts each parent directory before anything inside it.
-    plan = {
-        "root": str(root),
-        "mounts": image + sorted(volumes, key=lambda volume: volume[1]) if cluster.has_namespaces else None,
-    }
+    # The child process continues in `main` below.
+    plan = {"root": str(root), "mounts": mounts}
     return subprocess.Popen(
         [sys.executable, "-BS", __file__, json.dumps(plan), program, *arguments],
         stdin=subprocess.DEVNULL,
@@ -57,24 +60,45 @@ def start(node, manifest, log):
     )
 
 
+def translate_flag(argument, node, manifest, root):
+    """Rewrites --flag=/path to where the container's path really is: in a volume, or else below `root`."""
+
+    def real_path(match):
+        container_path = match[0]
+        host_path = manifest.host_path(container_path)
+        return str(node.path(host_path)) if host_path else f"{root}{container_path}"
+
+    return re.sub(r"(?<==)/.*", real_path, argument)
+
+
+def volume_mounts(node, manifest):
+    """Prepares a pod's volumes, and returns their mounts with each parent directory before anything inside it."""
+    mounts = []
+    for mount in manifest.mounts:
+        if source := prepare_volume(node, mount):
+            mounts.append(BindMount(source, mount.container_path, mount.read_only))
+    return sorted(mounts, key=lambda mount: mount.target)
+
+
 def prepare_volume(node, mount):
     """Returns the path to mount, or None to skip the volume. Never creates anything outside the node's own disk."""
-    path = node.path(mount.host)
+    path = node.path(mount.host_path)
     if mount.kind.endswith("OrCreate") and not path.exists():
         if not path.resolve().is_relative_to(node.disk):
             return None
-        (path if mount.kind == "DirectoryOrCreate" else path.parent).mkdir(parents=True, exist_ok=True)
+        directory = path if mount.kind == "DirectoryOrCreate" else path.parent
+        directory.mkdir(parents=True, exist_ok=True)
         if mount.kind == "FileOrCreate":
             path.touch()
     if not path.exists():
-        raise Invalid(f"the hostPath {mount.host} does not exist")
+        raise Invalid(f"the hostPath {mount.host_path} does not exist")
     if mount.kind and path.is_dir() != mount.kind.startswith("Directory"):
-        raise Invalid(f"the hostPath {mount.host} is not of the type {mount.kind}")
+        raise Invalid(f"the hostPath {mount.host_path} is not of the type {mount.kind}")
     return str(path)
 
 
 def enter(root, mounts):
-    """Builds a file system at `root` from (source, target, read-only) mounts, and makes it this process's root."""
+    """Builds a file system at `root` from bind mounts, and makes it this process's root."""
     namespaces.create("mnt")
 
     # A mount hides whatever was at its path, so open all the sources first.
@@ -83,8 +107,8 @@ def enter(root, mounts):
     for path in ("/proc", "/dev", "/sys"):
         namespaces.bind(path, root + path)
     os.mkdir(f"{root}/tmp")
-    for source, (_, target, read_only) in zip(sources, mounts):
-        namespaces.bind(source, root + target, read_only)
+    for source, mount in zip(sources, mounts):
+        namespaces.bind(source, root + mount.target, mount.read_only)
     os.chroot(root)
     os.chdir("/")
 
@@ -94,7 +118,8 @@ def main(plan, command):
     try:
         os.chdir(plan["root"])
         if plan["mounts"]:
-            enter(plan["root"], plan["mounts"])
+            mounts = [BindMount(*fields) for fields in plan["mounts"]]
+            enter(plan["root"], mounts)
         os.execve(command[0], command, {"PATH": "/usr/bin:/bin"})
     except OSError as error:
         sys.exit(

@@ -16,28 +16,43 @@ import signal
 import time
 
 import kubelet
-from cluster import Problem, identify
+from cluster import Problem, is_alive
+
+POLL_SECONDS = 0.05
 
 
-def crictl(node, arguments):
+def crictl_parser():
     parser = argparse.ArgumentParser(prog="crictl", description="This crictl has only three commands.")
     commands = parser.add_subparsers(dest="command", required=True)
-    listing, logs, stopping = (commands.add_parser(name) for name in ("ps", "logs", "stop"))
+
+    listing = commands.add_parser("ps")
     listing.add_argument("-a", "--all", action="store_true")
     listing.add_argument("-q", "--quiet", action="store_true")
     listing.add_argument("--name", default="")
+
+    logs = commands.add_parser("logs")
     logs.add_argument("--tail", type=int, default=0)
     logs.add_argument("-p", "--previous", action="store_true")
     logs.add_argument("id")
+
+    stopping = commands.add_parser("stop")
     stopping.add_argument("ids", nargs="+")
-    options = parser.parse_args(arguments)
+    return parser
+
+
+def crictl(node, arguments):
+    options = crictl_parser().parse_args(arguments)
     if options.command == "ps":
         list_containers(node, options)
     elif options.command == "logs":
         log = find(node, options.id)["log"]
-        print_tail(node.read(f"{os.path.dirname(log)}/previous.log" if options.previous else log), options.tail)
+        if options.previous:
+            log = f"{os.path.dirname(log)}/previous.log"
+        print_tail(node.read(log), options.tail)
     else:
-        for pod in [find(node, name) for name in options.ids]:
+        # Look them all up first, so that a typo in one name stops nothing.
+        pods = [find(node, name) for name in options.ids]
+        for pod in pods:
             stop(pod)
 
 
@@ -52,24 +67,33 @@ def list_containers(node, options):
             print(pod["id"] if options.quiet else f"{pod['id']:15}{columns}")
 
 
-def find(node, word):
+def find(node, name_or_id):
     """Returns the status of the pod with this name or unique container ID prefix."""
     pods = node.pods()
-    found = [pods[word]] if word in pods else [pod for pod in pods.values() if word and pod["id"].startswith(word)]
+    if name_or_id in pods:
+        return pods[name_or_id]
+    found = [pod for pod in pods.values() if name_or_id and pod["id"].startswith(name_or_id)]
     if len(found) != 1:
-        raise Problem(f"There is no container {word}. An ID changes with each start, so try a name: {', '.join(pods)}.")
+        raise Problem(
+            f"There is no container {name_or_id}. An ID changes with each start, so try a name: {', '.join(pods)}."
+        )
     return found[0]
 
 
 def stop(pod):
-    """Sends SIGTERM, then SIGKILL if the process outlasts the grace period. Signal 0, in between, does nothing."""
+    """Sends SIGTERM and waits for the process to exit. Sends SIGKILL if it outlasts the grace period."""
+    process = pod["process"]
+    if not process or not is_alive(process):
+        return
+
+    pid, _start_time = process
     deadline = time.monotonic() + kubelet.GRACE_SECONDS
-    how = signal.SIGTERM
-    while pod["process"] and identify(pod["process"][0]) == pod["process"]:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pod["process"][0], how)
-        time.sleep(0.05)
-        how = signal.SIGKILL if time.monotonic() > deadline else 0
+    with contextlib.suppress(ProcessLookupError):  # It can exit just before either signal.
+        os.kill(pid, signal.SIGTERM)
+        while is_alive(process):
+            if time.monotonic() > deadline:
+                os.kill(pid, signal.SIGKILL)
+            time.sleep(POLL_SECONDS)
 
 
 def journalctl(node, arguments):
@@ -77,9 +101,13 @@ def journalctl(node, arguments):
         prog="journalctl", description="This journalctl shows only the log of the kubelet."
     )
     parser.add_argument("-n", "--lines", type=int, default=0)
-    print_tail(node.read(kubelet.LOG), parser.parse_known_args(arguments)[0].lines)
+    options, _ignored = parser.parse_known_args(arguments)
+    print_tail(node.read(kubelet.LOG), options.lines)
 
 
 def print_tail(text, count):
     """Prints the last `count` lines, or all of them if `count` is 0."""
-    print("".join(text.splitlines(keepends=True)[-count:]), end="")
+    lines = text.splitlines(keepends=True)
+    if count != 0:
+        lines = lines[-count:]
+    print("".join(lines), end="")

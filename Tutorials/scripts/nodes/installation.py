@@ -24,6 +24,10 @@ from cluster import CONTROL_PLANE_HOST, HERE, MANIFESTS, PROGRAM, Cluster, Probl
 
 CONFIGURATION = "/etc/kubernetes/kubeadm.yaml"
 COMPONENTS = ["apiserver", "controller-manager", "scheduler"]
+API_SERVER_PORT = 6443
+SYSTEM_DIRECTORIES = ["/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64"]
+#: The installation fails if a pod is still crashing after this many starts.
+MAX_POD_STARTS = 5
 NEEDS_NAMESPACES = """Several nodes need private namespaces and the program `ip` (package iproute2), and this system \
 lacks one of them.
 On Ubuntu, allow them with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`. In Docker, start the \
@@ -53,13 +57,16 @@ def create(directory, etcd, count=1, only_api_server=False):
     programs = {"etcd": os.path.realpath(etcd)}
     programs |= {f"kube-{name}": os.path.realpath(kubernetes / f"kube-{name}") for name in COMPONENTS}
     tools = {name: os.path.realpath(kubernetes / name) for name in ("kubeadm", "kubectl")}
+
+    # Without its own network, a cluster uses a random loopback range, so that several can use the standard ports.
+    loopback = None if has_namespaces else f"127.{random.randrange(1, 255)}.{random.randrange(255)}."
     cluster = write_settings(
         directory,
         programs,
         tools,
         count=count,
-        components=COMPONENTS[:1] if only_api_server else COMPONENTS,
-        loopback=None if has_namespaces else f"127.{random.randrange(1, 255)}.{random.randrange(255)}.",
+        components=["apiserver"] if only_api_server else COMPONENTS,
+        loopback=loopback,
     )
     for node in cluster.nodes.values():
         machine.create_disk(node)
@@ -68,6 +75,7 @@ def create(directory, etcd, count=1, only_api_server=False):
 
 
 def create_for_recipes(directory, etcd):
+    """Creates the systemd machines for the how-to recipes, without starting them."""
     systemd.create_image()
     cluster = write_settings(
         pathlib.Path(directory).resolve(), {"etcd": os.path.realpath(etcd)}, {}, components=[], loopback=None
@@ -96,23 +104,25 @@ def image_directories(programs):
     They hold the binaries, their libraries, and a shell for the release archive's wrapper scripts.
     """
     ldd_output = subprocess.run(["ldd", *programs], capture_output=True, text=True).stdout
-    directories = {os.path.dirname(path) for path in [*programs, *re.findall(r"(/.+) \(0x", ldd_output)]}
-    directories |= {
-        os.path.normpath(f"{directory}/../lib")
-        for directory in directories
-        if os.path.isdir(f"{directory}/../lib/loader")
-    }
-    directories |= {
-        path for path in ("/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64") if os.path.isdir(path)
-    }
-    return sorted(
-        directory
-        for directory in directories
-        if not any(other != directory and namespaces.is_below(directory, other) for other in directories)
-    )
+    libraries = re.findall(r"(/.+) \(0x", ldd_output)
+    directories = {os.path.dirname(path) for path in [*programs, *libraries]}
+
+    # In the release archive, bin only has wrapper scripts, and the binaries and their loader are in lib.
+    for directory in list(directories):
+        if os.path.isdir(f"{directory}/../lib/loader"):
+            directories.add(os.path.normpath(f"{directory}/../lib"))
+    directories.update(path for path in SYSTEM_DIRECTORIES if os.path.isdir(path))
+
+    # Mounting a directory covers everything inside it. In sorted order, a parent comes before its subdirectories.
+    outermost = []
+    for directory in sorted(directories):
+        if not any(namespaces.is_below(directory, parent) for parent in outermost):
+            outermost.append(directory)
+    return outermost
 
 
 def write_commands(cluster, tools):
+    """Writes the wrapper scripts on a node's PATH, and the startup file for its shell."""
     ours = shlex.join([*PROGRAM, f"--dir={cluster.directory}"])
     scripts = {name: f'exec {shlex.quote(path)} "$@"' for name, path in tools.items()}
     scripts |= {
@@ -120,7 +130,8 @@ def write_commands(cluster, tools):
         "crictl": f'exec {ours} crictl "$@"',
         "journalctl": f'exec {ours} journalctl "$@"',
     }
-    scripts["sudo"] = 'while [ "${1#-}" != "$1" ]; do shift; done; exec env "$@"'  # The user of a node is root already.
+    # The user is already root on a node, so sudo just skips its options and runs the command.
+    scripts["sudo"] = 'while [ "${1#-}" != "$1" ]; do shift; done; exec env "$@"'
     scripts["systemctl"] = (
         "echo 'These nodes have no systemd. The kubelet always runs, and notices changed manifests itself.' >&2; exit 1"
     )
@@ -130,11 +141,11 @@ def write_commands(cluster, tools):
     for name, script in scripts.items():
         (cluster.private / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
         (cluster.private / "bin" / name).chmod(0o755)
-    greeting = "".join(f"echo {shlex.quote(line)}\n" for line in differences(cluster))
+    greeting = "".join(f"echo {shlex.quote(line)}\n" for line in greeting_lines(cluster))
     (cluster.private / "bashrc").write_text(f"[[ $TERM == dumb ]] && PS1= || PS1='root@$NODE:\\W# '\n{greeting}")
 
 
-def differences(cluster):
+def greeting_lines(cluster):
     """Returns the shell greeting that lists the substitute paths and addresses on a node without namespaces."""
     if cluster.has_namespaces:
         return []
@@ -162,65 +173,86 @@ def kubeadm_configuration(cluster):
         "encryptionAlgorithm": "ECDSA-P256",
     }
     if len(cluster.nodes) > 1:
-        cluster_config["controlPlaneEndpoint"] = f"{CONTROL_PLANE_HOST}:6443"
+        cluster_config["controlPlaneEndpoint"] = f"{CONTROL_PLANE_HOST}:{API_SERVER_PORT}"
     if not cluster.has_namespaces:
-        addresses = [cluster.translate(address) for address in ("127.0.0.1", node.address)]
+        localhost = cluster.translate("127.0.0.1")
+        address = cluster.translate(node.address)
         cluster_config |= {
             "certificatesDir": str(node.path("/etc/kubernetes/pki")),
-            "controlPlaneEndpoint": f"{addresses[1]}:6443",
-            "etcd": {"local": {"dataDir": str(node.path("/var/lib/etcd")), "serverCertSANs": addresses}},
-            "apiServer": {"extraArgs": [{"name": "bind-address", "value": addresses[1]}]},
+            "controlPlaneEndpoint": f"{address}:{API_SERVER_PORT}",
+            "etcd": {"local": {"dataDir": str(node.path("/var/lib/etcd")), "serverCertSANs": [localhost, address]}},
+            "apiServer": {"extraArgs": [{"name": "bind-address", "value": address}]},
         }
-    return "\n---\n".join(
-        json.dumps({"apiVersion": "kubeadm.k8s.io/v1beta4"} | part, indent=2) for part in (init_config, cluster_config)
-    )
+
+    # kubeadm expects YAML documents, and JSON is valid YAML.
+    documents = [{"apiVersion": "kubeadm.k8s.io/v1beta4"} | config for config in (init_config, cluster_config)]
+    return "\n---\n".join(json.dumps(document, indent=2) for document in documents)
 
 
-def phase(cluster, *words, variables=()):
+def run_phase(cluster, *arguments, variables=()):
     """Runs `kubeadm init phase` on the first node. `variables` are NAME=value environment settings."""
     node = cluster.first
     node.must_run(
-        "env", *variables, cluster.private / "kubeadm", "init", "phase", *words, f"--config={node.path(CONFIGURATION)}"
+        "env",
+        *variables,
+        cluster.private / "kubeadm",
+        "init",
+        "phase",
+        *arguments,
+        f"--config={node.path(CONFIGURATION)}",
     )
 
 
 def install(cluster):
     """Installs the control plane on the first node and waits for its pods. The kubelets must already be running."""
     node = cluster.first
-    manifests = [["etcd", "local"], *(["control-plane", name] for name in cluster.settings["components"])]
     node.path(CONFIGURATION).write_text(kubeadm_configuration(cluster))
-    phase(cluster, "certs", "all")
-    phase(cluster, "kubeconfig", "all", f"--kubeconfig-dir={node.path('/etc/kubernetes')}")
-    for count, words in enumerate(manifests, 1):
-        (phase if cluster.has_namespaces else write_translated_manifest)(cluster, *words)
-        if count in (1, 2, len(manifests)):  # etcd, then the API server, then its clients
-            wait_until_ready(node, count)
+    run_phase(cluster, "certs", "all")
+    run_phase(cluster, "kubeconfig", "all", f"--kubeconfig-dir={node.path('/etc/kubernetes')}")
 
-        # The second pod is the API server, which has to be up before kubeadm can grant permissions.
-        if count == 2:
-            authorize_admin(cluster)
+    # Start the pods in dependency order, beginning with etcd.
+    write_manifest(cluster, "etcd", "local")
+    wait_until_ready(node, count=1)
+
+    # The API server has to be up before kubeadm can grant permissions.
+    api_server, *api_clients = cluster.settings["components"]
+    write_manifest(cluster, "control-plane", api_server)
+    wait_until_ready(node, count=2)
+    authorize_admin(cluster)
+
+    if api_clients:
+        for component in api_clients:
+            write_manifest(cluster, "control-plane", component)
+        wait_until_ready(node, count=2 + len(api_clients))
 
 
 def authorize_admin(cluster):
     """Makes admin.conf usable. It has no permissions until kubeadm grants them, just before its first upload."""
     node = cluster.first
     if cluster.has_namespaces:
-        phase(cluster, "upload-config", "all" if len(cluster.nodes) > 1 else "kubeadm")
+        run_phase(cluster, "upload-config", "all" if len(cluster.nodes) > 1 else "kubeadm")
     else:
         shutil.copy(node.path("/etc/kubernetes/super-admin.conf"), node.path("/etc/kubernetes/admin.conf"))
+
+    # Our kubelets use the same credentials. They poll for this file, so it has to appear atomically.
     shutil.copy(node.path("/etc/kubernetes/admin.conf"), cluster.private / "kubelet.new")
     (cluster.private / "kubelet.new").replace(cluster.private / "kubelet.conf")
     if cluster.has_namespaces and len(cluster.settings["components"]) > 1:
-        phase(cluster, "mark-control-plane")
-        phase(cluster, "bootstrap-token")
+        run_phase(cluster, "mark-control-plane")
+        run_phase(cluster, "bootstrap-token")
 
 
-def write_translated_manifest(cluster, *words):
-    """kubeadm writes manifests only to /etc/kubernetes, except in a dry run."""
-    trial = cluster.private / "dry-run"
-    trial.mkdir(exist_ok=True)
-    phase(cluster, *words, "--dry-run", variables=[f"KUBEADM_INIT_DRYRUN_DIR={trial}"])
-    for file in trial.glob("*.yaml"):
+def write_manifest(cluster, *arguments):
+    """Runs a kubeadm phase that writes a static pod's manifest."""
+    if cluster.has_namespaces:
+        run_phase(cluster, *arguments)
+        return
+
+    # Here /etc/kubernetes belongs to the host, and only a dry run makes kubeadm write the manifest anywhere else.
+    dry_run_directory = cluster.private / "dry-run"
+    dry_run_directory.mkdir(exist_ok=True)
+    run_phase(cluster, *arguments, "--dry-run", variables=[f"KUBEADM_INIT_DRYRUN_DIR={dry_run_directory}"])
+    for file in dry_run_directory.glob("*.yaml"):
         file.write_text(cluster.translate(file.read_text()))
         file.replace(cluster.first.path(f"{MANIFESTS}/{file.name}"))
 
@@ -231,7 +263,7 @@ def wait_until_ready(node, count):
     def are_ready():
         pods = node.pods().values()
         for pod in pods:
-            if pod["starts"] > 5 and pod["problem"] and not pod["process"]:
+            if pod["starts"] > MAX_POD_STARTS and pod["problem"] and not pod["process"]:
                 raise Problem(f"On {node.name}, {pod['problem']}")
         if not node.status():
             raise Problem(f"The kubelet of {node.name} has ended.")

@@ -36,6 +36,19 @@ FIRST_BACKOFF_SECONDS = 0.5
 MAX_BACKOFF_SECONDS = 16
 #: A process that ran for this long is restarted without any backoff.
 STABLE_SECONDS = 60
+POLL_SECONDS = 0.2
+#: The real crictl shows this many hex digits of a container's ID.
+CONTAINER_ID_DIGITS = 13
+
+#: How much of the end of a log we search for the reason that a process exited.
+LOG_TAIL_CHARACTERS = 100_000
+MAX_REASON_CHARACTERS = 300
+#: The line that Go etcd and Kubernetes print right after complaining about a flag. Our server does the same.
+USAGE_HEADING = "Usage:"
+#: An error in etcd's JSON log format.
+JSON_ERROR = re.compile(r'\{"level":"(fatal|panic|error)".*\}$')
+#: An error in plain text, or in Kubernetes' klog format, where a line starts with F (fatal) or E (error) and the date.
+TEXT_ERROR = re.compile(r'(?:[Ee]rror: |F\d{4} .*?\] |E\d{4} .*"command failed" err=)(?P<reason>.*)')
 
 
 def digest(manifests):
@@ -44,21 +57,21 @@ def digest(manifests):
 
 def exit_reason(log):
     """Returns the log line that's most likely to explain why the process exited."""
-    lines = [line for line in log[-100_000:].splitlines() if line.strip()]
+    lines = [line for line in log[-LOG_TAIL_CHARACTERS:].splitlines() if line.strip()]
 
     # A bad flag is reported just before the usage text.
-    if "Usage:" in lines[1:]:
-        return lines[lines.index("Usage:", 1) - 1]
+    for line, next_line in zip(lines, lines[1:]):
+        if next_line == USAGE_HEADING:
+            return line
 
-    # Otherwise take the last error, in etcd's JSON format, as plain text, or in Kubernetes' klog format, where a line
-    # starts with F (fatal) or E (error) and the date.
+    # Otherwise take the last error, or failing that, the last line.
     for line in reversed(lines):
-        if re.match(r'\{"level":"(fatal|panic|error)".*\}$', line):
+        if JSON_ERROR.match(line):
             entry = json.loads(line)
             return ": ".join(str(entry[name]) for name in ("msg", "error") if name in entry)
-        if found := re.match(r'(?:[Ee]rror: |F\d{4} .*?\] |E\d{4} .*"command failed" err=)(.*)', line):
-            return found[1].strip('"').replace('\\"', '"')
-    return lines[-1][:300] if lines else "it printed nothing"
+        if error := TEXT_ERROR.match(line):
+            return error["reason"].strip('"').replace('\\"', '"')
+    return lines[-1][:MAX_REASON_CHARACTERS] if lines else "it printed nothing"
 
 
 class Pod:
@@ -71,14 +84,18 @@ class Pod:
         self.text = text
         self.manifest = manifest
         self.log = self.node.path(f"/var/log/pods/kube-system_{manifest.name}-{self.node.name}/{manifest.name}/0.log")
-        self.process = self.prober = self.id = self.problem = None
+        self.process = None
+        self.prober = None
+        self.id = None  # The container ID, which changes with each start.
+        self.problem = None  # Why the last process exited or couldn't start.
         self.was_stopped = False  # Whether the last process exited cleanly or by a signal from outside.
         self.starts = 0
-        self.started = 0
-        self.backoff = 0
-        self.next_start = 0
+        self.started = 0  # The Unix time of the last start.
+        self.backoff = 0  # In seconds.
+        self.next_start = 0  # On the monotonic clock.
 
     def keep_running(self):
+        """Starts the process once its backoff has passed, stops it if a probe has failed, and notices its exit."""
         if not self.process:
             if time.monotonic() >= self.next_start:
                 self.start()
@@ -94,8 +111,7 @@ class Pod:
                 self.note_failure("was stopped", was_stopped=True)
 
     def start(self):
-        # The real crictl shows 13 hex digits of a container's ID.
-        self.id = secrets.token_hex(7)[:13]
+        self.id = secrets.token_hex()[:CONTAINER_ID_DIGITS]
         self.starts += 1
         self.started = time.time()
         try:
@@ -114,10 +130,12 @@ class Pod:
         """Logs why the process isn't running, and schedules its restart with exponential backoff."""
         self.was_stopped = was_stopped
         self.problem = f"{self.manifest.name} {what}"
-        if time.time() - self.started < STABLE_SECONDS:
-            self.backoff = min(2 * self.backoff or FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
-        else:
+        if time.time() - self.started >= STABLE_SECONDS:
             self.backoff = 0
+        elif self.backoff == 0:
+            self.backoff = FIRST_BACKOFF_SECONDS
+        else:
+            self.backoff = min(2 * self.backoff, MAX_BACKOFF_SECONDS)
         self.next_start = time.monotonic() + self.backoff
         self.write_log(self.problem)
 
@@ -136,7 +154,7 @@ class Pod:
         return {
             "id": self.id,
             "file": self.file,
-            "process": self.process and identify(self.process.pid),
+            "process": identify(self.process.pid) if self.process else None,
             "starts": self.starts,
             "ready": bool(self.process and self.prober.is_ready),
             "started": self.started,
@@ -157,20 +175,21 @@ class Kubelet:
         reports.start(self)
         try:
             while True:
-                if (manifests := self.node.manifests()) != self.manifests:
+                manifests = self.node.manifests()
+                if manifests != self.manifests:
                     self.sync_pods(manifests)
                 for pod in self.pods.values():
                     pod.keep_running()
                 self.publish()
-                time.sleep(0.2)
+                time.sleep(POLL_SECONDS)
         finally:
             for pod in self.pods.values():
                 if pod.process and pod.manifest.name != "etcd":
                     pod.process.kill()  # All its state is in etcd, so it needs no graceful shutdown.
                 pod.stop()
 
-    def sync_pods(self, manifests):
-        """Keeps the pods whose manifests are unchanged and stops the rest. `run` then starts the new ones."""
+    def parse_pods(self, manifests):
+        """Returns a new Pod for each usable manifest, by pod name, and logs why any others are ignored."""
         desired_pods = {}
         for file, text in manifests.items():
             try:
@@ -180,6 +199,11 @@ class Kubelet:
                 desired_pods[manifest.name] = Pod(self, file, text, manifest)
             except Invalid as error:
                 self.write_log(f"{file} is ignored: {error}")
+        return desired_pods
+
+    def sync_pods(self, manifests):
+        """Keeps the pods whose manifests are unchanged and stops the rest. `run` then starts the new ones."""
+        desired_pods = self.parse_pods(manifests)
         for name, pod in self.pods.items():
             if name in desired_pods and desired_pods[name].text == pod.text:
                 pod.file = desired_pods[name].file

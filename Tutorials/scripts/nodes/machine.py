@@ -21,7 +21,7 @@ import subprocess
 
 import namespaces
 import systemd
-from cluster import CONTROL_PLANE_HOST, OWN_DIRECTORIES, PROGRAM, Problem, identify, write_atomically
+from cluster import CONTROL_PLANE_HOST, OWN_DIRECTORIES, PROGRAM, Problem, identify, is_alive, write_atomically
 
 #: Where a node sees the /etc of the real machine. Its own /etc has links to the users, the editor's settings and so on.
 REAL_ETC = "/run/machine/etc"
@@ -43,12 +43,11 @@ def create_disk(node):
     if not node.cluster.has_namespaces:
         return
     hosts = "".join(f"{other.address} {other.name} {CONTROL_PLANE_HOST}\n" for other in node.cluster.nodes.values())
-    for name, text in {
-        "hosts": f"127.0.0.1 localhost\n{hosts}",
-        "hostname": f"{node.name}\n",
-        "host.conf": "multi on\n",
-    }.items():
-        node.path(f"/etc/{name}").write_text(text)
+    node.path("/etc/hosts").write_text(f"127.0.0.1 localhost\n{hosts}")
+    node.path("/etc/hostname").write_text(f"{node.name}\n")
+    node.path("/etc/host.conf").write_text("multi on\n")  # Lets a name in /etc/hosts have several addresses.
+
+    # Everything else in /etc comes from the real machine.
     for name in set(os.listdir("/etc")) - set(os.listdir(node.path("/etc"))):
         node.path(f"/etc/{name}").symlink_to(f"{REAL_ETC}/{name}")
 
@@ -63,10 +62,10 @@ def run_switch(cluster):
     kubelets = []
     first_process = "kubelet" if cluster.has_kubernetes else "systemd"
     try:
-        write_atomically(cluster.private / "switch", " ".join(map(str, identify(os.getpid()))))
-        kubelets += (
-            subprocess.Popen([*PROGRAM, f"--dir={cluster.directory}", first_process, name]) for name in cluster.nodes
-        )
+        pid, start_time = identify(os.getpid())
+        write_atomically(cluster.private / "switch", f"{pid} {start_time}")
+        for name in cluster.nodes:
+            kubelets.append(subprocess.Popen([*PROGRAM, f"--dir={cluster.directory}", first_process, name]))
         os.wait()
     finally:
         for kubelet in kubelets:
@@ -78,8 +77,9 @@ def run_switch(cluster):
 def switch_process(cluster):
     """Returns the switch's PID, or None if it isn't running."""
     with contextlib.suppress(FileNotFoundError):
-        process, start = (cluster.private / "switch").read_text().split()
-        return int(process) if identify(int(process)) == [int(process), start] else None
+        pid, start_time = (cluster.private / "switch").read_text().split()
+        if is_alive([int(pid), start_time]):
+            return int(pid)
     return None
 
 
@@ -114,17 +114,17 @@ def mount_disk(node):
     def opened(path):
         return f"/proc/self/fd/{os.open(path, os.O_PATH)}"
 
+    mounts = [(opened("/etc"), REAL_ETC)]
+    for directory in OWN_DIRECTORIES:
+        if os.path.isdir(directory):
+            mounts.append((opened(node.path(directory)), directory))
+
     # Host paths that we still need, such as the binaries, are mounted again on top of the node's directories.
-    hidden = [
-        path
-        for path in node.cluster.settings["needed"]
-        if any(namespaces.is_below(path, own) for own in [*OWN_DIRECTORIES, "/run"])
-    ]
-    mounts = [
-        (opened("/etc"), REAL_ETC),
-        *((opened(node.path(own)), own) for own in OWN_DIRECTORIES if os.path.isdir(own)),
-        *((opened(path), path) for path in sorted(hidden)),
-    ]
+    hidden_directories = [*OWN_DIRECTORIES, "/run"]
+    for path in sorted(node.cluster.settings["needed"]):
+        if any(namespaces.is_below(path, directory) for directory in hidden_directories):
+            mounts.append((opened(path), path))
+
     namespaces.mount_empty("/run")  # Hide the sockets that kubeadm would use to reach the host's systemd.
     for source, target in mounts:
         namespaces.bind(source, target)
@@ -136,13 +136,18 @@ def enter(node, command):
     """Replaces this process with a command on the node, or with a shell."""
     cluster = node.cluster
     directory = os.getcwd()
-    if not (status := node.status()):
+    status = node.status()
+    if not status:
         raise Problem(f"{node.name} is switched off. `nodes start` starts it, or `labs start` in a lab.")
+
+    # Join the namespaces of the node's first process, which is either systemd or the kubelet.
+    pid, _start_time = status["kubelet"]
     if not cluster.has_kubernetes:
-        command = systemd.login_command(status["kubelet"][0], command)
+        command = systemd.login_command(pid, command)
     elif cluster.has_namespaces:
-        namespaces.join(status["kubelet"][0])
+        namespaces.join(pid)
         os.chdir(directory if os.path.isdir(directory) else cluster.directory)
+
     # With the real home directory, kubeadm's advice to copy admin.conf would overwrite the user's own ~/.kube/config.
     os.environ.update(
         NODE=node.name,
@@ -153,13 +158,15 @@ def enter(node, command):
         PATH=f"{cluster.private}/bin:{os.environ['PATH']}",
     )
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and the command would inherit that.
-    shell = [
-        "bash",
-        "--rcfile",
-        str(cluster.private / "bashrc"),
-        *(["--noediting"] if os.environ.get("TERM") == "dumb" else []),
-    ]
+    command = command or shell_command(cluster)
     try:
-        os.execvp((command or shell)[0], command or shell)
+        os.execvp(command[0], command)
     except OSError as error:
-        raise Problem(f"{(command or shell)[0]}: {error.strerror}.") from None
+        raise Problem(f"{command[0]}: {error.strerror}.") from None
+
+
+def shell_command(cluster):
+    command = ["bash", "--rcfile", str(cluster.private / "bashrc")]
+    if os.environ.get("TERM") == "dumb":
+        command.append("--noediting")
+    return command

@@ -8,12 +8,44 @@ READ NEXT  container.py
 
 import collections
 import re
+from dataclasses import dataclass
 
 from namespaces import is_below
 
-Mount = collections.namedtuple("Mount", "inside host kind read_only")
-Line = collections.namedtuple("Line", "number indentation text")
+#: A string in double or single quotes.
 QUOTED = r""""[^"]*"|'[^']*'"""
+#: A token in a flow-style value, such as {name: data, ports: [1, 2]}.
+FLOW_TOKEN = re.compile(
+    QUOTED
+    + r"|[][{},:]"  # A punctuation mark.
+    + r"|[^][{},:\s](?:[^][{},:]|:(?=[^\s{\[]))*"  # A bare scalar, which may have inner colons as in a URL.
+)
+#: Kubernetes' defaults for a probe's numeric fields.
+PROBE_DEFAULTS = {"initialDelaySeconds": "0", "periodSeconds": "10", "timeoutSeconds": "1", "failureThreshold": "3"}
+
+
+@dataclass
+class Mount:
+    container_path: str
+    host_path: str
+    kind: str  # The hostPath's type, such as DirectoryOrCreate, or an empty string.
+    read_only: bool
+
+
+@dataclass
+class Probe:
+    url: str
+    initial_delay_seconds: int
+    period_seconds: int
+    timeout_seconds: int
+    failure_threshold: int
+
+
+@dataclass
+class Line:
+    number: int
+    indentation: int
+    text: str
 
 
 class Invalid(Exception):
@@ -32,6 +64,7 @@ class Manifest:
         self.name = field(self.metadata, "name", str)
         if not re.fullmatch(r"[a-z0-9][a-z0-9.-]{0,200}", self.name):
             raise Invalid(f"the name `{self.name}` may only contain lowercase letters, digits, dots and dashes")
+
         containers = field(spec, "containers", list)
         if len(containers) != 1:
             raise Invalid(
@@ -43,6 +76,7 @@ class Manifest:
         self.command = field(self.container, "command", list) + field(self.container, "args", list, [])
         if not self.command or not all(isinstance(word, str) for word in self.command):
             raise Invalid("each line of `command` must be one word, such as `- --name=value`")
+
         volumes = {field(volume, "name", str): volume for volume in field(spec, "volumes", list, [])}
         self.mounts = [read_mount(mount, volumes) for mount in field(self.container, "volumeMounts", list, [])]
         self.probes = {
@@ -53,35 +87,46 @@ class Manifest:
 
     def flag(self, name):
         """Returns a flag's last value, or an empty string if it isn't set."""
-        return ["", *(word.partition("=")[2] for word in self.command if word.startswith(f"--{name}="))][-1]
+        prefix = f"--{name}="
+        for argument in reversed(self.command):
+            if argument.startswith(prefix):
+                return argument.removeprefix(prefix)
+        return ""
 
     def host_path(self, path):
         """Maps a path in the container to its path on the node, or None if no volume is mounted there."""
         # Mounts can be nested, so try the longest path first.
-        for mount in sorted(self.mounts, key=lambda mount: -len(mount.inside)):
-            if is_below(path, mount.inside):
-                return mount.host + path[len(mount.inside) :]
+        for mount in sorted(self.mounts, key=lambda mount: len(mount.container_path), reverse=True):
+            if is_below(path, mount.container_path):
+                return mount.host_path + path[len(mount.container_path) :]
         return None
 
     def read_probe(self, kind):
         probe = field(self.container, f"{kind}Probe", dict)
         request = field(probe, "httpGet", dict)
+
+        # A probe's port is either a number or the name of one of the container's ports.
         ports = {
             field(port, "name", str, ""): field(port, "containerPort", str)
             for port in field(self.container, "ports", list, [])
         }
         port = field(request, "port", str)
-        defaults = {"initialDelaySeconds": "0", "periodSeconds": "10", "timeoutSeconds": "1", "failureThreshold": "3"}
-        numbers = {name: field(probe, name, str, default) for name, default in defaults.items()}
+        numbers = {name: field(probe, name, str, default) for name, default in PROBE_DEFAULTS.items()}
         numbers["port"] = ports.get(port, port)
         for name, number in numbers.items():
             if not re.fullmatch("[0-9]{1,5}", number):
                 raise Invalid(f"`{name}` of its {kind} probe must be a number, and is `{number}`")
+
         scheme = field(request, "scheme", str, "HTTP")
         host = field(request, "host", str, "127.0.0.1")
         path = field(request, "path", str, "/")
-        url = f"{scheme.lower()}://{host}:{numbers['port']}{path}"
-        return {"url": url} | {name: int(number) for name, number in numbers.items()}
+        return Probe(
+            url=f"{scheme.lower()}://{host}:{numbers['port']}{path}",
+            initial_delay_seconds=int(numbers["initialDelaySeconds"]),
+            period_seconds=int(numbers["periodSeconds"]),
+            timeout_seconds=int(numbers["timeoutSeconds"]),
+            failure_threshold=int(numbers["failureThreshold"]),
+        )
 
 
 def read_mount(mount, volumes):
@@ -89,11 +134,17 @@ def read_mount(mount, volumes):
     if name not in volumes:
         raise Invalid(f"it mounts the volume `{name}`, which is not listed under `volumes`")
     host = field(volumes[name], "hostPath", dict)
-    paths = field(mount, "mountPath", str), field(host, "path", str)
-    for path in paths:
+    container_path = field(mount, "mountPath", str)
+    host_path = field(host, "path", str)
+    for path in (container_path, host_path):
         if not path.startswith("/") or ".." in path.split("/") or not path.strip("/"):
             raise Invalid(f"the path `{path}` of the volume `{name}` must begin with a slash, and lead down from there")
-    return Mount(*(path.rstrip("/") for path in paths), field(host, "type", str, ""), mount.get("readOnly") == "true")
+    return Mount(
+        container_path=container_path.rstrip("/"),
+        host_path=host_path.rstrip("/"),
+        kind=field(host, "type", str, ""),
+        read_only=mount.get("readOnly") == "true",
+    )
 
 
 def field(mapping, name, kind, default=None):
@@ -120,7 +171,7 @@ def parse(text):
         if line and line != "---":
             lines.append(Line(number, len(line) - len(line.lstrip()), line.lstrip()))
     try:
-        result = block(lines) if lines else {}
+        result = parse_block(lines) if lines else {}
     except RecursionError:
         raise Invalid("it is nested too deeply") from None
     if lines:
@@ -136,55 +187,69 @@ def is_item(line):
     return line.text == "-" or line.text.startswith("- ")
 
 
-def block(lines):
+def parse_block(lines):
     """Consumes and returns the list or mapping that starts on the first line."""
     indentation = lines[0].indentation
     is_list = is_item(lines[0])
     entries = []
     while lines and lines[0].indentation == indentation and is_item(lines[0]) == is_list:
-        entries.append((item if is_list else pair)(lines))
+        entries.append(parse_item(lines) if is_list else parse_pair(lines))
         if lines and lines[0].indentation > indentation:
             raise misplaced(lines[0])
     return entries if is_list else dict(entries)
 
 
-def item(lines):
+def parse_item(lines):
     """Consumes one `- ...` list item and returns its value."""
     line = lines.popleft()
     rest = line.text[1:].lstrip()
-    if re.match(r"[\w./-]+:( |$)", rest):  # a mapping that begins on the line of its dash
-        lines.appendleft(Line(line.number, line.indentation + len(line.text) - len(rest), rest))
-        return block(lines)
-    return block(lines) if not rest and lines and lines[0].indentation > line.indentation else value(rest, line)
+
+    # A mapping can begin on the line of its dash. Put the line back as if the dash were indentation.
+    if re.match(r"[\w./-]+:( |$)", rest):
+        dash_width = len(line.text) - len(rest)
+        lines.appendleft(Line(line.number, line.indentation + dash_width, rest))
+        return parse_block(lines)
+
+    if not rest and lines and lines[0].indentation > line.indentation:
+        return parse_block(lines)
+    return parse_value(rest, line)
 
 
-def pair(lines):
+def parse_pair(lines):
     """Consumes one `name: ...` entry and returns its name and value."""
     line = lines.popleft()
-    if not (found := re.fullmatch(r"(\S+):(?: +(.*))?", line.text)):
+    match = re.fullmatch(r"(\S+):(?: +(.*))?", line.text)
+    if not match:
         raise Invalid(f"line {line.number}, `{line.text}`, is neither `name: value` nor `- item`")
 
-    # A nested mapping must be indented further than its key, but a list may start in the same column.
-    has_block = not found[2] and lines and lines[0].indentation >= line.indentation + (not is_item(lines[0]))
-    return found[1], block(lines) if has_block else value(found[2] or "", line)
+    name, rest = match.groups(default="")
+    if not rest and lines and is_nested(lines[0], key_line=line):
+        return name, parse_block(lines)
+    return name, parse_value(rest, line)
 
 
-def value(text, line):
+def is_nested(line, key_line):
+    """A nested mapping must be indented further than its key, but a list may start in the same column."""
+    if is_item(line):
+        return line.indentation >= key_line.indentation
+    return line.indentation > key_line.indentation
+
+
+def parse_value(text, line):
     """Parses a scalar, or a flow-style list or mapping that fits on one line."""
     if not text.startswith(("{", "[")):
         return unquoted(text)
 
-    # A token is a quoted string, a punctuation mark or a bare scalar, which may have inner colons as in a URL.
-    tokens = collections.deque(re.findall(rf"{QUOTED}|[][{{}},:]|[^][{{}},:\s](?:[^][{{}},:]|:(?=[^\s{{\[]))*", text))
+    tokens = collections.deque(FLOW_TOKEN.findall(text))
     try:
-        return bracketed(tokens)
+        return parse_bracketed(tokens)
     except (IndexError, TypeError, ValueError):
         raise Invalid(
             f"the brackets in line {line.number} do not contain a list or a mapping that ends in this line"
         ) from None
 
 
-def bracketed(tokens):
+def parse_bracketed(tokens):
     """Consumes one flow-style value. Separators are skipped, so a mapping's keys and values simply alternate."""
     first = tokens.popleft()
     if first not in ("{", "["):
@@ -194,11 +259,14 @@ def bracketed(tokens):
         if tokens[0] in (",", ":"):
             tokens.popleft()
         else:
-            values.append(bracketed(tokens))
+            values.append(parse_bracketed(tokens))
     tokens.popleft()
-    if first == "{" and len(values) % 2:
+
+    if first == "[":
+        return values
+    if len(values) % 2 != 0:
         raise ValueError("a key has no value")
-    return values if first == "[" else dict(zip(values[::2], values[1::2]))
+    return dict(zip(values[::2], values[1::2]))
 
 
 def unquoted(text):

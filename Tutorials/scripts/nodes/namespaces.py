@@ -42,15 +42,18 @@ def create(*kinds):
     call("unshare", sum(KINDS[kind] for kind in kinds))
     if "user" in kinds:
         # Map root inside to our IDs outside. An unprivileged process must deny setgroups before writing gid_map.
-        for name, text in ("setgroups", "deny"), ("uid_map", f"0 {user} 1"), ("gid_map", f"0 {group} 1"):
+        settings = {"setgroups": "deny", "uid_map": f"0 {user} 1", "gid_map": f"0 {group} 1"}
+        for name, text in settings.items():
             with open(f"/proc/self/{name}", "w", encoding="utf-8") as file:
                 file.write(text)
     if "mnt" in kinds:
-        mount("none", "/", RECURSIVE | PRIVATE)  # or later mounts would also appear outside
+        # Without this, later mounts would propagate to the host.
+        mount("none", "/", RECURSIVE | PRIVATE)
 
 
 def join(process):
     """Moves this process into the namespaces of another one. The working directory becomes /."""
+    # Open them all before joining any, and skip those we're already in: rejoining a user namespace is an error.
     others = [
         os.open(f"/proc/{process}/ns/{kind}", os.O_RDONLY)
         for kind in KINDS
@@ -72,6 +75,7 @@ def are_allowed():
 
 
 def end_with_parent():
+    """Has the kernel kill this process when its parent exits."""
     call("prctl", PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
@@ -87,8 +91,10 @@ def mount_empty(target):
 def bind(source, target, read_only=False):
     """Bind-mounts a file or directory at `target`, creating the mount point if necessary."""
     if not os.path.exists(target):
-        os.makedirs(target if os.path.isdir(source) else os.path.dirname(target), exist_ok=True)
-        if not os.path.isdir(source):
+        if os.path.isdir(source):
+            os.makedirs(target, exist_ok=True)
+        else:
+            os.makedirs(os.path.dirname(target), exist_ok=True)
             os.close(os.open(target, os.O_CREAT))
     mount(source, target, BIND | RECURSIVE)
     if read_only:
@@ -98,4 +104,5 @@ def bind(source, target, read_only=False):
 
 
 def is_below(path, directory):
+    """Whether `path` is the directory itself or something inside it."""
     return path == directory or path.startswith(directory.rstrip("/") + "/")

@@ -16,6 +16,10 @@ import threading
 import time
 import urllib.request
 
+#: How soon we repeat a failed startup or readiness probe, regardless of its period.
+RETRY_SECONDS = 0.25
+MIN_PERIOD_SECONDS = 1
+
 UNVERIFIED = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 UNVERIFIED.check_hostname = False
 UNVERIFIED.verify_mode = ssl.CERT_NONE  # as in the real kubelet
@@ -24,7 +28,7 @@ CLIENT = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.req
 
 def succeeds(probe):
     try:
-        with CLIENT.open(probe["url"], timeout=probe["timeoutSeconds"]):
+        with CLIENT.open(probe.url, timeout=probe.timeout_seconds):
             return True
     except (OSError, ValueError, http.client.HTTPException):
         return False
@@ -42,32 +46,37 @@ class Prober:
 
     def run(self):
         """Waits for the startup probe, then checks liveness in another thread and readiness in this one."""
-        if startup := self.probes.get("startup"):
-            deadline = (
-                time.monotonic()
-                + startup["initialDelaySeconds"]
-                + startup["periodSeconds"] * startup["failureThreshold"]
-            )
-            while self.is_needed() and not succeeds(startup):
-                if time.monotonic() > deadline:
-                    self.failure = f"its startup probe {startup['url']} has never succeeded"
-                time.sleep(0.25)
+        if "startup" in self.probes:
+            self.wait_for_startup(self.probes["startup"])
         if "liveness" in self.probes:
             threading.Thread(target=self.check_liveness, args=[self.probes["liveness"]], daemon=True).start()
-        readiness = self.probes.get("readiness")
-        self.is_ready = not readiness and self.is_needed()
-        while readiness and self.is_needed():
-            self.is_ready = succeeds(readiness)
-            time.sleep(max(readiness["periodSeconds"], 1) if self.is_ready else 0.25)
+        if "readiness" in self.probes:
+            self.check_readiness(self.probes["readiness"])
+        else:
+            self.is_ready = self.should_probe()
+
+    def wait_for_startup(self, probe):
+        allowed_seconds = probe.initial_delay_seconds + probe.period_seconds * probe.failure_threshold
+        deadline = time.monotonic() + allowed_seconds
+        while self.should_probe() and not succeeds(probe):
+            if time.monotonic() > deadline:
+                self.failure = f"its startup probe {probe.url} has never succeeded"
+            time.sleep(RETRY_SECONDS)
+
+    def check_readiness(self, probe):
+        period = max(probe.period_seconds, MIN_PERIOD_SECONDS)
+        while self.should_probe():
+            self.is_ready = succeeds(probe)
+            time.sleep(period if self.is_ready else RETRY_SECONDS)
 
     def check_liveness(self, probe):
         failures = 0
-        while self.is_needed():
+        while self.should_probe():
             failures = 0 if succeeds(probe) else failures + 1
-            if failures >= max(probe["failureThreshold"], 1):
-                self.failure = f"its liveness probe {probe['url']} has failed {failures} times"
-            time.sleep(max(probe["periodSeconds"], 1))
+            if failures >= max(probe.failure_threshold, 1):
+                self.failure = f"its liveness probe {probe.url} has failed {failures} times"
+            time.sleep(max(probe.period_seconds, MIN_PERIOD_SECONDS))
 
-    def is_needed(self):
+    def should_probe(self):
         """Whether to keep probing: the process is still running, and we haven't asked for a restart."""
         return self.process.returncode is None and not self.failure

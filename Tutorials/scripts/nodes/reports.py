@@ -21,13 +21,16 @@ from cluster import HERE
 sys.path.append(str(HERE.parent))
 from pretend_node import APIClient, PretendNode, Unavailable, now
 
+HEALTH_ADDRESS = ("127.0.0.1", 10248)
+#: The annotation that marks a mirror pod: a read-only copy of a static pod in the API. It holds the manifest's hash.
 MIRROR = "kubernetes.io/config.mirror"
 PODS = "/api/v1/namespaces/kube-system/pods"
 
 
 def start(kubelet):
     if kubelet.node.cluster.has_namespaces:
-        threading.Thread(target=http.server.HTTPServer(("127.0.0.1", 10248), Health).serve_forever, daemon=True).start()
+        server = http.server.HTTPServer(HEALTH_ADDRESS, Health)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
     threading.Thread(target=report, args=[kubelet], daemon=True).start()
 
 
@@ -41,7 +44,8 @@ def report(kubelet):
     node = kubelet.node
     reporter = None
     credentials = node.cluster.private / "kubelet.conf"
-    configuration, token = (node.path(f"/etc/kubernetes/{name}.conf") for name in ("kubelet", "bootstrap-kubelet"))
+    configuration = node.path("/etc/kubernetes/kubelet.conf")
+    token = node.path("/etc/kubernetes/bootstrap-kubelet.conf")
     while True:
         try:
             # `kubeadm join` writes the bootstrap file, and expects the kubelet to create kubelet.conf.
@@ -53,13 +57,13 @@ def report(kubelet):
                     reporter.start()
                 reporter.mirror(kubelet.pods)
         except (Unavailable, OSError):
-            pass
+            pass  # The API server is often down in a lab. We'll try again.
         time.sleep(1)
 
 
 class Reporter(PretendNode):
     def handle(self, pod):
-        if MIRROR not in pod["metadata"].get("annotations", {}):
+        if not is_mirror(pod):
             super().handle(pod)
 
     def mirror(self, pods):
@@ -68,34 +72,43 @@ class Reporter(PretendNode):
             return
         response = self.api.call("GET", f"{PODS}?fieldSelector=spec.nodeName%3D{self.name}")
         listed = json.loads(response)["items"] if response else []
-        mirrors = {pod["metadata"]["name"]: pod for pod in listed if MIRROR in pod["metadata"].get("annotations", {})}
+        mirrors = {pod["metadata"]["name"]: pod for pod in listed if is_mirror(pod)}
         static_pods = {f"{name}-{self.name}": pod for name, pod in pods.items()}
+        self.delete_stale_mirrors(mirrors, static_pods)
+        self.update_mirrors(mirrors, static_pods)
 
-        # Delete the mirrors that are orphaned, outdated or marked for deletion.
+    def delete_stale_mirrors(self, mirrors, static_pods):
+        """Deletes the mirrors that are orphaned, outdated or marked for deletion."""
         for name, mirror in mirrors.items():
             metadata = mirror["metadata"]
             if (
                 name not in static_pods
-                or metadata["annotations"][MIRROR] != version(static_pods[name])
+                or metadata["annotations"][MIRROR] != manifest_hash(static_pods[name])
                 or "deletionTimestamp" in metadata
             ):
                 self.api.call("DELETE", f"{PODS}/{name}", {"gracePeriodSeconds": 0})
 
-        # Create the missing mirrors, and update any status that has changed.
+    def update_mirrors(self, mirrors, static_pods):
+        """Creates the missing mirrors, and updates any status that has changed."""
         for name, pod in static_pods.items():
-            mirror = mirrors.get(name) or json.loads(self.api.call("POST", PODS, self.mirror_of(name, pod)) or "{}")
+            mirror = mirrors.get(name)
+            if not mirror:
+                response = self.api.call("POST", PODS, self.mirror_of(name, pod))
+                mirror = json.loads(response) if response else None
             status = status_of(pod)
             if mirror and mirror["status"].get("containerStatuses") != status["containerStatuses"]:
                 self.api.call("PATCH", f"{PODS}/{name}/status", {"status": status})
 
     def mirror_of(self, name, pod):
         manifest = pod.manifest
-        annotations = given if isinstance(given := manifest.metadata.get("annotations"), dict) else {}
+        annotations = manifest.metadata.get("annotations")
+        if not isinstance(annotations, dict):
+            annotations = {}
         return {
             "metadata": {
                 "name": name,
                 "labels": manifest.metadata.get("labels"),
-                "annotations": annotations | {MIRROR: version(pod)},
+                "annotations": annotations | {MIRROR: manifest_hash(pod)},
             },
             "spec": {
                 "nodeName": self.name,
@@ -106,13 +119,20 @@ class Reporter(PretendNode):
         }
 
 
-def version(pod):
+def is_mirror(pod):
+    return MIRROR in pod["metadata"].get("annotations", {})
+
+
+def manifest_hash(pod):
     return hashlib.sha256(pod.text.encode()).hexdigest()[:32]
 
 
 def status_of(pod):
     status = pod.status()
-    state = {"running": {"startedAt": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(pod.started))}}
+    if status["process"]:
+        state = {"running": {"startedAt": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(pod.started))}}
+    else:
+        state = {"waiting": {"reason": "CrashLoopBackOff"}}
     container = {
         "name": pod.manifest.name,
         "image": pod.manifest.image,
@@ -120,7 +140,7 @@ def status_of(pod):
         "ready": status["ready"],
         "lastState": {},
         "restartCount": max(pod.starts - 1, 0),
-        "state": state if status["process"] else {"waiting": {"reason": "CrashLoopBackOff"}},
+        "state": state,
     }
     return {
         "phase": "Running",

@@ -39,6 +39,7 @@ rm -rf /dev/* /var/lib/dpkg/info
 : > /etc/machine-id
 """
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
+BINARIES = ["etcd", "etcdctl", "etcdutl"]
 
 
 def create_image():
@@ -48,6 +49,8 @@ def create_image():
     IMAGE.parent.mkdir(exist_ok=True)
     with open(f"{IMAGE}.lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
+
+        # The stamp records how the image was built, so changing the packages or the script rebuilds it.
         stamp = IMAGE / "installed"
         if stamp.exists() and stamp.read_text() == PACKAGES + PREPARE_IMAGE:
             return
@@ -60,34 +63,46 @@ def create_image():
 
 def create_disk(node):
     (node.disk / "usr").mkdir(parents=True)
-    subprocess.run(["cp", "-a", *(path for path in IMAGE.iterdir() if path.name != "usr"), node.disk], check=True)
+    unshared = [path for path in IMAGE.iterdir() if path.name != "usr"]
+    subprocess.run(["cp", "-a", *unshared, node.disk], check=True)
+
     node.path("/etc/hostname").write_text(f"{node.name}\n")
-    node.path("/etc/hosts").write_text(
-        "127.0.0.1 localhost\n" + "".join(f"{n.address} {n.name}\n" for n in node.cluster.nodes.values())
-    )
+    hosts = "".join(f"{other.address} {other.name}\n" for other in node.cluster.nodes.values())
+    node.path("/etc/hosts").write_text(f"127.0.0.1 localhost\n{hosts}")
     node.path("/etc/resolv.conf").write_text("")
     shutil.copy(HERE.parents[1] / "deploy/etcd.service", node.disk / "root")
 
     (node.disk / "local/bin").mkdir(parents=True)  # This becomes /usr/local.
     install_binaries(node, os.path.dirname(node.cluster.settings["programs"]["etcd"]), "etcd")
-    for name in "etcd", "etcdctl", "etcdutl":
+    for name in BINARIES:
         (node.disk / "local/bin" / name).symlink_to(f"/opt/etcd/bin/{name}")
 
 
 def install_binaries(node, directory, name):
     """Copies etcd, etcdctl and etcdutl to /opt/NAME/bin, and the libraries that the image lacks to /usr/local/lib."""
     directory = pathlib.Path(directory).resolve()
-    binaries = [directory / binary for binary in ("etcd", "etcdctl", "etcdutl")]
-    libraries = re.findall(r"=> (/.+) \(0x", subprocess.run(["ldd", *binaries], capture_output=True, text=True).stdout)
-    missing = {path for path in libraries if not any(IMAGE.glob(f"usr/lib/*-linux-gnu/{os.path.basename(path)}"))}
-    for target, files in (node.path(f"/opt/{name}/bin"), binaries), (node.disk / "local/lib", missing):
-        target.mkdir(parents=True, exist_ok=True)
-        for file in files:
-            if not (target / os.path.basename(file)).exists():
-                shutil.copy(file, target)
+    binaries = [directory / binary for binary in BINARIES]
+    copy_missing(binaries, node.path(f"/opt/{name}/bin"))
+
+    ldd_output = subprocess.run(["ldd", *binaries], capture_output=True, text=True).stdout
+    libraries = re.findall(r"=> (/.+) \(0x", ldd_output)
+    copy_missing([path for path in libraries if not image_has_library(path)], node.disk / "local/lib")
+
     # In our archive, bin only contains scripts that start the binaries in lib.
     if (directory.parent / "lib/loader").is_dir():
         shutil.copytree(directory.parent / "lib", node.path(f"/opt/{name}/lib"), symlinks=True)
+
+
+def image_has_library(path):
+    return any(IMAGE.glob(f"usr/lib/*-linux-gnu/{os.path.basename(path)}"))
+
+
+def copy_missing(files, target):
+    """Copies files into a directory, skipping those it already has."""
+    target.mkdir(parents=True, exist_ok=True)
+    for file in files:
+        if not (target / os.path.basename(file)).exists():
+            shutil.copy(file, target)
 
 
 def run_machine(node):
@@ -103,12 +118,24 @@ def run_machine(node):
     cgroup = CGROUPS / current / f"etcd-{node.name}-{os.urandom(4).hex()}"
     cgroup.mkdir()
 
+    nspawn = start_nspawn(node, cgroup)
+    try:
+        init = wait_for(lambda: booted_init(nspawn, cgroup), f"{node.name} boots")
+        write_atomically(node.status_file, json.dumps({"kubelet": identify(init)}))  # `nodes enter` joins this process.
+        nspawn.wait()
+    finally:
+        nspawn.kill()
+        wait_for(lambda: "populated 0" in (cgroup / "cgroup.events").read_text(), f"{node.name} is off")
+        subprocess.run(["find", cgroup, "-type", "d", "-delete"], check=False)
+
+
+def start_nspawn(node, cgroup):
     def join_cgroup():
         namespaces.end_with_parent()
-        (cgroup / "cgroup.procs").write_text("0")
+        (cgroup / "cgroup.procs").write_text("0")  # 0 means the process that writes it.
 
     # The outer PID namespace takes the whole machine down with nspawn, even if nspawn is killed.
-    nspawn = subprocess.Popen(
+    return subprocess.Popen(
         [
             "unshare",
             "--pid",
@@ -130,14 +157,6 @@ def run_machine(node):
         env=os.environ | {"SYSTEMD_NSPAWN_API_VFS_WRITABLE": "network"},
         preexec_fn=join_cgroup,
     )
-    try:
-        init = wait_for(lambda: booted_init(nspawn, cgroup), f"{node.name} boots")
-        write_atomically(node.status_file, json.dumps({"kubelet": identify(init)}))  # `nodes enter` joins this process.
-        nspawn.wait()
-    finally:
-        nspawn.kill()
-        wait_for(lambda: "populated 0" in (cgroup / "cgroup.events").read_text(), f"{node.name} is off")
-        subprocess.run(["find", cgroup, "-type", "d", "-delete"], check=False)
 
 
 def booted_init(nspawn, cgroup):
