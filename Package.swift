@@ -313,7 +313,7 @@ let visualizer: [Target] = [
         name: "Graphviz", dependencies: ["Bytes", "CGraphviz"], path: "Visualizer/Drawing/Graphviz",
         swiftSettings: unoptimized),
     .target(
-        name: "Diagrams", dependencies: ["Bytes", "Identifiers", "Trace", "TraceModel"],
+        name: "Diagrams", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"],
         path: "Visualizer/Drawing/Diagrams"),
     .target(
         name: "StorageMap",

@@ -57,6 +57,11 @@ extension Visualizer {
             throw Failure(reason: error.description, code: .usage)
         }
 
+        if kind == .timeline, request.level == .details, command.format == .ndjson {
+            let lines = try mappingDiagramErrors { try EventList.jsonLines(request).slice() }
+            return try write(lines.view, command)
+        }
+
         // A scenario's title describes its whole run. Short diagrams and those of a single request have their own
         // headline, which only an explicit `--title` replaces.
         let hasOwnHeadline = request.level != .details || kind == .write || kind == .read

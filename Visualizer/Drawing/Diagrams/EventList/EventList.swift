@@ -16,7 +16,8 @@
 // Heartbeats, acknowledgments and bookkeeping would drown out everything else, so we collapse them into counts unless
 // the user passes `--all`.
 //
-// This file builds the lines. EventListText.swift and EventListCanvas.swift draw them.
+// This file builds the lines. EventListText.swift and EventListCanvas.swift draw them, and EventListJSON.swift writes
+// them for scripts.
 //
 // READ NEXT  EventListText.swift
 
@@ -40,6 +41,12 @@ package struct EventList {
         var arrow: MessageArrow?
         /// A note such as "(+ 2 minor events)" about the collapsed events that followed this one. May be empty.
         var collapsedNote = ""
+        /// The event's index in the history. Nil for a summary of collapsed events.
+        var event: Int?
+        /// Nil unless the event is a message.
+        var delivery: DeliveryStatus?
+        /// False for a routine event, which is normally collapsed.
+        var isMajor = false
     }
 
     struct MessageArrow {
@@ -58,7 +65,7 @@ package struct EventList {
     private var laneStyles: [BoxStyle?]
     /// How many events have been collapsed since the last line, by the noun that describes them.
     private var collapsedCounts: [String: Int] = [:]
-    private var firstMoment: Int64 = 0
+    private(set) var firstMoment: Int64 = 0
     private var currentMoment: Int64 = 0
     private var showsWholeMilliseconds = true
 
@@ -71,8 +78,7 @@ package struct EventList {
 
     /// Draws the list, with its text form `width` columns wide. Throws if no event matches the filter.
     package static func draw(_ request: DiagramRequest, width: Int) throws(DiagramError) -> Diagram {
-        var list = try EventList(request)
-        list.collectLines()
+        let list = try EventList(request)
         let memberNames = request.names.list(list.members)
         if list.lines.isEmpty {
             throw DiagramError("no event on \(memberNames) matches the filter; a message counts where it arrives")
@@ -85,13 +91,14 @@ package struct EventList {
         return Diagram(canvas, text, list.excerpt.footnotes, below: bottom, stating: list.claims)
     }
 
-    private init(_ request: DiagramRequest) throws(DiagramError) {
+    init(_ request: DiagramRequest) throws(DiagramError) {
         excerpt = try Excerpt(request)
         if request.history.detailedRange.lowerBound > .min {
             excerpt.footnotes.hint("The traces are long, so this is an excerpt. Give a time range to see more.")
         }
         narrator = Narrator(request)
         laneStyles = Array(repeating: nil, count: excerpt.members.count)
+        collectLines()
     }
 
     // MARK: - Turning events into lines
@@ -162,7 +169,7 @@ package struct EventList {
 
         var line = Line(
             moment: currentMoment, lane: lane, glyph: narration.glyph, text: narration.text, color: narration.color,
-            laneStyles: laneStyles)
+            laneStyles: laneStyles, event: annotated.event, delivery: message?.delivery, isMajor: narration.isMajor)
         if let message {
             line.arrow = arrow(for: message)
             claims.append(.message(message.delivery, at: message.sendEvent))

@@ -21,20 +21,26 @@ extension EventList {
     /// Descriptions get at least this much room, even if that makes the rows wider than the terminal.
     private static let minDescriptionWidth = 20
 
+    /// Wide enough for the members' names, within limits.
+    var laneWidth: Int {
+        let longestName = names.members.map { TextPage.displayWidth(names[$0]) }.max() ?? 0
+        return max(Self.minLaneWidth, min(Self.maxLaneWidth, longestName + Self.columnGap))
+    }
+
+    /// The members' names, aligned with their lanes.
+    var laneHeader: String { members.map { TextPage.fitted(names[$0], laneWidth - 1) + " " }.joined() }
+
     func text(title: String, width: Int) -> TextPage {
         let roleLegend = "█ leader  ▓ candidate  ░ pre-candidate  │ follower  ┊ learner  : down  = paused"
         let subtitle = "\(timeColumnLegend); a message is shown where it arrives. \(roleLegend)"
         var page = TextPage(title, subtitle, width: width)
 
-        // Size the lanes to fit the members' names, within limits, and give the rest of the row to the descriptions.
-        let longestName = names.members.map { TextPage.displayWidth(names[$0]) }.max() ?? 0
-        let laneWidth = max(Self.minLaneWidth, min(Self.maxLaneWidth, longestName + Self.columnGap))
+        // The descriptions get whatever the time and the lanes leave of the row.
+        let laneWidth = laneWidth
         let descriptionStart = Self.timeWidth + Self.columnGap + laneWidth * members.count
         let descriptionWidth = max(Self.minDescriptionWidth, width - descriptionStart)
 
-        var header = Self.timeCell(history.hasTimes ? "ms" : "step")
-        for member in members { header += TextPage.fitted(names[member], laneWidth - 1) + " " }
-        page.line(header, .bold)
+        page.line(Self.timeCell(history.hasTimes ? "ms" : "step") + laneHeader, .bold)
 
         for line in lines {
             let time = line.lane == nil ? ".." : timeLabel(line)
@@ -68,7 +74,7 @@ extension EventList {
     }
 
     /// Draws one row of the lanes. They show the members' roles, plus the event itself if `showsEvent` is set.
-    private func laneSpans(for line: Line, laneWidth: Int, showsEvent: Bool) -> [TextSpan] {
+    func laneSpans(for line: Line, laneWidth: Int, showsEvent: Bool) -> [TextSpan] {
         var spans: [TextSpan] = []
         for lane in members.indices {
             if showsEvent, line.lane == lane {

@@ -206,6 +206,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         case (.lecture, .diagram(.timeline)): "with an episode: a space-time diagram with Raft's message names"
         case (.lecture, .diagram(.replication)): "also show each rejected AppendEntries, in the Raft paper's terms"
         case (.lecture, .diagram(.mvcc)): "more detail, still on one slide"
+        case (.format, .diagram(.timeline)): "txt (the default), svg, png, pdf, dot or, with --details, ndjson"
         case (.format, .export): "ndjson (the default) or tla"
         case (.format, .demo): "txt (the default), svg, png, pdf, dot, mermaid, html, ndjson or tla"
         case (.format, .explain), (.format, .kubernetes): "txt (the default), svg, png, pdf, dot or html"
