@@ -3,8 +3,12 @@
 from collections.abc import Sequence
 from typing import Union
 
+from labs.events import Selector
+
+#: Selects an event, a command or a line from a file (diagram.py).
+Step = Union[Selector, str]
 #: Either finished text, or a list of steps that diagram.py looks up in the recorded events.
-Diagram = Union[str, Sequence[str]]
+Diagram = Union[str, Sequence[Step]]
 
 
 class Mistake(Exception):

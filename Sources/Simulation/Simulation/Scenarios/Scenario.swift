@@ -45,6 +45,18 @@ package final class Scenario {
     package private(set) var transcript: [String] = []
     /// Returns the transcript line for a trace event, given the members' names, or nil to omit it.
     package var describe: (TraceRecord, [MemberID: String]) -> String? = { _, _ in nil }
+    /// Receives each transcript line other than the commands themselves, without its timestamp or indentation.
+    package var onOutput: (OutputKind, String) -> Void = { _, _ in }
+    /// The invariant violation that stopped the scenario, if any.
+    package var violation: RuleViolation? { cluster?.firstViolation }
+
+    /// What a transcript line is about.
+    package enum OutputKind {
+        /// A client's request succeeded.
+        case reply
+        case lostMessage
+        case other
+    }
 
     /// Nil until the `members` command creates it.
     private var cluster: Cluster?
@@ -112,7 +124,7 @@ package final class Scenario {
             guard let whatIf, whatIf.hasSkipped else { throw ScenarioError(line: command.line, reason: error.reason) }
             whatIf.failedCommands.append("`\(command.text)`: \(error.reason)")
         }
-        if let violation = cluster?.firstViolation { throw ScenarioError(line: command.line, reason: "\(violation)") }
+        if let violation { throw ScenarioError(line: command.line, reason: "\(violation)") }
     }
 
     // MARK: - Dispatching commands
@@ -142,7 +154,7 @@ package final class Scenario {
         case .tick(let count): cluster.run(for: count * settings.tickTime)
         case .run(let milliseconds): cluster.run(for: milliseconds)
         case .show: showMembers(of: cluster)
-        case .say(let text): transcript.append("   \(text)")
+        case .say(let text): recordRemark(text)
         case .campaign(let name): cluster.operate(try id(name), .campaign)
         case .elect(let name): try elect(name, in: cluster)
         case .put(let name, let key, let value): cluster.put(at: try id(name), key: key, value: value)
@@ -219,7 +231,7 @@ package final class Scenario {
         self.cluster = cluster
 
         (externalSink as? ClusterTrace)?.attach(to: cluster)
-        cluster.onExternalEvent = { [unowned self] event in recordEvent(formatter.format(event)) }
+        cluster.onExternalEvent = { [unowned self] event in recordExternalEvent(event) }
         cluster.dropsOnSend = { [unowned self] message in applyDropRules(to: message) || applyWhatIf(to: message) }
         isRecordingEvents = true
     }
@@ -351,7 +363,7 @@ package final class Scenario {
 
     private func showMembers(of cluster: Cluster) {
         for member in cluster.members.values.sorted(by: { $0.id < $1.id }) {
-            transcript.append("   " + formatter.statusLine(member))
+            recordRemark(formatter.statusLine(member))
         }
     }
 
@@ -362,12 +374,28 @@ package final class Scenario {
         return TraceFanOut([transcriptSink, externalSink])
     }
 
+    private func recordRemark(_ text: String) {
+        transcript.append("   " + text)
+        onOutput(.other, text)
+    }
+
+    private func recordExternalEvent(_ event: Cluster.ExternalEvent) {
+        let kind: OutputKind =
+            switch event {
+            case .replied: .reply
+            case .lost: .lostMessage
+            case .crashed, .started, .removed, .rejected: .other
+            }
+        recordEvent(formatter.format(event), kind: kind)
+    }
+
     /// Appends a timestamped line to the transcript, unless `text` is nil.
-    private func recordEvent(_ text: String?) {
+    private func recordEvent(_ text: String?, kind: OutputKind = .other) {
         guard let text, isRecordingEvents else { return }
         let time = String(cluster?.now ?? 0)
         let padding = String(repeating: " ", count: max(0, Self.timeColumnWidth - time.count))
         transcript.append(padding + time + "  " + text)
+        onOutput(kind, text)
     }
 
     // MARK: - Lookups

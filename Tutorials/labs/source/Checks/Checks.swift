@@ -13,12 +13,22 @@
     import Darwin
 #endif
 
+/// A broken promise, or a mistake in the script.
 struct Broken: Error, CustomStringConvertible {
     let description: String
+    /// Identifies the check that failed, without details such as revisions. scripts.py compares kinds while it shrinks
+    /// a script, and report.py draws a timeline for some of them.
+    let kind: String
 
-    init(_ description: String) { self.description = description }
+    /// By default, each place that throws is a kind of its own.
+    init(_ description: String, kind: String? = nil, file: String = #fileID, line: Int = #line) {
+        self.description = description
+        self.kind = kind ?? "\(file):\(line)"
+    }
 
-    init(expected: String, got: String) { self.init("expected `\(expected)`, but got `\(got)`") }
+    init(expected: String, got: String, kind: String = "wrong-result") {
+        self.init("expected `\(expected)`, but got `\(got)`", kind: kind)
+    }
 }
 
 /// The words of a command.
@@ -47,15 +57,21 @@ struct Words {
 
 @main
 enum Checks {
+    private static let secondsPerCommand = 5
+    private static let secondsForTrace = 60
+    /// How a script says that a command has no results.
+    private static let noResults = "nothing"
+
     static func main() throws {
-        allow(seconds: 5)
+        allow(seconds: secondsPerCommand)
         let player = try Player()
         do {
             while let line = readLine() { try play(line, with: player) }
         } catch {
-            print("BROKEN: \(error)")
+            let kind = (error as? Broken)?.kind ?? "\(type(of: error))"
+            print("BROKEN: \(kind)\n\(error)")
         }
-        allow(seconds: 60)
+        allow(seconds: secondsForTrace)
         if CommandLine.arguments.contains("--trace") { print("TRACE\n" + player.traceLines) }
     }
 
@@ -69,20 +85,27 @@ enum Checks {
         var limit = rlimit()
         getrlimit(resource, &limit)
         let factor = getenv("ETCD_TEST_SLOWER").map { Int(atoi($0)) } ?? 1
-        limit.rlim_cur = rlim_t(Int(clock()) / 1_000_000 + seconds * factor)
+        let usedSeconds = Int(clock()) / 1_000_000
+        limit.rlim_cur = rlim_t(usedSeconds + seconds * factor)
         setrlimit(resource, &limit)
     }
 
     private static func play(_ line: String, with player: Player) throws {
         let parts = line.split(separator: " => ").map(String.init)
-        print("> " + parts[0])
+        let command = parts[0]
+        print("> " + command)
 
         // If the command crashes the process, we still want the lines so far.
         fflush(nil)
-        allow(seconds: 5)
-        let results = try player.perform(parts[0])
+        allow(seconds: secondsPerCommand)
+        let results = try player.perform(command)
         for result in results { print("    " + result) }
-        let result = results.isEmpty ? "nothing" : results.joined(separator: ", ")
-        if parts.count > 1, result != parts[1] { throw Broken(expected: parts[1], got: result) }
+
+        guard let expected = parts.dropFirst().first else { return }
+        let actual = results.isEmpty ? noResults : results.joined(separator: ", ")
+        if expected == noResults, player.clusterReplied {
+            throw Broken(expected: expected, got: actual, kind: "unexpected-reply")
+        }
+        if actual != expected { throw Broken(expected: expected, got: actual) }
     }
 }

@@ -11,6 +11,7 @@ final class Player {
     private var offset = 0
     private var body: [UInt8] = []
     let traceLines = ""
+    let clusterReplied = false
 
     init() throws {}
 

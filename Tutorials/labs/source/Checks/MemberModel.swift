@@ -19,6 +19,9 @@ struct MemberModel {
         var eventCount = 0
     }
 
+    /// The watch ID in the response to a progress request, which is about the whole stream.
+    static let progressWatchID: Int64 = -1
+
     var store = StoreModel(leases: [])
     var watchers: [Int64: Watcher] = [:]
 
@@ -31,10 +34,13 @@ struct MemberModel {
         .dropFirst(watcher.eventCount)
     }
 
-    func checkNothingIsMissing(through revision: Int64 = .max, on stream: Int? = nil, because reason: String) throws {
+    /// Throws if a watcher still lacks an event. `reason` and `kind` go into the error.
+    func checkNothingIsMissing(
+        through revision: Int64 = .max, on stream: Int? = nil, because reason: String, kind: String
+    ) throws {
         for (id, watcher) in watchers.sorted(by: { $0.key < $1.key }) where stream == nil || watcher.stream == stream {
             if let change = missing(watcher).first, change.main <= revision {
-                throw Broken("\(reason): watcher \(id) hasn't received revision \(change.main)")
+                throw Broken("\(reason): watcher \(id) hasn't received revision \(change.main)", kind: kind)
             }
         }
     }
@@ -42,9 +48,9 @@ struct MemberModel {
     mutating func check(_ response: WatchResponse, on stream: Int) throws {
         let id = response.watchID
         let revision = response.header?.revision.rawValue ?? 0
-        if id == -1 {
+        if id == Self.progressWatchID {
             return try checkNothingIsMissing(
-                through: revision, on: stream, because: "progress \(revision) is too early")
+                through: revision, on: stream, because: "progress \(revision) is too early", kind: "early-progress")
         }
         guard var watcher = watchers[id] else { return }
         if response.created {

@@ -35,6 +35,16 @@ import Watch
 import Work
 
 final class MemberPlayer {
+    /// A request that we've sent to the member.
+    private struct Call {
+        /// Decodes the response and describes it as a script would.
+        let describe: (ByteView) throws -> String
+        /// The description that the model predicts, if any.
+        var expected: String?
+    }
+
+    private static let tickMilliseconds = 100
+
     private let id = MemberID(rawValue: 1)
     private let trace = ClusterTrace()
     private let disks: MemoryDisks
@@ -46,8 +56,8 @@ final class MemberPlayer {
     private var streams: [Int] = []
     private var model: MemberModel?
     private var probes = MemberProbes()
-    /// For each request, a function that describes its response, and the description that the model predicts.
-    private var calls: [(describe: (ByteView) throws -> String, expected: String?)] = []
+    /// In order of request ID, which starts at 1.
+    private var calls: [Call] = []
     private var unanswered = 0
     private var results: [String] = []
 
@@ -63,7 +73,7 @@ final class MemberPlayer {
     func perform(_ line: String) throws -> [String] {
         results = []
         for command in line.split(separator: "; ") { try execute(command) }
-        try work()
+        try runUntilIdle()
         if model != nil, !isManual, unanswered > 0 { throw Broken("a request got no response") }
         return results
     }
@@ -122,11 +132,11 @@ final class MemberPlayer {
     private func turn() throws {
         shell.finishJob()
         shell.member.finishTurn(into: &shell.output)
-        for effect in shell.output.effects { try note(effect) }
+        for effect in shell.output.effects { try handle(effect) }
         shell.execute { _ in }
     }
 
-    private func work() throws {
+    private func runUntilIdle() throws {
         for _ in 0..<2000 {
             try turn()
             let isIdle = !shell.member.hasWork && shell.backlog.isEmpty && shell.job == nil
@@ -161,16 +171,16 @@ final class MemberPlayer {
     }
 
     private func wait(milliseconds: Int) throws {
-        for _ in 0..<milliseconds / 100 {
-            now += 100
-            trace.now += 100
+        for _ in 0..<milliseconds / Self.tickMilliseconds {
+            now += Int64(Self.tickMilliseconds)
+            trace.now += Self.tickMilliseconds
             shell.member.advance(toMilliseconds: now, into: &shell.output)
             shell.member.tick(into: &shell.output)
-            try work()
+            try runUntilIdle()
         }
     }
 
-    private func note(_ effect: Member.Output.Effect) throws {
+    private func handle(_ effect: Member.Output.Effect) throws {
         switch effect {
         case .reply(let request, let from, let count):
             try answer(request, calls[Int(request.rawValue) - 1].describe(shell.output.bytes.view[from..<from + count]))
@@ -182,9 +192,9 @@ final class MemberPlayer {
             try answer(request, error.text)
         case .watch(let stream, let message):
             let response = try WatchResponse(decoding: message.takeWhole())
-            let recipient =
-                response.watchID != -1 && (streams.count > 1 || response.watchID != 1)
-                ? " for watcher \(response.watchID)" : ""
+            let isForWholeStream = response.watchID == MemberModel.progressWatchID
+            let isForOnlyWatcher = streams.count <= 1 && response.watchID == 1
+            let recipient = isForWholeStream || isForOnlyWatcher ? "" : " for watcher \(response.watchID)"
             results += Self.describe(response).map { $0 + recipient }
             try model?.check(response, on: Int(stream.rawValue))
         case .stop(let reason): throw Broken("the member stops: \(reason)")
@@ -238,9 +248,9 @@ final class MemberPlayer {
         while count < results.count {
             count = results.count
             Set(streams).sorted().forEach(drain)
-            try work()
+            try runUntilIdle()
         }
-        try model?.checkNothingIsMissing(because: "lost event")
+        try model?.checkNothingIsMissing(because: "lost event", kind: "lost-event")
     }
 
     // MARK: Requests
@@ -288,7 +298,7 @@ final class MemberPlayer {
             case .failure(let error): error.text
             case nil: nil
             }
-        calls.append(({ describe(try Reply(decoding: $0)) }, expected))
+        calls.append(Call(describe: { describe(try Reply(decoding: $0)) }, expected: expected))
         unanswered += 1
         let request = RequestID(rawValue: UInt64(calls.count))
         let bytes = message.encoded()
@@ -327,7 +337,9 @@ final class MemberPlayer {
             return RequestOp(request: .requestPut(request))
         case "get": return RequestOp(request: .requestRange(try get(words)))
         case "del": return RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: words.key)))
-        case "nested": return RequestOp(request: .requestTxn(TxnRequest(success: [try operation(text.dropFirst(7))])))
+        case "nested":
+            return RequestOp(
+                request: .requestTxn(TxnRequest(success: [try operation(text.dropFirst("nested ".count))])))
         default: throw words.unknown
         }
     }

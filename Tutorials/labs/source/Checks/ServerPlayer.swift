@@ -15,12 +15,14 @@ final class Player {
     init() throws {}
 
     var traceLines: String { cluster?.traceLines ?? member?.traceLines ?? "" }
+    /// Whether a simulated cluster answered a client during the latest command.
+    var clusterReplied: Bool { cluster?.hasReplied ?? false }
 
     func perform(_ command: String) throws -> [String] {
         let words = Words(command)
         if words[0] == "chaos" {
             let randomRun = try RandomRun(seed: UInt64(words.number(1)), requests: words.number(2))
-            if let violation = randomRun.run() { throw Broken("\(violation)") }
+            if let violation = randomRun.run() { throw Broken(violation) }
             return []
         }
         if cluster == nil, member == nil {

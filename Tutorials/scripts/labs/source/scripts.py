@@ -10,11 +10,10 @@ still fails in the same way. Every attempt is a new process, because wrong code 
 from __future__ import annotations
 
 import os
-import re
 import signal
 import subprocess
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from random import Random
 
@@ -22,24 +21,29 @@ from labs.source.workloads import Workload
 
 SHRINK_SECONDS = 5
 
+# The markers in the output of Checks.swift. A problem has its kind on the marker's line, and its description below.
+COMMAND_MARKER = "> "
+PROBLEM_MARKER = "BROKEN: "
+TRACE_MARKER = "TRACE\n"
+
 
 @dataclass
 class Run:
+    """The result of playing a script."""
+
+    #: Each step is one or more commands, on separate lines.
     steps: list[str]
     #: The commands that were started, with their results.
     transcript: str
     #: Empty if the script passed.
     problem: str
+    #: Identifies the check that failed. Unlike the details in `problem`, it stays the same as a script shrinks.
+    kind: str
     trace: str
 
-    @property
-    def kind(self) -> str:
-        """The problem without its details, which change as a script shrinks."""
-        return re.split(r"[`:]| \d", self.problem)[0]
-
     def steps_until_failure(self) -> list[str]:
-        """Drops the steps that never started. The transcript echoes each command after "> ", so we count those."""
-        commands_left = len(re.findall(r"(?m)^> ", self.transcript))
+        """Drops the steps that never started. The transcript echoes each command, so we count those."""
+        commands_left = sum(line.startswith(COMMAND_MARKER) for line in self.transcript.split("\n"))
         for count, step in enumerate(self.steps):
             if commands_left <= 0:
                 return self.steps[:count]
@@ -49,6 +53,8 @@ class Run:
 
 @dataclass
 class Failure:
+    """A failed run, and the promise that its script was testing."""
+
     title: str
     promise: str
     run: Run
@@ -57,8 +63,9 @@ class Failure:
 
 def play(binary: Path, steps: list[str], with_trace: bool = False) -> Run:
     """Runs a script in a new process, which prints the transcript, then any problem, then any trace."""
-    done = subprocess.run(
-        [binary, *["--trace"] * with_trace],
+    options = ["--trace"] if with_trace else []
+    process = subprocess.run(
+        [binary, *options],
         input="\n".join(steps),
         capture_output=True,
         text=True,
@@ -66,29 +73,48 @@ def play(binary: Path, steps: list[str], with_trace: bool = False) -> Run:
         check=False,
         env={**os.environ, "SWIFT_BACKTRACE": "enable=no"},
     )
-    transcript, _, trace = done.stdout.partition("TRACE\n")
-    transcript, _, problem = transcript.partition("BROKEN: ")
-    if done.returncode == -signal.SIGXCPU:
-        problem = "this command never finishes. Look for a loop that makes no progress"
-    elif done.returncode != 0:
-        problem = "the process crashed: " + (
-            done.stderr.strip().split("\n")[0] or "probably a bad index, an overflow or endless recursion"
-        )
+    output, _, trace = process.stdout.partition(TRACE_MARKER)
+    transcript, _, problem_report = output.partition(PROBLEM_MARKER)
+    kind, _, problem = problem_report.partition("\n")
 
-    # The simulator repeats the name of a Raft invariant.
-    return Run(steps, transcript, re.sub(r"^([\w-]+): \1", r"\1", problem).strip(), trace)
+    # A process that hit its CPU limit or crashed had no chance to report the problem itself.
+    if process.returncode == -signal.SIGXCPU:
+        kind = "timeout"
+        problem = "this command never finishes. Look for a loop that makes no progress"
+    elif process.returncode != 0:
+        kind = "crash"
+        problem = f"the process crashed: {crash_reason(process.stderr)}"
+    return Run(steps, transcript, problem.strip(), kind, trace)
+
+
+def crash_reason(stderr: str) -> str:
+    first_line, _, _ = stderr.strip().partition("\n")
+    return first_line or "probably a bad index, an overflow or endless recursion"
 
 
 def first_failure(binary: Path, promises: str, workloads: dict[Workload, int]) -> Failure | None:
     """Plays the fixed scripts, and then the given number of scripts from each workload."""
+    return first_fixed_failure(binary, promises) or first_random_failure(binary, workloads)
+
+
+def first_fixed_failure(binary: Path, promises: str) -> Failure | None:
+    """Each paragraph of `promises` is a script, under a one-line comment that says what it tests."""
     paragraphs = promises.strip().split("\n\n")
     for number, paragraph in enumerate(paragraphs, 1):
-        promise, script = paragraph.split("\n", 1)
-        if (run := play(binary, [script])).problem:  # It's a single step, so shrinking leaves it alone.
-            return Failure(f"broken promise {number} of {len(paragraphs)}", promise.removeprefix("# "), run)
+        comment, script = paragraph.split("\n", 1)
+
+        # Play the script as a single step, so that shrinking leaves it alone.
+        run = play(binary, [script])
+        if run.problem:
+            return Failure(f"broken promise {number} of {len(paragraphs)}", comment.removeprefix("# "), run)
+    return None
+
+
+def first_random_failure(binary: Path, workloads: dict[Workload, int]) -> Failure | None:
     for workload, count in workloads.items():
         for seed in range(count):
-            if (run := play(binary, workload(Random(seed)))).problem:
+            run = play(binary, workload(Random(seed)))
+            if run.problem:
                 return Failure("broken promise in a random test", workload.__doc__ or "", run, is_random=True)
     return None
 
@@ -96,20 +122,31 @@ def first_failure(binary: Path, promises: str, workloads: dict[Workload, int]) -
 def shrink(binary: Path, run: Run) -> Run:
     """Returns the shortest run with the same kind of failure that we can find in about SHRINK_SECONDS."""
     deadline = time.monotonic() + SHRINK_SECONDS
-    steps = run.steps_until_failure()
+    run = replace(run, steps=run.steps_until_failure())
 
-    # First try the failing step on its own. After that, delete ever shorter stretches of steps, working backward.
-    length = len(steps) - 1
-    while length > 0 and len(steps) > 1:
-        count = len(steps)
-        for end in range(count - 1, 0, -length):
-            if end >= len(steps) or time.monotonic() > deadline:
-                continue
-            attempt = play(binary, steps[: max(0, end - length)] + steps[end:])
-            if attempt.kind == run.kind:
-                run = attempt
-                steps = attempt.steps_until_failure()
+    # The first pass tries the failing step on its own. Later passes delete ever smaller chunks of steps.
+    chunk_size = len(run.steps) - 1
+    while len(run.steps) > 1:
+        previous_count = len(run.steps)
+        run = delete_chunks(binary, run, chunk_size, deadline)
 
         # Deleting one step can make another unnecessary, so repeat the last pass until it finds nothing.
-        length = length // 2 or int(len(steps) < count)
-    return Run(steps, run.transcript, run.problem, "")
+        if chunk_size == 1 and len(run.steps) == previous_count:
+            break
+        chunk_size = max(1, chunk_size // 2)
+    return run
+
+
+def delete_chunks(binary: Path, run: Run, chunk_size: int, deadline: float) -> Run:
+    """Works backward from the failing step, and deletes each chunk of steps that the failure doesn't need."""
+    for end in range(len(run.steps) - 1, 0, -chunk_size):
+        if time.monotonic() > deadline:
+            break
+        if end >= len(run.steps):
+            continue  # An earlier deletion made the script fail sooner.
+
+        start = max(0, end - chunk_size)
+        attempt = play(binary, run.steps[:start] + run.steps[end:])
+        if attempt.kind == run.kind:
+            run = replace(attempt, steps=attempt.steps_until_failure())
+    return run
