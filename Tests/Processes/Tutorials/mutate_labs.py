@@ -134,9 +134,9 @@ def mutants_of(body):
 def functions_of(lab, files, numbers):
     """Yields a lab's functions with their mutants, which take unique numbers from the iterator `numbers`."""
     definition = exercise.Exercise(lab).definition
-    # An exercise either lists FUNCTIONS to write, or has one BUGGY_FUNCTION in the file that BUG names first.
-    paths = {name: path for name, (path, _) in getattr(definition, "FUNCTIONS", {}).items()}
-    for name, path in (paths or {definition.BUGGY_FUNCTION: definition.BUG[0]}).items():
+    # An exercise either lists FUNCTIONS to write, or has a BUG in one function.
+    paths = {name: stub.path for name, stub in getattr(definition, "FUNCTIONS", {}).items()}
+    for name, path in (paths or {definition.BUG.function: definition.BUG.path}).items():
         # Mutate both correct bodies: ours, and the differently written one in OTHER_STYLE, if there is one.
         bodies = [split_at_body(files[path].decode(), name)[1], getattr(definition, "OTHER_STYLE", {}).get(name, "")]
         yield Function(lab, path, name, {next(numbers): mutant for body in bodies for mutant in mutants_of(body)})

@@ -20,7 +20,7 @@ LABS = TUTORIALS / "labs/labs"
 CUT_ALL_CASES = """import pathlib, sys
 sys.path[0] = str(pathlib.Path(sys.argv[1]).parents[1] / "scripts")
 from labs import Lab, catalog
-versions = [str(files) for _, files, _ in catalog.find(Lab(".").name).cases()]
+versions = [str(case.files) for case in catalog.find(Lab(".").name).cases()]
 assert len(set(versions)) == len(versions), "two cases have the same source"
 print(len(versions))"""
 #: Prints the first edit outside the task that the lab finds in the current directory.

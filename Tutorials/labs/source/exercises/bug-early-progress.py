@@ -8,17 +8,18 @@ There's one bug in Sources, and `labs check` reproduces the incident. Find the b
 """
 
 from labs.source import workloads
+from labs.source.edits import Bug, Edit
 
 CHAPTER = "watches.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "mvcc"
-BUGGY_FUNCTION = "sendProgress(on stream:)"
-BUG = (
-    "Sources/StateMachine/Watch/WatchProgress.swift",
-    ", streams[stream].syncedCount == streams[stream].activeCount else",
-    " else",
+BUG = Bug(
+    path="Sources/StateMachine/Watch/WatchProgress.swift",
+    function="sendProgress(on stream:)",
+    correct=", streams[stream].syncedCount == streams[stream].activeCount else",
+    wrong=" else",
 )
-SPOILERS = {BUG[0]: ["a single unsynced one rules it out", "So does one whose start revision"]}
+SPOILERS = {BUG.path: ["a single unsynced one rules it out", "So does one whose start revision"]}
 HINTS = [
     "Which watchers have really received everything up to `notified`? Remember that the server is allowed to ignore a "
     "progress request.",
@@ -36,7 +37,7 @@ put other 1
 progress => progress 2
 """
 MISTAKES = {
-    "ahead of any progress": (BUG[1], ", streams[stream].unsyncedCount == 0 else"),
-    "is answered": (BUG[1], ", counts.unsynced == 0" + BUG[1]),
+    "ahead of any progress": Edit(BUG.correct, ", streams[stream].unsyncedCount == 0 else"),
+    "is answered": Edit(BUG.correct, ", counts.unsynced == 0" + BUG.correct),
 }
 RANDOM = {workloads.watches: 20, workloads.progress_requests: 30}

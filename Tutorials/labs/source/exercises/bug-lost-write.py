@@ -8,17 +8,19 @@ There's one bug in Sources, and `labs check` reproduces the incident. Find the b
 """
 
 from labs.source import workloads
+from labs.source.edits import Bug, Edit
 
 CHAPTER = "replication.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "timeline"
-BUGGY_FUNCTION = "propose(_ entries:)"
-BUG = (
-    "Sources/Consensus/Raft/Proposals.swift",
-    "appendOwn(consume entries)\n",
-    "appendOwn(consume entries)\n            if configuration.isOnlyVoter(id) { commit(through: log.last.index) }\n",
+BUG = Bug(
+    path="Sources/Consensus/Raft/Proposals.swift",
+    function="propose(_ entries:)",
+    correct="appendOwn(consume entries)\n",
+    wrong="appendOwn(consume entries)\n"
+    "            if configuration.isOnlyVoter(id) { commit(through: log.last.index) }\n",
 )
-SPOILERS = {BUG[0]: ["That's safe because the leader's copy"]}
+SPOILERS = {BUG.path: ["That's safe because the leader's copy"]}
 HINTS = [
     "The first script in promises.txt passes and the second fails. How do their clusters differ?",
     "The entry is committed before it reaches any disk. Which Raft functions call `commit(through:)`?",
@@ -41,7 +43,7 @@ put n1 x=1; run 8 => the client of n1 receives: written at revision 2
 put n2 x=2; run 12 => the client of n2 receives: written at revision 3
 """
 MISTAKES = {
-    "only durable entries": (BUG[1], BUG[2].replace("log.last.index", "log.last.index.previous")),
-    "slow disks": (BUG[1], BUG[2].replace("isOnlyVoter(id)", "allMembers.count == 2")),
+    "only durable entries": Edit(BUG.correct, BUG.wrong.replace("log.last.index", "log.last.index.previous")),
+    "slow disks": Edit(BUG.correct, BUG.wrong.replace("isOnlyVoter(id)", "allMembers.count == 2")),
 }
 RANDOM = {workloads.cluster_faults: 12, workloads.chaos: 12}

@@ -8,15 +8,16 @@ There's one bug in Sources, and `labs check` reproduces the incident with that m
 """
 
 from labs.source import workloads
+from labs.source.edits import Bug
 
 CHAPTER = "member.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "mvcc"
-BUGGY_FUNCTION = "issueIfDue"
-BUG = (
-    "Sources/Member/Member/Maintenance/PageBatches.swift",
-    "let why = reason(shared)\n",
-    """let why = reason(shared)
+BUG = Bug(
+    path="Sources/Member/Member/Maintenance/PageBatches.swift",
+    function="issueIfDue",
+    correct="let why = reason(shared)\n",
+    wrong="""let why = reason(shared)
 
         // The batch records how far this member is in the log.
         let position = shared.state.backend.applied

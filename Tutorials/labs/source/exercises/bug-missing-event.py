@@ -8,17 +8,18 @@ There's one bug in Sources, and `labs check` reproduces the incident. Find the b
 """
 
 from labs.source import workloads
+from labs.source.edits import Bug, Edit
 
 CHAPTER = "mvcc.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "mvcc"
-BUGGY_FUNCTION = "cut(_ row:)"
-BUG = (
-    "Sources/StateMachine/MVCC/Index/KeyTable.swift",
-    "change.detail.isTombstone && change.main < revision",
-    "change.detail.isTombstone && change.main <= revision",
+BUG = Bug(
+    path="Sources/StateMachine/MVCC/Index/KeyTable.swift",
+    function="cut(_ row:)",
+    correct="change.detail.isTombstone && change.main < revision",
+    wrong="change.detail.isTombstone && change.main <= revision",
 )
-SPOILERS = {BUG[0]: ["A tombstone at exactly `revision` stays"]}
+SPOILERS = {BUG.path: ["A tombstone at exactly `revision` stays"]}
 HINTS = [
     "Copy the script and try some variations with `labs run`: drop the compaction, use `compact 2`, or replace the "
     "deletion with a put.",
@@ -40,5 +41,5 @@ compact 4
 wait 1000
 history => revision 4, revision 5
 """
-MISTAKES = {"still removes": (BUG[1], "false")}
+MISTAKES = {"still removes": Edit(BUG.correct, "false")}
 RANDOM = {workloads.cases(workloads.key_compaction, 500): 1, workloads.store_requests: 20, workloads.watches: 10}

@@ -8,14 +8,19 @@ There's one bug in Sources, and `labs check` reproduces the incident. Find the b
 """
 
 from labs.source import workloads
+from labs.source.edits import Bug
 
 CHAPTER = "reads.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "timeline"
-BUGGY_FUNCTION = "canSkipReadIndex"
-BUG = ("Sources/Member/Member/SharedState.swift", "raft.isOnlyVoter && isLeader", "isLeader")
+BUG = Bug(
+    path="Sources/Member/Member/SharedState.swift",
+    function="canSkipReadIndex",
+    correct="raft.isOnlyVoter && isLeader",
+    wrong="isLeader",
+)
 SPOILERS = {
-    BUG[0]: ["clusters with a single voter", "The only voter can't be deposed"],
+    BUG.path: ["clusters with a single voter", "The only voter can't be deposed"],
     "Sources/Member/Member/ConsensusHalf.swift": ["serve reads without asking other members"],
     "Sources/Member/Member/Requests/Requests.swift": ["the only voter and is fully caught up"],
 }
@@ -57,12 +62,14 @@ def random_replay(random):
     puts = "; ".join(f"put k {value}" for value in range(count))
 
     # It crashes after acknowledging the puts, but before its WAL records that they're committed.
-    return [f"model; manual\n{puts}\nsync log\nrestart short-turns; manual", *["sync log", "get k"] * (count + 6)]
+    crash = f"model; manual\n{puts}\nsync log\nrestart short-turns; manual"
+    reads_during_replay = ["sync log", "get k"] * (count + 6)
+    return [crash, *reads_during_replay]
 
 
 def random_takeovers(random):
     """A leader that was replaced without knowing it doesn't serve old values, whatever the term or cluster size."""
-    names = [f"n{number + 1}" for number in range(random.randint(3, 5))]
+    names = workloads.member_names(random.randint(3, 5))
     steps = [f"option checkquorum off; members {' '.join(names)}; elect n1; run 20"]
     leader = "n1"
     for value in range(5):

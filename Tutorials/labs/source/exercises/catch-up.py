@@ -16,13 +16,14 @@ You can use:
 """
 
 from labs.source import workloads
+from labs.source.edits import Edit, Stub
 
 CHAPTER = "watches.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "mvcc"
 FUNCTIONS = {
-    "fallBehind": ("Sources/StateMachine/Watch/WatchStates.swift", ""),
-    "finishReading(_ row:)": ("Sources/StateMachine/Watch/WatchCatchUp.swift", "becomeSynced(row)"),
+    "fallBehind": Stub("Sources/StateMachine/Watch/WatchStates.swift", ""),
+    "finishReading(_ row:)": Stub("Sources/StateMachine/Watch/WatchCatchUp.swift", "becomeSynced(row)"),
 }
 HINTS = [
     "If `next` is 7 and `notified` is 7, has the watcher received revision 7?",
@@ -65,9 +66,9 @@ OTHER_STYLE = {
     "finishReading(_ row:)": "if watchers[row].next <= notified { becomeUnsynced(row) } else { becomeSynced(row) }",
 }
 MISTAKES = {
-    "all old events": ("<= notified", "< notified"),
-    "exactly once": ("watchers[row].next = next", ""),
-    "Every watcher": ("leaveList(row)", ""),
-    "a snapshot": (".next = next", ".next = notified.next"),
+    "all old events": Edit("<= notified", "< notified"),
+    "exactly once": Edit("watchers[row].next = next", ""),
+    "Every watcher": Edit("leaveList(row)", ""),
+    "a snapshot": Edit(".next = next", ".next = notified.next"),
 }
 RANDOM = {workloads.watches: 25, workloads.progress_requests: 10}

@@ -16,11 +16,12 @@ The project's code also handles joint configurations, but you can ignore them be
 """
 
 from labs.source import workloads
+from labs.source.edits import Edit, Stub
 
 CHAPTER = "replication.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "timeline"
-FUNCTIONS = {"committableIndex": ("Sources/Consensus/Raft/Safety.swift", "return nil")}
+FUNCTIONS = {"committableIndex": Stub("Sources/Consensus/Raft/Safety.swift", "return nil")}
 HINTS = [
     "Sort the match indexes. If they're 4, 7 and 9, what's the highest index that a majority has on disk? What about "
     "4, 7, 8 and 9?",
@@ -61,10 +62,10 @@ OTHER_STYLE = {
     return nil"""
 }
 MISTAKES = {
-    "Two of four": ("(matches.count - 1)", "matches.count"),
-    "earlier term": (" && log.term(at: index) == term", ""),
-    "as far as it safely can": ("{ return index }", "{ return log.last.index }"),
-    "the cluster's size": ("(matches.count - 1) / 2", "1"),
+    "Two of four": Edit("(matches.count - 1)", "matches.count"),
+    "earlier term": Edit(" && log.term(at: index) == term", ""),
+    "as far as it safely can": Edit("{ return index }", "{ return log.last.index }"),
+    "the cluster's size": Edit("(matches.count - 1) / 2", "1"),
 }
 
 
@@ -76,14 +77,19 @@ def random_leader(random):
     voters = random.choices(range(len(log) + 1), k=voter_count)
     learners = random.choices(range(len(log) + 1), k=learner_count)
     committed = random.choice([0, random.randint(0, len(log))])
-    safe = [
-        index
-        for index, term in enumerate(log, 1)
-        if index > committed and term == log[-1] and 2 * sum(match >= index for match in voters) > len(voters)
-    ]
     compacted = random.randint(0, min(committed, voters[0]))
     state = workloads.labeled(log=log, committed=[committed], compacted=compacted, voters=voters, learners=learners)
-    yield f"leader with {state} => {f'index {safe[-1]}' if safe else 'nil'}"
+    yield f"leader with {state} => {expected_commit(log, committed, voters)}"
+
+
+def expected_commit(log, committed, voters):
+    """Finds the answer by brute force. `log` has each entry's term, and `voters` each voter's last index on disk."""
+    leader_term = log[-1]
+    for index in range(len(log), committed, -1):
+        copies = sum(last_index >= index for last_index in voters)
+        if log[index - 1] == leader_term and copies > len(voters) // 2:
+            return f"index {index}"
+    return "nil"
 
 
 RANDOM = {workloads.cases(random_leader, 2000): 1, workloads.cluster_faults: 6}

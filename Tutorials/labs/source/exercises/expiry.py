@@ -15,12 +15,13 @@ You can use:
 """
 
 from labs.source import workloads
+from labs.source.edits import Edit, Stub
 
 CHAPTER = "leases.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "mvcc"
 FILE = "Sources/Member/Member/Leases/LeaseClock.swift"
-FUNCTIONS = {"renew": (FILE, "return true"), "examine": (FILE, "")}
+FUNCTIONS = {"renew": Stub(FILE, "return true"), "examine": Stub(FILE, "")}
 HINTS = [
     "`examine` may find that the lease has been renewed in the meantime. If it just returns, will anything ever check "
     "that lease again?",
@@ -57,39 +58,71 @@ OTHER_STYLE = {
     }""",
 }
 MISTAKES = {
-    "and then expires": (" else { schedule(lease, until: time.deadline) }", ""),
-    "not acknowledged": (", old != Self.revoking", ""),
-    "latest deadline": ("deadline > old", "deadline != old"),
-    "can be renewed": ("return true", "schedule(lease, until: deadline); return true"),
+    "and then expires": Edit(" else { schedule(lease, until: time.deadline) }", ""),
+    "not acknowledged": Edit(", old != Self.revoking", ""),
+    "latest deadline": Edit("deadline > old", "deadline != old"),
+    "can be renewed": Edit("return true", "schedule(lease, until: deadline); return true"),
 }
+
+
+# The clock works in steps of 100 ms. We look between steps, and keep deadlines inside them, so there's only one right
+# answer.
+LIFETIMES = [1, 99, 99, 101, 199, 199, 299, 1001, 70050]
+PAUSES = [100] * 6 + [200, 1000, 65000]
+
+
+class ClockModel:
+    """A model of the lease clock. Each method returns its script line, with the result to expect."""
+
+    def __init__(self):
+        self.now = 0
+        self.deadlines = {}
+        self.revoking = set()
+
+    def add(self, lease, deadline):
+        self.deadlines[lease] = deadline
+        return f"clock add {lease} until {deadline}"
+
+    def remove(self, lease):
+        del self.deadlines[lease]
+        self.revoking.discard(lease)
+        return f"clock remove {lease}"
+
+    def renew(self, lease, deadline):
+        if lease not in self.deadlines or lease in self.revoking:
+            return f"clock renew {lease} until {deadline} => false"
+        self.deadlines[lease] = max(deadline, self.deadlines[lease])
+        return f"clock renew {lease} until {deadline} => true"
+
+    def advance(self, milliseconds):
+        self.now += milliseconds
+        expired = {lease for lease, deadline in self.deadlines.items() if deadline < self.now}
+        revocations = [f"revoke {lease}" for lease in sorted(expired - self.revoking)]
+        self.revoking |= expired
+        expected = ", ".join(revocations) or "nothing"
+        return f"clock advance to {self.now} => {expected}"
 
 
 def random_leases(random):
     """A lease expires at the latest deadline it was given, and can be renewed until it's being revoked."""
-    now = 0
-    deadlines = {}
+    clock = ClockModel()
     yield "clock new"
     for _ in range(random.randint(2, 10)):
-        # The clock works in steps of 100 ms. We look between steps, and keep deadlines inside them, so there's only one
-        # right answer.
         lease = random.choice([1, 1, 2])
-        deadline = now + random.choice([1, 99, 99, 101, 199, 199, 299, 1001, 70050])
-        action = random.choice(["renew"] * 3 + ["advance"] * 3 + (["remove"] if lease in deadlines else ["add"] * 12))
+        deadline = clock.now + random.choice(LIFETIMES)
+
+        # Add leases eagerly and remove them rarely, so that most commands have a lease to work on.
+        actions = ["renew"] * 3 + ["advance"] * 3
+        actions += ["remove"] if lease in clock.deadlines else ["add"] * 12
+        action = random.choice(actions)
         if action == "add":
-            deadlines[lease] = deadline
-            yield f"clock add {lease} until {deadline}"
+            yield clock.add(lease, deadline)
         elif action == "remove":
-            del deadlines[lease]
-            yield f"clock remove {lease}"
+            yield clock.remove(lease)
         elif action == "renew":
-            yield f"clock renew {lease} until {deadline} => {'true' if deadlines.get(lease) else 'false'}"
-            if deadlines.get(lease):
-                deadlines[lease] = max(deadline, deadlines[lease])
+            yield clock.renew(lease, deadline)
         else:
-            now += random.choice([100] * 6 + [200, 1000, 65000])
-            expired = sorted(lease for lease, time in deadlines.items() if time and time < now)
-            deadlines.update(dict.fromkeys(expired))  # None means that it's being revoked.
-            yield f"clock advance to {now} => {', '.join(f'revoke {lease}' for lease in expired) or 'nothing'}"
+            yield clock.advance(random.choice(PAUSES))
 
 
 RANDOM = {workloads.cases(random_leases, 1500): 1, workloads.chaos: 3}

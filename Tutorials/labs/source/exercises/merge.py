@@ -16,11 +16,12 @@ You can use:
 """
 
 from labs.source import workloads
+from labs.source.edits import Edit, Stub
 
 CHAPTER = "replication.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "replication"
-FUNCTIONS = {"firstToAppend": ("Sources/Consensus/Raft/Safety.swift", "return nil")}
+FUNCTIONS = {"firstToAppend": Stub("Sources/Consensus/Raft/Safety.swift", "return nil")}
 SPOILERS = {"Sources/Consensus/Raft/Replication.swift": ["Skip the entries the follower already has"]}
 HINTS = [
     "Two entries with the same index and the same term are the same entry.",
@@ -61,8 +62,8 @@ OTHER_STYLE = {
     return nil"""
 }
 MISTAKES = {
-    "conflict": ("if log.term(at: entry.index) != entry.term { return position }", ""),
-    "late or repeated": ("log.last.index", "log.committed"),
+    "conflict": Edit("if log.term(at: entry.index) != entry.term { return position }", ""),
+    "late or repeated": Edit("log.last.index", "log.committed"),
 }
 
 
@@ -70,10 +71,11 @@ def random_append(random):
     """A follower skips exactly the entries it already has."""
     # The two logs share a prefix. After it, one only has odd terms and the other even ones, so they never match again.
     shared = sorted(random.choices([1, 2], k=random.choice([1, 2, 3, 5, 20])))
-    follower, leader = (
-        shared + sorted(random.choices(terms, k=random.randint(0, 4)))
-        for terms in random.sample([[2, 4, 6], [3, 5]], 2)
-    )
+    follower_terms, leader_terms = random.sample([[2, 4, 6], [3, 5]], 2)
+    follower = shared + sorted(random.choices(follower_terms, k=random.randint(0, 4)))
+    leader = shared + sorted(random.choices(leader_terms, k=random.randint(0, 4)))
+
+    # The entry before the message's first must be in the shared prefix, or the follower would have rejected it.
     start = random.randint(0, len(shared))
     end = random.randint(start, len(leader))
     committed = random.randint(0, start)

@@ -18,13 +18,14 @@ search.
 """
 
 from labs.source import workloads
+from labs.source.edits import Edit, Stub
 
 CHAPTER = "mvcc.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "mvcc"
 FUNCTIONS = {
-    "OlderChanges.find": ("Sources/StateMachine/MVCC/Index/OlderChanges.swift", "return nil"),
-    "KeyTable.find": (
+    "OlderChanges.find": Stub("Sources/StateMachine/MVCC/Index/OlderChanges.swift", "return nil"),
+    "KeyTable.find": Stub(
         "Sources/StateMachine/MVCC/Index/KeyTable.swift",
         "return newestChange(row, at: revision, before: sub)",
     ),
@@ -70,18 +71,19 @@ OTHER_STYLE = {
     return change?.detail.isTombstone == true ? nil : change""",
 }
 MISTAKES = {
-    "had then": ("(change.main, change.detail.sub) < (revision, sub)", "change.main == revision"),
-    "does not exist": (" { return list }", " && !change.detail.isTombstone { return list }"),
-    "newest change": ("(change.main, change.detail.sub) < (revision, sub)", "change.main <= revision"),
+    "had then": Edit("(change.main, change.detail.sub) < (revision, sub)", "change.main == revision"),
+    "does not exist": Edit(" { return list }", " && !change.detail.isTombstone { return list }"),
+    "newest change": Edit("(change.main, change.detail.sub) < (revision, sub)", "change.main <= revision"),
 }
 
 
 def random_history(random):
     """A read finds the newest change it can see, wherever that is in the key's history."""
-    changes, read = workloads.key_history(random)
-    newest = ["", *(change for revision, change in changes.items() if revision < read)][-1]
-    expected = newest if "put" in newest else "nil"
-    yield f"find at {read[0]} before {read[1]} in {' '.join(changes.values())} => {expected}"
+    history = workloads.key_history(random)
+    read = history.target
+    visible = [change for change in history.changes if change.revision < read]
+    expected = visible[-1] if visible and visible[-1].is_put else "nil"
+    yield f"find at {read.main} before {read.sub} in {history} => {expected}"
 
 
 RANDOM = {

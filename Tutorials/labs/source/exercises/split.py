@@ -23,10 +23,11 @@ You can use:
 """
 
 from labs.source import workloads
+from labs.source.edits import Edit, Stub
 
 CHAPTER = "btree.md"
 PLAYER = "TreePlayer.swift"
-FUNCTIONS = {"cuts": ("Sources/Storage/BoltFile/Tree/Insertion.swift", "return (index, index + 1)")}
+FUNCTIONS = {"cuts": Stub("Sources/Storage/BoltFile/Tree/Insertion.swift", "return (index, index + 1)")}
 HINTS = [
     "Start by splitting in the middle. With ascending keys, the left piece never gets another key, which is why rule "
     "1 leaves it full.",
@@ -65,42 +66,73 @@ OTHER_STYLE = {
     return (middle, end)"""
 }
 MISTAKES = {
-    "Ascending": ("if path.isRightmost && index == leaf.count { return (index, end) }", ""),
-    "half full": ("return (middle, end)", "return (leaf.count, end)"),
-    "three rules": ("path.isRightmost && ", ""),
+    "Ascending": Edit("if path.isRightmost && index == leaf.count { return (index, end) }", ""),
+    "half full": Edit("return (middle, end)", "return (leaf.count, end)"),
+    "three rules": Edit("path.isRightmost && ", ""),
 }
+
+
+#: The bytes in a page, minus its header.
+CAPACITY = 4080
+#: These all divide CAPACITY. Sizes at or near their multiples often fill a page exactly, or miss by a byte.
+SIZE_UNITS = [24, 68, 340, 408]
+
+
+def random_size(random, unit, limit):
+    multiple = unit * random.randint(1, max(1, limit // unit))
+    return multiple + random.choice([0, 0, 0, 0, 1, -1, 4])
+
+
+def fill_leaf(random, unit):
+    """Returns the sizes of a leaf's elements, adding random ones until the next wouldn't fit."""
+    limit = random.choice([400, 1500, 4000])
+    sizes = []
+    while True:
+        size = random_size(random, unit, limit)
+        if sum(sizes) + size > CAPACITY:
+            return sizes
+        sizes.append(size)
+
+
+def expected_pieces(sizes, index, is_rightmost):
+    """Splits `sizes`, which has the new element at `index`. Returns None if there's no single right answer."""
+
+    def larger_piece(cut):
+        return max(sum(sizes[:cut]), sum(sizes[cut:]))
+
+    # In these cases, the tree may not split at all.
+    is_appended = is_rightmost and index == len(sizes) - 1
+    if sum(sizes) <= CAPACITY or (is_appended and sizes[index] > CAPACITY):
+        return None
+
+    # Two cuts may be equally good, give or take rounding.
+    best_cut, *other_cuts = sorted(range(1, len(sizes)), key=larger_piece)
+    if other_cuts and larger_piece(other_cuts[0]) <= larger_piece(best_cut) + 1:
+        return None
+
+    # Rules 1 and 3 give the new element its own leaf. Otherwise, rule 2 applies.
+    if is_appended or larger_piece(best_cut) > CAPACITY:
+        return [sizes[:index], [sizes[index]], sizes[index + 1 :]]
+    return [sizes[:best_cut], sizes[best_cut:]]
 
 
 def random_leaf(random):
     """A leaf is split by the three rules, whatever the sizes of its elements."""
-    capacity = 4080
-    unit = random.choice([24, 68, 340, 408])
-
-    def size(most):
-        return unit * random.randint(1, max(1, most // unit)) + random.choice([0, 0, 0, 0, 1, -1, 4])
-
-    new = random.choice([size(500), size(2500), size(5000)])
-    largest = random.choice([400, 1500, 4000])
-    sizes = []
-    while sum(sizes) + (following := size(largest)) <= capacity:
-        sizes.append(following)
+    unit = random.choice(SIZE_UNITS)
+    new_size = random.choice([random_size(random, unit, limit) for limit in (500, 2500, 5000)])
+    sizes = fill_leaf(random, unit)
     index = random.choice([0, len(sizes), random.randint(0, len(sizes)), len(sizes) // 2])
+    sizes.insert(index, new_size)
     is_rightmost = random.random() < 0.5
-    is_appended = is_rightmost and index == len(sizes)
-    sizes.insert(index, new)
-    (larger, cut), *others = sorted((max(sum(sizes[:cut]), sum(sizes[cut:])), cut) for cut in range(1, len(sizes)))
 
-    # Skip the cases where the tree may not split at all, and those where two cuts are equally good, give or take
-    # rounding.
-    if sum(sizes) <= capacity or (is_appended and new > capacity) or (others and others[0][0] <= larger + 1):
+    pieces = expected_pieces(sizes, index, is_rightmost)
+    if pieces is None:
         return
-    pieces = (
-        [sizes[:index], [new], sizes[index + 1 :]] if is_appended or larger > capacity else [sizes[:cut], sizes[cut:]]
-    )
-    before = " ".join(f"{'+' * (position == index)}{size}" for position, size in enumerate(sizes))
-    after = " | ".join(" ".join(map(str, piece)) for piece in pieces if piece)
-    neighbor = "" if is_rightmost else f" | {capacity}"
-    yield f"split {before}{neighbor} => {after}{neighbor}"
+    elements = [str(size) for size in sizes]
+    elements[index] = f"+{new_size}"
+    leaves = [" ".join(map(str, piece)) for piece in pieces if piece]
+    neighbor = "" if is_rightmost else f" | {CAPACITY}"
+    yield f"split {' '.join(elements)}{neighbor} => {' | '.join(leaves)}{neighbor}"
 
 
 RANDOM = {workloads.cases(random_leaf, 3000): 1}

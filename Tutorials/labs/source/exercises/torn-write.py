@@ -16,10 +16,11 @@ You can use:
 """
 
 from labs.source import workloads
+from labs.source.edits import Edit, Stub
 
 CHAPTER = "wal.md"
 PLAYER = "LogPlayer.swift"
-FUNCTIONS = {"hasZeroSector": ("Sources/Storage/WriteAheadLog/Frame.swift", "return false")}
+FUNCTIONS = {"hasZeroSector": Stub("Sources/Storage/WriteAheadLog/Frame.swift", "return false")}
 HINTS = [
     "Split the body at sector boundaries. The record is torn if any one piece is all zeros.",
     "The first piece is at most `sectorBytes - offset % sectorBytes` bytes long, and the last one stops at the end of "
@@ -57,31 +58,51 @@ OTHER_STYLE = {
     return sectors.values.contains { piece in piece.allSatisfy { body[$0] == 0 } }"""
 }
 MISTAKES = {
-    "beginning of the file": ("(offset + $0)", "$0"),
-    "only the last": ("piece in", "piece in piece.count == sectorBytes &&"),
+    "beginning of the file": Edit("(offset + $0)", "$0"),
+    "only the last": Edit("piece in", "piece in piece.count == sectorBytes &&"),
 }
+
+
+SECTOR_BYTES = 512
+
+
+def offset_near(random, sector):
+    """Returns an offset that's usually at or next to the sector's start, where off-by-one errors show up."""
+    distance = random.choice([0, 0, 0, -1, 1, -2, 2, random.randrange(SECTOR_BYTES)])
+    return max(0, SECTOR_BYTES * sector + distance)
+
+
+def ranges_to_zero(random, record, sector):
+    """Returns ranges of offsets that roughly cover the record's part of a sector."""
+    start = max(record.start, offset_near(random, sector))
+    end = min(record.stop, offset_near(random, sector + 1))
+    zeros = range(start, end)
+
+    # Sometimes spare one byte in the middle.
+    spared = random.choice([len(zeros), len(zeros), random.randint(0, len(zeros))])
+    return [part for part in (zeros[:spared], zeros[spared + 1 :]) if part]
+
+
+def sectors_of(offsets):
+    return {offset // SECTOR_BYTES for offset in offsets}
 
 
 def random_record(random):
     """A record is torn if, and only if, its part of some sector is all zeros."""
-
-    def near_boundary(sector):
-        return max(0, 512 * sector + random.choice([0, 0, 0, -1, 1, -2, 2, random.randrange(512)]))
-
-    first = random.choice([0, 1, 2, 7, 1000])
-    count = random.choice([0, 1, 1, 2, 3, 12])
-    start, end = sorted([near_boundary(first), near_boundary(first + count)])
-    written = set(range(start, end))
+    first_sector = random.choice([0, 1, 2, 7, 1000])
+    last_sector = first_sector + random.choice([0, 1, 1, 2, 3, 12])
+    start, end = sorted([offset_near(random, first_sector), offset_near(random, last_sector)])
+    record = range(start, end)
     yield f"record {start} {end}"
-    for sector in random.choices(range(first - 1, first + count + 1), k=random.randint(1, 2)):
-        zeros = range(max(start, near_boundary(sector)), min(end, near_boundary(sector + 1)))
-        # Sometimes one byte in the middle isn't zero.
-        gap = random.choice([len(zeros), len(zeros), random.randint(0, len(zeros))])
-        for part in filter(None, [zeros[:gap], zeros[gap + 1 :]]):
-            written -= set(part)
-            yield f"zeros {part.start} {part.stop}"
-    is_torn = {offset // 512 for offset in written} != {offset // 512 for offset in range(start, end)}
-    yield f"classify => {'torn' if is_torn else 'corrupt'}"
+
+    nonzero_offsets = set(record)
+    for sector in random.choices(range(first_sector - 1, last_sector + 1), k=random.randint(1, 2)):
+        for zeros in ranges_to_zero(random, record, sector):
+            nonzero_offsets -= set(zeros)
+            yield f"zeros {zeros.start} {zeros.stop}"
+
+    expected = "corrupt" if sectors_of(nonzero_offsets) == sectors_of(record) else "torn"
+    yield f"classify => {expected}"
 
 
 RANDOM = {workloads.cases(random_record, 1500): 1}

@@ -20,6 +20,7 @@ In Swift, a call that can throw must be marked with `try`, which passes any erro
 """
 
 from labs.source import workloads
+from labs.source.edits import Edit, Stub
 
 CHAPTER = "transactions.md"
 PLAYER = "ServerPlayer.swift"
@@ -30,7 +31,7 @@ var choice = Choice(request, at: revision)
 var reader = try Reader(backend)
 let branch = try choose(request, &choice, &reader)
 """
-FUNCTIONS = {"txn": (FILE, BEGINNING + "return try execute(branch, in: &backend)"), "checkPuts": (FILE, "")}
+FUNCTIONS = {"txn": Stub(FILE, BEGINNING + "return try execute(branch, in: &backend)"), "checkPuts": Stub(FILE, "")}
 HINTS = [
     "Save the result of `execute` in a constant, because there's one more step before you can return it.",
     "Both checks come before `execute`, and `checkPuts` calls itself for a nested transaction.",
@@ -105,12 +106,12 @@ return try execute(branch, in: &backend)""",
     }""",
 }
 MISTAKES = {
-    "nested": ("if case .txn(let nested) = operation { try checkPuts(of: nested, hasLease) }", ""),
-    "one get impossible": ("try checkRanges(of: branch, between: compacted, and: revision)", ""),
-    "without a lease": ("put.lease == .none || ", ""),
-    "any revision": ("between: compacted", "between: revision"),
-    "a missing key": ("!lacksKey(for: put)", "true"),
-    "continues after": ("else { continue }", "else { return }"),
-    "the first error": ("operation in branch.operations", "operation in branch.operations.reversed()"),
+    "nested": Edit("if case .txn(let nested) = operation { try checkPuts(of: nested, hasLease) }", ""),
+    "one get impossible": Edit("try checkRanges(of: branch, between: compacted, and: revision)", ""),
+    "without a lease": Edit("put.lease == .none || ", ""),
+    "any revision": Edit("between: compacted", "between: revision"),
+    "a missing key": Edit("!lacksKey(for: put)", "true"),
+    "continues after": Edit("else { continue }", "else { return }"),
+    "the first error": Edit("operation in branch.operations", "operation in branch.operations.reversed()"),
 }
 RANDOM = {workloads.store_requests: 30}

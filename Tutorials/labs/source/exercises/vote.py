@@ -18,12 +18,16 @@ You can use:
     request.index, request.logTerm      the candidate's last entry
 """
 
+from dataclasses import dataclass
+from typing import Optional
+
 from labs.source import workloads
+from labs.source.edits import Edit, Stub
 
 CHAPTER = "elections.md"
 PLAYER = "ServerPlayer.swift"
 DIAGRAM = "election"
-FUNCTIONS = {"grantsVote": ("Sources/Consensus/Raft/Safety.swift", "return true")}
+FUNCTIONS = {"grantsVote": Stub("Sources/Consensus/Raft/Safety.swift", "return true")}
 SPOILERS = {"Sources/Consensus/Raft/Log.swift": ["length only breaks ties"]}
 HINTS = [
     "Check two things separately: is this member free to vote, and is the candidate's log up to date? Both must be "
@@ -108,45 +112,73 @@ OTHER_STYLE = {
     return vote == .none ? leader == .none : vote == request.from"""
 }
 MISTAKES = {
-    "later term wins": ("if request.logTerm < log.last.term { return false }", ""),
-    "grants a pre-vote": ("if request.type == .preVote && request.term > term { return true }", ""),
-    "is ahead": ("request.index < log", "request.index != log"),
-    "arrives twice": ("vote == request.from", "false"),
-    "knows the leader": ("leader == .none", "true"),
-    "needs a recent log": ("if request.logTerm ==", "if request.type == .vote && request.logTerm =="),
-    "own term": (" && request.term > term", ""),
+    "later term wins": Edit("if request.logTerm < log.last.term { return false }", ""),
+    "grants a pre-vote": Edit("if request.type == .preVote && request.term > term { return true }", ""),
+    "is ahead": Edit("request.index < log", "request.index != log"),
+    "arrives twice": Edit("vote == request.from", "false"),
+    "knows the leader": Edit("leader == .none", "true"),
+    "needs a recent log": Edit("if request.logTerm ==", "if request.type == .vote && request.logTerm =="),
+    "own term": Edit(" && request.term > term", ""),
 }
+
+
+@dataclass(order=True)
+class LastEntry:
+    """The end of a log. A greater one is more up to date, because the term is compared first."""
+
+    term: int
+    index: int
+
+    def __str__(self):
+        return f"last entry {self.index} of term {self.term}"
+
+
+@dataclass
+class Voter:
+    """A model of a member during one term, which predicts its answers."""
+
+    term: int
+    last_entry: LastEntry
+    vote: Optional[str] = None
+    leader: Optional[str] = None
+
+    def grants(self, candidate, term, last_entry):
+        is_undecided = self.vote is None and self.leader is None
+        is_free = term > self.term or self.vote == candidate or is_undecided
+        return is_free and last_entry >= self.last_entry
+
+
+def random_last_entry(random, max_term):
+    index = random.choice([0, 1, 2, 3, 4, 40])
+    term = random.randint(1, max_term) if index > 0 else 0
+    return LastEntry(term, index)
 
 
 def random_requests(random):
     """A voter follows all three rules, whatever requests it receives."""
+    first_term = random.randint(1, 6)
+    voter = Voter(first_term, random_last_entry(random, first_term))
+    yield f"voter in term {voter.term} with {voter.last_entry}"
 
-    def last_entry(term):
-        index = random.choice([0, 1, 2, 3, 4, 40])
-        return random.randint(1, term) if index else 0, index
-
-    term = random.randint(1, 6)
-    vote = None
-    leader = None
-    last = last_entry(term)
-    yield f"voter in term {term} with last entry {last[1]} of term {last[0]}"
     for _ in range(random.randint(1, 4)):
         kind = random.choice(["vote", "vote", "pre-vote", "pre-vote", "heartbeat"])
         sender = random.choice(["n2", "n3"])
-        asked = term + random.choice([0, 0, 0, 1, 3])
-        if asked > term and kind != "pre-vote":
-            term = asked
-            vote = None
-            leader = None
+        term = voter.term + random.choice([0, 0, 0, 1, 3])
+
+        # Any message but a pre-vote moves the voter to its term, where it has no vote or leader yet.
+        if term > voter.term and kind != "pre-vote":
+            voter = Voter(term, voter.last_entry)
         if kind == "heartbeat":
-            leader = leader or sender
-            yield f"heartbeat from {leader} in term {term}"
+            voter.leader = voter.leader or sender  # A term has only one leader.
+            yield f"heartbeat from {voter.leader} in term {term}"
             continue
-        theirs = random.choice([last, last_entry(asked), last_entry(asked)])
-        granted = theirs >= last and (asked > term or vote == sender or not (vote or leader))
-        vote = sender if granted and kind == "vote" else vote
-        expected = "granted" if granted else "refused"
-        yield f"{kind} for {sender} in term {asked} with last entry {theirs[1]} of term {theirs[0]} => {expected}"
+
+        last_entry = random.choice([voter.last_entry, random_last_entry(random, term), random_last_entry(random, term)])
+        is_granted = voter.grants(sender, term, last_entry)
+        if is_granted and kind == "vote":
+            voter.vote = sender
+        expected = "granted" if is_granted else "refused"
+        yield f"{kind} for {sender} in term {term} with {last_entry} => {expected}"
 
 
 RANDOM = {workloads.cases(random_requests, 1500): 1, workloads.cluster_faults: 6}

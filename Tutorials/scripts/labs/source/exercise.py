@@ -8,13 +8,12 @@ Each file in Tutorials/labs/source/exercises is one lab. Its docstring is the ta
     PROMISES         the fixed scripts, each under a comment that says what it tests
     RANDOM           how many random scripts to play from each workload (workloads.py)
     HINTS
-    FUNCTIONS        to write it yourself: each function's name, with its file and the body the student starts from
-    BUG              to find a bug: a file, some text in it, and what replaces that text
-    BUGGY_FUNCTION   the function around that text
+    FUNCTIONS        to write it yourself: a Stub (edits.py) for each function's name
+    BUG              to find a bug: the Bug to plant
     SPOILERS         optional: for each file, a few words from each comment paragraph that gives the answer away
     OTHER_STYLE      for `labs test`: correct bodies that differ from ours
-    MISTAKES         for `labs test`: words from the promise that must fail, and a replacement in OTHER_STYLE or BUG's
-                     file that breaks it
+    MISTAKES         for `labs test`: words from the promise that must fail, and an Edit of OTHER_STYLE or BUG's file
+                     that breaks it
 
 The source has no markers. We find functions by name, as the book's excerpts do.
 
@@ -31,6 +30,7 @@ import sys
 import textwrap
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
+from dataclasses import dataclass
 from random import Random
 
 from book import excerpts
@@ -38,11 +38,12 @@ from book import excerpts
 import labs
 from labs.definition import CaseResults, Definition
 from labs.source import package, report, scripts
+from labs.source.edits import Bug, Edit, Stub
 
 CHECKS = pathlib.Path(labs.CONTENT, "source/Checks")
 
 #: The files that each player needs besides Checks.swift.
-HELPERS: dict[str, list[str | pathlib.Path]] = {
+PLAYER_DEPENDENCIES: dict[str, list[str | pathlib.Path]] = {
     "ServerPlayer.swift": [
         "ClusterPlayer.swift",
         "RaftProbe.swift",
@@ -85,6 +86,22 @@ A method can use its type's properties without `self.`, and can leave out `retur
 """
 
 
+SWIFT_COMMENT = re.compile(r"//.*|/\*[\s\S]*?\*/")
+#: A call to `print`, whose arguments may have strings and one level of parentheses.
+PRINT_CALL = re.compile(r'\bprint\((?:"[^"]*"|\([^()]*\)|[^()"])*\)')
+SOLVED = "solved"
+
+
+@dataclass
+class Case:
+    """A version of the source for `labs test` to check."""
+
+    name: str
+    files: package.Files
+    #: SOLVED, or words from the promise that must fail.
+    expected: str
+
+
 def with_body(text: str, name: str, body: str) -> str:
     """Returns Swift source with the named function's body replaced."""
     lines = text.split("\n")
@@ -97,19 +114,45 @@ def with_body(text: str, name: str, body: str) -> str:
 
 def code_lines(text: str) -> list[str]:
     """Each line without its comments, `print` calls and whitespace."""
-    text = re.sub(r"//.*|/\*[\s\S]*?\*/", lambda comment: "\n" * comment[0].count("\n"), text)
-    return [re.sub(r'\bprint\((?:"[^"]*"|\([^()]*\)|[^()"])*\)|[\s;]', "", line) for line in text.split("\n")]
+    # A block comment leaves its newlines behind, so the result lines up with the original.
+    text = SWIFT_COMMENT.sub(lambda comment: "\n" * comment[0].count("\n"), text)
+    lines = [PRINT_CALL.sub("", line) for line in text.split("\n")]
+    return [re.sub(r"[\s;]", "", line) for line in lines]
+
+
+def without_functions(text: str, names: list[str]) -> str:
+    lines = text.split("\n")
+    for name in names:
+        first, last = excerpts.extent(lines, name)
+        del lines[first : last + 1]
+    return "\n".join(lines)
+
+
+def first_missing_line(original: str, edited: str) -> str | None:
+    """Returns the first original line that's gone or out of order. Added code and formatting make no difference."""
+    remaining = "".join(code_lines(edited))
+    for line, code in zip(original.split("\n"), code_lines(original)):
+        position = remaining.find(code)
+        if position < 0:
+            return line.strip()
+        remaining = remaining[position + len(code) :]
+    return None
 
 
 class Exercise(Definition):
+    """A source lab. It has either functions to write or a bug to find."""
+
     checks_servers = False
 
     def __init__(self, name: str) -> None:
         self.definition = labs.load(f"source/exercises/{name}.py")
         self.hints = self.definition.HINTS
-        self.functions: dict[str, tuple[str, str]] = getattr(self.definition, "FUNCTIONS", {})
+        self.functions: dict[str, Stub] = getattr(self.definition, "FUNCTIONS", {})
+        self.bug: Bug | None = getattr(self.definition, "BUG", None)
+        self.mistakes: dict[str, Edit] = getattr(self.definition, "MISTAKES", {})
+
         player: str = self.definition.PLAYER
-        files = [CHECKS / file for file in ("Checks.swift", player, *HELPERS.get(player, []))]
+        files = [CHECKS / file for file in ("Checks.swift", player, *PLAYER_DEPENDENCIES.get(player, []))]
         self.checks = {f"Checks/{file.name}": file.read_bytes() for file in files}
 
     # ---- Versions of the source
@@ -126,7 +169,7 @@ class Exercise(Definition):
     def with_bodies(self, bodies: dict[str, str]) -> package.Files:
         files = self.without_spoilers()
         for name, body in bodies.items():
-            path = self.functions[name][0]
+            path = self.functions[name].path
             files[path] = with_body(files[path].decode(), name, body).encode()
         return files
 
@@ -137,37 +180,35 @@ class Exercise(Definition):
 
     def untouched(self) -> package.Files:
         """Returns the source that a student starts from, with either stubbed functions or the planted bug."""
-        if not self.functions:
-            return self.with_bug(*self.definition.BUG)
-        return self.with_bodies(
-            {name: f"// Write this function.\n{body}" for name, (_, body) in self.functions.items()}
-        )
+        if self.bug:
+            return self.with_bug(self.bug.path, self.bug.correct, self.bug.wrong)
+        bodies = {name: f"// Write this function.\n{stub.body}" for name, stub in self.functions.items()}
+        return self.with_bodies(bodies)
 
-    def cases(self) -> Iterator[tuple[str, package.Files, str]]:
-        """Yields each case for `labs test`: its name, the files, and words that the result must contain."""
-        yield "untouched", self.untouched(), "broken promise"
+    def with_mistake(self, edit: Edit) -> package.Files:
+        if self.bug:
+            return self.with_bug(self.bug.path, edit.correct, edit.wrong)
+        bodies = self.definition.OTHER_STYLE
+        package.require_once("".join(bodies.values()), edit.correct)
+        return self.with_bodies({name: body.replace(edit.correct, edit.wrong) for name, body in bodies.items()})
+
+    def cases(self) -> Iterator[Case]:
+        yield Case("untouched", self.untouched(), "broken promise")
+        for words, edit in self.mistakes.items():
+            yield Case(f"mistake `{words}`", self.with_mistake(edit), words)
         if self.functions:
-            bodies = self.definition.OTHER_STYLE
-            for words, (correct, wrong) in self.definition.MISTAKES.items():
-                # Called only to check that the text to replace occurs exactly once.
-                package.replace("".join(bodies.values()), correct, wrong)
-                broken = {name: body.replace(correct, wrong) for name, body in bodies.items()}
-                yield f"mistake `{words}`", self.with_bodies(broken), words
-            yield "another style", self.with_bodies(bodies), "solved"
-        else:
-            for words, (correct, wrong) in getattr(self.definition, "MISTAKES", {}).items():
-                yield f"mistake `{words}`", self.with_bug(self.definition.BUG[0], correct, wrong), words
-        yield "the project's code", self.without_spoilers(), "solved"
+            yield Case("another style", self.with_bodies(self.definition.OTHER_STYLE), SOLVED)
+        yield Case("the project's code", self.without_spoilers(), SOLVED)
+
+    # ---- The student's source
 
     def built(self, lab: labs.Lab, product: str) -> AbstractContextManager[pathlib.Path]:
         """Builds a product from the student's source. The context manager yields the binary's path."""
-        # The simulator does the checking, so we always use our own copy of it.
-        theirs = {
-            path: content
-            for path, content in package.read(lab.directory, "Sources").items()
-            if not path.startswith("Sources/Simulation/")
-        }
-        files = {**package.cut(self.checks, with_server=product == "etcd"), **theirs}
+        files = package.cut(self.checks, with_server=product == "etcd")
+        for path, content in package.read(lab.directory, "Sources").items():
+            # The simulator does the checking, so we always use our own copy of it.
+            if not path.startswith("Sources/Simulation/"):
+                files[path] = content
         if sys.stderr.isatty():
             print("Building. The first build takes a few minutes.", file=sys.stderr)
         return package.built(files, product, lab.path("../.labs-build"))
@@ -176,26 +217,25 @@ class Exercise(Definition):
         """Describes the first line outside the task that the student has changed or deleted.
 
         The scripts only test the task's functions thoroughly, so they can't vouch for such a change."""
-        editable = [(path, name) for name, (path, _) in self.functions.items()]
-        if not editable:
-            path, correct, wrong = self.definition.BUG
-            if correct not in wrong:  # If the bug only adds lines, all of ours must stay.
-                editable = [(path, self.definition.BUGGY_FUNCTION)]
-        for path, content in sorted(self.without_spoilers().items()):
-            if files.get(path, content) == content:
+        for path, original in sorted(self.without_spoilers().items()):
+            edited = files.get(path, original)
+            if edited == original:
                 continue
-            lines = content.decode().split("\n")
-            for name in (name for file, name in editable if file == path):
-                first, last = excerpts.extent(lines, name)
-                del lines[first : last + 1]
-
-            # Our remaining lines must all still be there, in order, with anything in between.
-            theirs = "".join(code_lines(files[path].decode(errors="replace")))
-            for line, code in zip(lines, code_lines("\n".join(lines))):
-                if code not in theirs:
-                    return f"`{line.strip()}` in {path}"
-                theirs = theirs[theirs.index(code) + len(code) :]
+            outside_task = without_functions(original.decode(), self.editable_functions(path))
+            if line := first_missing_line(outside_task, edited.decode(errors="replace")):
+                return f"`{line}` in {path}"
         return None
+
+    def editable_functions(self, path: str) -> list[str]:
+        """Returns the functions in this file that the student may rewrite."""
+        if not self.bug:
+            return [name for name, stub in self.functions.items() if stub.path == path]
+
+        # If the bug only adds lines, all of ours must stay.
+        only_adds_lines = self.bug.correct in self.bug.wrong
+        if path != self.bug.path or only_adds_lines:
+            return []
+        return [self.bug.function]
 
     # ---- Commands
 
@@ -209,22 +249,27 @@ class Exercise(Definition):
     def start(self, lab: labs.Lab, choose: Random) -> None:
         package.write(package.without_checks(self.untouched()), lab.directory)
         lab.write("promises.txt", self.definition.PROMISES.lstrip())
-        headers = [
-            content.decode().split("\n\n")[0] for path, content in self.checks.items() if path != "Checks/Model.swift"
-        ]
-        lab.write("commands.txt", re.sub(r"(?m)^// ?", "", "\n\n\n".join(headers)) + "\n")
+        lab.write("commands.txt", self.command_reference())
+
+    def command_reference(self) -> str:
+        """Returns the header comments of the checks, which document the script commands."""
+        headers = []
+        for path, content in self.checks.items():
+            if path != "Checks/Model.swift":  # It comes from the MVCC tests, and has no commands.
+                header, _, _ = content.decode().partition("\n\n")
+                headers.append(re.sub(r"(?m)^// ?", "", header))
+        return "\n\n\n".join(headers) + "\n"
 
     def task(self, lab: labs.Lab) -> str:
-        functions = "".join(f"- `{name}` in {path}\n" for name, (path, _) in self.functions.items())
+        functions = "".join(f"- `{name}` in {stub.path}\n" for name, stub in self.functions.items())
         where = f"\nReplace what follows `// Write this function.` in:\n\n{functions}" if functions else ""
         return f"{self.definition.__doc__}{where}{COMMANDS.format(chapter=self.definition.CHAPTER)}"
 
     def check(self, lab: labs.Lab) -> str:
         with self.built(lab, "checks") as binary:
             if failure := scripts.first_failure(binary, self.definition.PROMISES, self.definition.RANDOM):
-                raise labs.Mistake(
-                    failure.title, failure.promise, report.failure(lab, binary, scripts.shrink(binary, failure.run))
-                )
+                shortest_run = scripts.shrink(binary, failure.run)
+                raise labs.Mistake(failure.title, failure.promise, report.report_failure(lab, binary, shortest_run))
         if edit := self.stray_edit(package.read(lab.directory, "Sources")):
             raise labs.Mistake(
                 "a change outside the task",
@@ -241,18 +286,19 @@ class Exercise(Definition):
 
     def run(self, lab: labs.Lab, file: str) -> int:
         lines = [line.strip() for line in pathlib.Path(file).read_text(errors="replace").split("\n")]
+        commands = [line for line in lines if line and not line.startswith("#")]
         with self.built(lab, "checks") as binary:
-            run = scripts.play(binary, [line for line in lines if line and not line.startswith("#")], with_trace=True)
+            run = scripts.play(binary, commands, with_trace=True)
         print(run.transcript + (f"    ^ {run.problem}\n" if run.problem else ""))
         if run.trace.strip():
-            print(report.whole_run(lab, run.trace, self.definition.DIAGRAM))
+            print(report.draw_whole_run(lab, run.trace, self.definition.DIAGRAM))
         return 1 if run.problem else 0
 
     def solve(self, lab: labs.Lab) -> int:
         for path, ours in sorted(package.cut(self.checks).items()):
             if path.startswith("Sources/") and path.endswith(".swift"):
-                theirs = lab.read(path).splitlines(True)
-                diff = difflib.unified_diff(theirs, ours.decode().splitlines(True), path, "the project")
+                theirs = lab.read(path).splitlines(keepends=True)
+                diff = difflib.unified_diff(theirs, ours.decode().splitlines(keepends=True), path, "the project")
                 sys.stdout.writelines(diff)
         return 0
 
@@ -279,11 +325,16 @@ class Exercise(Definition):
 
     def try_cases(self, name: str, directory: str, only_solution: bool) -> CaseResults:
         lab = self.create(name, "student", directory)
-        for case, files, words in self.cases():
-            if only_solution and words != "solved":
-                continue
-            package.write(files, directory)
-            solved, result, explanation, details = self.evaluate(lab)
-            is_expected = solved == (words == "solved") and words in f"{result} {explanation}"
-            problem = f"expected `{words}`, but the check says `{result}`: {explanation}\n{details}"
-            yield case, None if is_expected else problem
+        for case in self.cases():
+            if case.expected == SOLVED or not only_solution:
+                yield case.name, self.try_case(lab, case)
+
+    def try_case(self, lab: labs.Lab, case: Case) -> str | None:
+        """Checks one version of the source. Returns what's wrong with the verdict, or None."""
+        package.write(case.files, lab.directory)
+        verdict = self.evaluate(lab)
+        should_pass = case.expected == SOLVED
+        if verdict.solved == should_pass and case.expected in f"{verdict.result} {verdict.explanation}":
+            return None
+        mismatch = f"expected `{case.expected}`, but the check says `{verdict.result}`"
+        return f"{mismatch}: {verdict.explanation}\n{verdict.diagram}"

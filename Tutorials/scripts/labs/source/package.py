@@ -37,20 +37,37 @@ extension %s {
 """
 #: Patterns for the code and comments that refer to a flaw.
 USES_OF_FLAWS = [
-    r"(?<=\{\n) *if (has\(|[\w.]*flaws\.contains\().*\}\n\n",  # At the top of a body, the blank line after it goes too.
+    # A one-line `if` at the top of a body, with the blank line after it.
+    r"(?<=\{\n) *if (has\(|[\w.]*flaws\.contains\().*\}\n\n",
+    # Any other one-line `if`.
     r"(?m)^ *if (has\(|[\w.]*flaws\.contains\().*\}\n",
+    # A longer `if`, up to the closing brace with the same indentation.
     r"(?ms)^( *)if [\w.]*flaws\.contains\([^\n]*\{\n.*?^\1\}\n",
+    # A fallback value: `?? (flaws.contains(.flaw) ? wrong : nil)`.
     r" \?\? \([\w.]*flaws\.contains\(\.\w+\) \? [\w.]+ : nil\)",
+    # The first half of `flaws.contains(.flaw) ? wrong : right`.
     r" [\w.]*flaws\.contains\(\.\w+\) \? [\w.]+ :",
+    # The comment that tells readers to skip the flaws.
     r"// Skip the lines that begin with `if has`.*\n.*\n//\n",
-    # The simulator lists its flaws in SimulatedMember.swift, and has some more forms.
+    # The simulator's own list of flaws in SimulatedMember.swift, and the comments on their uses.
     r"(?ms)^(?: +///[^\n]*\n)+ +package static let \w+ = Flaws\(.*?(?=^    \}\n)",
     r"(?m)^ *// (A|The) deliberate bug.*\n",
+    # The simulator's flaws that skip an fsync.
     r"(?m)^ *let (skipsSync|unsynced) =(\s.*flaws\.contains.*)+\n",
     r"\(ignoringSyncsOf: (skipsSync|unsynced)[^)]*\)",
+    # The simulator's flaw that revokes leases after a pause.
     r"(?m)^ *let expired = .*\n *let isFlawed = .*\n\n",
     r"(?m)^\n *if isFlawed \{\n.*\n *\}\n",
 ]
+
+COMMENT_PARAGRAPH = re.compile(r"(?m)(^ *///? .+\n)+")
+IMPORT = re.compile(r"(?m)^(?:@testable )?import (\w+)")
+#: Captures the name, dependencies and directory of a target in Package.swift.
+TARGET = re.compile(r'name: "(\w+)",\s*(?:dependencies: \[([^]]*)\],\s*)?path: "([^"]+)"')
+COMPILER_ERROR = re.compile(r"(?m)^\S+: error: .*")
+TERMINAL_COLOR = re.compile(r"\x1b\[[\d;]*m")
+MAX_ERRORS_SHOWN = 10
+MAX_OUTPUT_CHARACTERS = 2000
 
 
 class SourceMismatch(Exception):
@@ -58,25 +75,37 @@ class SourceMismatch(Exception):
 
 
 class BuildError(labs.Mistake):
+    """Shows the student the compiler's first few errors, or the end of its output if we find none."""
+
     def __init__(self, output: str) -> None:
-        errors = list(dict.fromkeys(re.findall(r"(?m)^\S+: error: .*", output)))
-        super().__init__("it does not compile", "The compiler says:", "\n".join(errors[:10]) or output[-2000:])
+        distinct_errors = list(dict.fromkeys(COMPILER_ERROR.findall(output)))
+        summary = "\n".join(distinct_errors[:MAX_ERRORS_SHOWN]) or output[-MAX_OUTPUT_CHARACTERS:]
+        super().__init__("it does not compile", "The compiler says:", summary)
         self.output = output
 
 
+# ---- Editing Swift source
+
+
+def require_once(text: str, snippet: str) -> None:
+    if text.count(snippet) != 1:
+        raise SourceMismatch(f"the source has `{snippet}` {text.count(snippet)} times, and not once")
+
+
 def replace(text: str, old: str, new: str) -> str:
-    if text.count(old) != 1:
-        raise SourceMismatch(f"the source has `{old}` {text.count(old)} times, and not once")
+    require_once(text, old)
     return text.replace(old, new)
+
+
+def unwrap_comment(comment: str) -> str:
+    """Returns a comment's words on one line, without the slashes."""
+    words = re.sub(r"(?m)^ *///?", "", comment).split()
+    return " ".join(words)
 
 
 def without_spoiler(path: str, text: str, words: str) -> str:
     """Drops the comment paragraph that contains these words, however its lines are wrapped."""
-    found = [
-        paragraph
-        for paragraph in re.finditer(r"(?m)(^ *///? .+\n)+", text)
-        if words in " ".join(re.sub(r"(?m)^ *///?", "", paragraph[0]).split())
-    ]
+    found = [paragraph for paragraph in COMMENT_PARAGRAPH.finditer(text) if words in unwrap_comment(paragraph[0])]
     if len(found) != 1:
         raise SourceMismatch(
             f"{path} has {len(found)} comment paragraphs with `{words}`, but SPOILERS needs exactly one"
@@ -93,7 +122,8 @@ def without_spoiler(path: str, text: str, words: str) -> str:
 def without_flaws(path: str, text: str) -> str:
     """Strips the deliberate bugs from a Swift file. Raises SourceMismatch if a use of one remains."""
     if path.endswith("Flaws.swift"):
-        return NO_FLAWS % path.split("/")[2]
+        _sources, _layer, module, *_ = path.split("/")
+        return NO_FLAWS % module
     if "flaw" not in text and " has(" not in text:
         return text
     for pattern in USES_OF_FLAWS:
@@ -104,10 +134,12 @@ def without_flaws(path: str, text: str) -> str:
     return text
 
 
+# ---- Assembling a package
+
+
 def directories_of(modules: Iterable[str]) -> dict[str, str]:
     """Returns the directories of these modules and their transitive dependencies."""
-    manifest = (CHECKOUT / "Package.swift").read_text()
-    targets = re.findall(r'name: "(\w+)",\s*(?:dependencies: \[([^]]*)\],\s*)?path: "([^"]+)"', manifest)
+    targets = TARGET.findall((CHECKOUT / "Package.swift").read_text())
     needed = set(modules)
     directories = {}
 
@@ -150,14 +182,18 @@ def read(root: str | pathlib.Path, directory: str) -> Files:
 
 def cut(checks: Files, with_server: bool = False) -> Files:
     """Returns a package that builds the `checks` executable from the given files."""
+    imports = set(IMPORT.findall(b"\n".join(checks.values()).decode()))
+    top_modules = imports | {"etcd"} if with_server else imports
+    directories = directories_of(top_modules)
+
     files = dict(checks)
-    imports = set(re.findall(r"(?m)^(?:@testable )?import (\w+)", b"\n".join(checks.values()).decode()))
-    directories = directories_of(imports | {"etcd"} if with_server else imports)
     for directory in directories.values():
         files.update(read(CHECKOUT, directory))
     for path in files:
         if path.startswith(DIRECTORIES_WITH_FLAWS) and path.endswith(".swift"):
             files[path] = without_flaws(path, files[path].decode()).encode()
+
+    # System modules such as Glibc aren't targets, so they can't be dependencies.
     files["Package.swift"] = manifest(directories, imports & set(directories)).encode()
     return files
 
@@ -166,6 +202,9 @@ def without_checks(files: Files) -> Files:
     """The student's copy. The checks stay behind, since their models contain answers."""
     kept = {path: content for path, content in files.items() if path.startswith("Sources/")}
     return {**kept, "Package.swift": re.sub(rb'.*name: "checks".*\n', b"", files["Package.swift"])}
+
+
+# ---- Building
 
 
 def write(files: Files, root: str | pathlib.Path) -> None:
@@ -191,19 +230,24 @@ def built(files: Files, product: str, directory: str | pathlib.Path) -> Iterator
     with open(directory / "lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         write(files, directory)
-        environment = {
-            name: value for name, value in os.environ.items() if not name.startswith("ETCD") and name != "CI"
-        }
-        result = subprocess.run(
-            ["swift", "build", "--disable-index-store", "--product", product],
-            cwd=directory,
-            env=environment,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            errors="replace",
-            check=False,
-        )
-        if result.returncode != 0:
-            raise BuildError(re.sub(r"\x1b\[[\d;]*m", "", result.stdout).replace(f"{directory}/", ""))
+        swift_build(product, directory)
         yield directory / ".build/debug" / product
+
+
+def swift_build(product: str, directory: pathlib.Path) -> None:
+    """Raises a BuildError, with paths relative to the package, if the product doesn't compile."""
+    # Leave out the variables that would change how Package.swift configures the build.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCD") and name != "CI"}
+    result = subprocess.run(
+        ["swift", "build", "--disable-index-store", "--product", product],
+        cwd=directory,
+        env=environment,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        errors="replace",
+        check=False,
+    )
+    if result.returncode != 0:
+        output = TERMINAL_COLOR.sub("", result.stdout)
+        raise BuildError(output.replace(f"{directory}/", ""))
