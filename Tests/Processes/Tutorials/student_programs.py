@@ -223,8 +223,8 @@ MISTAKES = {
     "drops its log for every snapshot": (
         5,
         "Raft-E3",
-        "            self.keep(snapshot)\n",
-        "            self.keep(snapshot)\n            self.entries = []\n",
+        "            self.save_snapshot(snapshot)\n",
+        "            self.save_snapshot(snapshot)\n            self.entries = []\n",
     ),
     "ignores the data of a snapshot": (
         5,
@@ -517,8 +517,8 @@ DESIGNS = {
         '        self.emit("write", index=self.last(), entries=self.entries[-1:])\n',
     ),
     "uses a change when it applies it": (
-        "self.entries if index is None else self.entries[: self.place(index) + 1]",
-        "self.entries[: self.place(self.commit if index is None else index) + 1]",
+        "self.entries if index is None else self.entries[: self.offset(index) + 1]",
+        "self.entries[: self.offset(self.commit if index is None else index) + 1]",
         'self.emit("save", term=term, vote=vote)',
         'self.emit("save", term=term, vote=vote, commit=self.commit)',
         "                self.apply(command)\n",

@@ -96,7 +96,7 @@ class Raft:
     def last(self):
         return self.snapshot["index"] + len(self.entries)
 
-    def place(self, index):
+    def offset(self, index):
         # Convert a log index to an offset in self.entries.
         return index - self.snapshot["index"] - 1
 
@@ -104,10 +104,10 @@ class Raft:
         """Returns the term at `index`, or None if that's before the snapshot's index or past the end of the log."""
         if index == self.snapshot["index"]:
             return self.snapshot["term"]
-        return self.entries[self.place(index)]["term"] if self.snapshot["index"] < index <= self.last() else None
+        return self.entries[self.offset(index)]["term"] if self.snapshot["index"] < index <= self.last() else None
 
     def write(self, index, entries):
-        self.entries[self.place(index) :] = entries
+        self.entries[self.offset(index) :] = entries
         self.emit("write", index=index, entries=entries)
 
     def members(self, index=None):
@@ -115,7 +115,7 @@ class Raft:
 
         A membership change takes effect as soon as it's in the log, even before it's committed.
         """
-        for entry in reversed(self.entries if index is None else self.entries[: self.place(index) + 1]):
+        for entry in reversed(self.entries if index is None else self.entries[: self.offset(index) + 1]):
             if entry["command"] and entry["command"]["type"] == "change":
                 return entry["command"]["members"]
         return self.snapshot["members"]
@@ -203,7 +203,7 @@ class Raft:
             prevIndex=first - 1,
             prevTerm=self.term_at(first - 1),
             commit=self.commit,
-            entries=self.entries[self.place(first) :][:BATCH],
+            entries=self.entries[self.offset(first) :][:BATCH],
             round=self.round,
         )
 
@@ -281,7 +281,7 @@ class Raft:
         while self.commit < index:
             self.commit += 1
             self.emit("apply", index=self.commit)
-            command = self.entries[self.place(self.commit)]["command"]
+            command = self.entries[self.offset(self.commit)]["command"]
             if command:
                 self.apply(command)
 
@@ -303,7 +303,7 @@ class Raft:
     # ---- Snapshots (§7)
 
     def on_compact(self, _):
-        self.keep(
+        self.save_snapshot(
             {
                 "index": self.commit,
                 "term": self.term_at(self.commit),
@@ -318,20 +318,20 @@ class Raft:
         snapshot = message["snapshot"]
         # Only install a snapshot that's ahead of the follower. An older one would roll back its state machine.
         if snapshot["index"] > self.commit:
-            self.keep(snapshot)
+            self.save_snapshot(snapshot)
             self.commit = snapshot["index"]
             self.store.puts = list(snapshot["data"])
             self.store.notify()
         self.answer(message, True, snapshot["index"])
 
-    def keep(self, snapshot):
+    def save_snapshot(self, snapshot):
         """Saves a snapshot and discards the entries it covers.
 
         If the log contains the snapshot's last entry, the later entries must be kept, because a leader may have counted
         them toward a majority. Otherwise the whole log is discarded.
         """
         continues = self.term_at(snapshot["index"]) == snapshot["term"]
-        self.entries = self.entries[self.place(snapshot["index"]) + 1 :] if continues else []
+        self.entries = self.entries[self.offset(snapshot["index"]) + 1 :] if continues else []
         self.snapshot = snapshot
         self.emit("saveSnapshot", snapshot=snapshot)
 
@@ -366,7 +366,7 @@ class Raft:
         # term, since another member may hold an earlier leader's uncommitted change.
         is_pending = any(
             entry["command"] and entry["command"]["type"] == "change"
-            for entry in self.entries[self.place(self.commit) + 1 :]
+            for entry in self.entries[self.offset(self.commit) + 1 :]
         )
         if is_pending or not self.knows_all_commits():
             return self.emit("reply", id=request["id"], ok=False)
