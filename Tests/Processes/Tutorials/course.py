@@ -24,8 +24,9 @@ def student(name, language="python", **files):
 
 def python_student(name, *changes):
     """Creates a student from the Python solution, patched with `changes` (see student_programs.py)."""
-    # Strip the comments, so that adding or rewording one doesn't stop a change from matching.
-    text = re.sub(r"(?m)^ *#.*\n|  # .*", "", (COURSE / "solutions/raft.py").read_text())
+    # Strip the comments, so that adding or rewording one doesn't stop a change from matching. Inside a method, the
+    # blank line above a comment goes too.
+    text = re.sub(r"(?m)^\n(?= {8,}#)|^ *#.*\n|  # .*", "", (COURSE / "solutions/raft.py").read_text())
     # The changes alternate between a snippet and its replacement.
     for old, new in zip(changes[::2], changes[1::2]):
         assert text.count(old) == 1, f"{name}: the solution must contain `{old}` once"

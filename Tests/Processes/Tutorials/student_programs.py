@@ -129,8 +129,8 @@ MISTAKES = {
     "reads without asking a majority": (
         6,
         "Simulation-K5",
-        "self.reads.append((self.round, request))",
-        "self.reads.append((0, request))\n        self.answer_reads()",
+        "self.reads.append(PendingRead(self.round, request))",
+        "self.reads.append(PendingRead(0, request))\n        self.answer_reads()",
     ),
     "reads before its first commit": (
         6,

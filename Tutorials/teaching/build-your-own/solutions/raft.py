@@ -7,9 +7,20 @@ The examiner carries out effects in order, and a member can crash between any tw
 its state before sending a message that depends on it.
 """
 
+from dataclasses import dataclass
+
 from lines import serve
 
 BATCH = 2  # maximum entries per message, kept small so that the tests cover catching up over several messages
+FIRST_PUT_REVISION = 2  # as in etcd, an empty store is at revision 1
+
+
+@dataclass
+class PendingRead:
+    """A read that the leader can serve once a majority has confirmed `round`."""
+
+    round: int
+    request: dict
 
 
 class Store:
@@ -17,7 +28,7 @@ class Store:
 
     def __init__(self, emit):
         self.emit = emit
-        self.puts = []  # [key, value, client, sequence]; an empty store is at revision 1, so puts start at 2
+        self.puts = []  # [key, value, client, sequence], as lists because snapshots are sent as JSON
         self.watches = []  # watch requests, whose "revision" is the next one to check
 
     def revision(self):
@@ -25,7 +36,10 @@ class Store:
 
     def get(self, key, revision=None):
         puts = self.puts[: revision - 1] if revision else self.puts
-        return next((put[1] for put in reversed(puts) if put[0] == key), None)
+        for put_key, value, *_ in reversed(puts):
+            if put_key == key:
+                return value
+        return None
 
     def put(self, command):
         """Executes a put and returns its revision. A retry changes nothing and returns the original revision (§8).
@@ -34,7 +48,7 @@ class Store:
         """
         put = [command["key"], command["value"], command.get("client"), command.get("sequence")]
         if "client" in command and put in self.puts:
-            return self.puts.index(put) + 2
+            return self.puts.index(put) + FIRST_PUT_REVISION
         self.puts.append(put)
         self.notify()
         return self.revision()
@@ -46,21 +60,29 @@ class Store:
         """
         for watch in self.watches:
             while watch["revision"] <= self.revision():
-                revision = watch["revision"]
-                if revision > 1 and self.puts[revision - 2][0] == watch["key"]:
-                    self.emit("event", id=watch["id"], revision=revision, value=self.puts[revision - 2][1])
+                self.send_event(watch, watch["revision"])
                 watch["revision"] += 1
+
+    def send_event(self, watch, revision):
+        """Sends the watcher the put at `revision`, if there's one for its key."""
+        if revision < FIRST_PUT_REVISION:
+            return
+        key, value, *_ = self.puts[revision - FIRST_PUT_REVISION]
+        if key == watch["key"]:
+            self.emit("event", id=watch["id"], revision=revision, value=value)
 
 
 class Raft:
     def __init__(self, start, emit):
         self.emit = emit
         self.id = start["id"]
+
         # Persistent state, restored from disk after a crash
         self.term = start["term"]
         self.vote = start["vote"]
         self.snapshot = start.get("snapshot") or {"index": 0, "term": 0, "members": start["members"], "data": []}
         self.entries = start["entries"]  # the log entries that follow the snapshot
+
         # Volatile state, lost in a crash
         self.role = "follower"
         self.commit = self.snapshot["index"]  # the commit index; entries are applied as soon as they're committed
@@ -68,12 +90,13 @@ class Raft:
         self.store.puts = list(self.snapshot["data"])
         self.waiting = set()  # IDs of the writes that this member still has to reply to
         self.votes = set()
+
         # Volatile state that only the leader uses
         self.next = {}  # per follower, the next entry to send (the paper's nextIndex)
         self.match = {}  # per follower, the last entry it has acknowledged (matchIndex)
         self.confirmed = {}  # per follower, the latest read round it has echoed
         self.round = 0  # incremented for every read (see on_get)
-        self.reads = []  # pending reads, as (round, request)
+        self.reads = []  # pending reads, oldest first
 
     def step(self, message):
         # A higher term in any message means this member is out of date. It adopts that term, clears its vote and
@@ -133,6 +156,7 @@ class Raft:
     def on_timeout(self, _):
         if self.id not in self.members():
             return
+
         # The election timeout has expired, so start a new term as a candidate. The candidate votes for itself and asks
         # the others for their votes.
         self.role = "candidate"
@@ -163,6 +187,7 @@ class Raft:
         self.next = {}
         self.match = {}
         self.confirmed = {}
+
         # The leader can't commit entries from earlier terms directly, so it appends an empty entry in its own term.
         # Committing that one also commits everything before it.
         self.propose(None)
@@ -171,8 +196,8 @@ class Raft:
         self.role = "follower"
         # A leader that steps down rejects its pending reads. It can't reject pending writes, because the next leader
         # may still commit them.
-        for _, request in self.reads:
-            self.emit("reply", id=request["id"], ok=False)
+        for read in self.reads:
+            self.emit("reply", id=read.request["id"], ok=False)
         self.reads = []
 
     # ---- Replication: the leader (§5.3, §5.4.2)
@@ -227,10 +252,12 @@ class Raft:
 
     def advance_commit(self):
         index = self.majority_has(self.last(), self.match)
+
         # The leader commits an entry once a majority has stored it, but only if it's from the leader's own term. An
         # older entry can be stored on a majority and still be overwritten (Figure 8 in the paper).
         if self.term_at(index) == self.term:
             self.commit_up_to(index)
+
         # A leader that has removed itself steps down once that change is committed.
         if self.id not in self.members() and self.id not in self.members(self.commit):
             self.become_follower()
@@ -256,14 +283,17 @@ class Raft:
             return
         previous = message["prevIndex"]
         entries = message["entries"]
+
         # If the follower has compacted the preceding entry, it can't compare terms. It acknowledges its commit index
         # instead, which is safe because committed entries always match the leader's.
         if previous < self.snapshot["index"]:
             return self.answer(message, True, self.commit)
+
         # The consistency check (§5.3): if the preceding entry has the same term in both logs, they're identical up to
         # that point. Otherwise, ask the leader to retry with the entries after the follower's commit index.
         if self.term_at(previous) != message["prevTerm"]:
             return self.answer(message, False, self.commit)
+
         # Only write from the first missing or conflicting entry onward. If the follower always truncated its log, a
         # delayed message could remove entries that it has already acknowledged.
         for offset, entry in enumerate(entries):
@@ -271,6 +301,7 @@ class Raft:
                 self.write(previous + 1 + offset, entries[offset:])
                 break
         matched = previous + len(entries)
+
         # Don't commit past `matched`, because any later entries could be left over from an old leader.
         self.commit_up_to(min(message["commit"], matched))
         self.answer(message, True, matched)
@@ -291,6 +322,7 @@ class Raft:
         if command["type"] == "put":
             revision = self.store.put(command)
             replaced = self.store.get(command["key"], revision - 1)
+
         # Every member applies the command, but only the one that received the request replies to the client.
         if command["id"] in self.waiting:
             self.waiting.remove(command["id"])
@@ -316,6 +348,7 @@ class Raft:
         if not self.follow(message):
             return
         snapshot = message["snapshot"]
+
         # Only install a snapshot that's ahead of the follower. An older one would roll back its state machine.
         if snapshot["index"] > self.commit:
             self.save_snapshot(snapshot)
@@ -340,11 +373,12 @@ class Raft:
     def on_get(self, request):
         if self.role != "leader":
             return self.emit("reply", id=request["id"], ok=False)
+
         # The leader may have been replaced without knowing it, so it checks with a majority before serving the read.
         # Only replies to messages sent after the read arrived prove that it was still the leader. To recognize them, it
         # starts a new round, and followers echo the round number.
         self.round += 1
-        self.reads.append((self.round, request))
+        self.reads.append(PendingRead(self.round, request))
         self.on_heartbeat(None)
 
     def knows_all_commits(self):
@@ -354,8 +388,8 @@ class Raft:
     def answer_reads(self):
         # Serve the reads whose round a majority has confirmed, provided that the leader's commit index is up to date.
         confirmed = self.majority_has(self.round, self.confirmed)
-        while self.reads and self.reads[0][0] <= confirmed and self.knows_all_commits():
-            _, request = self.reads.pop(0)
+        while self.reads and self.reads[0].round <= confirmed and self.knows_all_commits():
+            request = self.reads.pop(0).request
             self.emit("reply", id=request["id"], ok=True, value=self.store.get(request["key"], request.get("revision")))
 
     # ---- Membership changes (chapter 4 of Ongaro's dissertation)
