@@ -7,7 +7,7 @@ from the keys alone which state the members serve: the one before the accident, 
 import os
 
 import labs
-from labs import Mistake, server_log
+from labs import Mistake, events, server_log
 
 HINTS = [
     "A backup is a snapshot of one member: `etcdctl --endpoints $N1 snapshot save backup.db`. Save it before you run "
@@ -85,7 +85,7 @@ def check_backup(lab):
             "backup after the accident",
             """The orders have been deleted and there's no backup.db. It's too late to take a snapshot, so run `labs
             reset` to start over.""",
-            ["delete /orders/ <- there is no snapshot from before"],
+            [events.request("deleteRange", "/orders/").with_remark("there is no snapshot from before")],
         )
     if not has_backup:
         raise Mistake(
@@ -100,7 +100,7 @@ def check_backup(lab):
             can write to the file while you copy it, and the latest writes may only be in the write-ahead log (WAL). Use
             `etcdctl snapshot save` instead.""",
             [
-                "writes /orders/(?!late) <- the last order before the accident",
+                events.written("/orders/(?!late)").with_remark("the last order before the accident"),
                 "backup.db: put <- the last one in the copy, which can be older",
             ],
         )
@@ -113,7 +113,10 @@ def check_backup(lab):
                 """backup.db contains the order that ./accident added, so you saved it too late and the deleted orders
                 aren't in it. Run `labs reset` to start over. You won't get a second chance in production, so take
                 backups on a schedule.""",
-                ["request: delete /orders/ <- the orders are lost", "snapshot save <- too late"],
+                [
+                    events.request("deleteRange", "/orders/").with_remark("the orders are lost"),
+                    "snapshot save <- too late",
+                ],
             )
 
 
@@ -131,9 +134,9 @@ def check_member_responds(lab, name):
                 once per member, with that member's --name and --initial-advertise-peer-urls.""",
                 [
                     r"\$ .*snapshot restore <- this is one member",
-                    "starts",
-                    "starts",
-                    "starts <- three members with the same ID",
+                    events.started(),
+                    events.started(),
+                    events.started().with_remark("three members with the same ID"),
                 ],
             ) from None
         all_running = all(lab.is_running(member) for member in MEMBERS)
@@ -144,7 +147,11 @@ def check_member_responds(lab, name):
             """Only some of the members are running on restored data. A restore creates a new cluster, so the restored
             members and the old ones reject each other's messages. Restore the snapshot once per member, then restart
             all three.""",
-            [r"\$ .*snapshot restore", "PreVote .*never received", "PreVote .*never received <- the others reject it"],
+            [
+                r"\$ .*snapshot restore",
+                events.lost_message("preVote"),
+                events.lost_message("preVote").with_remark("the others reject it"),
+            ],
         ) from None
 
 
@@ -155,7 +162,7 @@ def check_restored_as_one_cluster(lab):
             "not restored yet",
             """backup.db contains the orders, but the members are still serving the data from after the accident. Use
             `etcdutl snapshot restore` to create a new data directory for each member.""",
-            ["request: delete /orders/(?!late) <- the orders are lost"],
+            [events.request("deleteRange", "/orders/(?!late)").with_remark("the orders are lost")],
         )
 
     cluster_ids = {lab.cluster_id(name) for name in MEMBERS}
@@ -167,9 +174,9 @@ def check_restored_as_one_cluster(lab):
             its own cluster and accepts writes that the others never see. Restore again with these flags.""",
             [
                 r"\$ .*snapshot restore",
-                "becomes leader",
-                "becomes leader",
-                "becomes leader <- three leaders, three clusters",
+                events.elected(),
+                events.elected(),
+                events.elected().with_remark("three leaders, three clusters"),
             ],
         )
 
@@ -186,7 +193,11 @@ def check_orders(lab, expected):
                 f"""{name} is still serving the data from after the accident. A restore only creates a new directory and
                 doesn't switch the member over to it. Point --data-dir in {name}.flags at the restored directory and
                 restart {name}.""",
-                [r"\$ .*snapshot restore", f"{name} starts", f"{name}.flags: --data-dir <- not the restored directory"],
+                [
+                    r"\$ .*snapshot restore",
+                    events.started().on(name),
+                    f"{name}.flags: --data-dir <- not the restored directory",
+                ],
             )
         raise Mistake("wrong orders", f"{name} has {len(orders)} orders, but the backup had {len(expected)}.")
 

@@ -8,7 +8,7 @@ import os
 import subprocess
 
 import labs
-from labs import Mistake
+from labs import Mistake, events
 
 HINTS = [
     "Creating a certificate takes two commands. `openssl req -newkey rsa:2048 -nodes -subj /CN=n1 -keyout server.key "
@@ -96,7 +96,7 @@ def check_server_flags(lab, url):
         raise Mistake(
             "the server does not use https",
             f"""n1 must run with exactly --listen-client-urls={url}. Edit n1.flags and run `member restart`.""",
-            ["n1 starts", f"n1.flags: --listen-client-urls <- must be {url}"],
+            [events.started().on("n1"), f"n1.flags: --listen-client-urls <- must be {url}"],
         )
     if settings.get("advertise-client-urls") != url:
         raise Mistake(
@@ -116,7 +116,7 @@ def check_server_flags(lab, url):
             "no trusted CA",
             """n1 requires a client certificate but doesn't trust your CA, so it rejects every client, including yours.
             Add --trusted-ca-file=ca.crt to n1.flags and run `member restart`.""",
-            ["n1 starts", "n1.flags: --client-cert-auth <- but there is no --trusted-ca-file"],
+            [events.started().on("n1"), "n1.flags: --client-cert-auth <- but there is no --trusted-ca-file"],
         )
 
 
@@ -134,9 +134,9 @@ def check_client_access(lab, url):
             so that the server only accepts certificates signed by that CA. Add --client-cert-auth=true as well, to make
             the intent explicit.""",
             [
-                "request: get color <- from `labs check`, with client.crt",
-                "request: get color <- the same without a certificate",
-                "replies to <- so it can read everything",
+                events.request("range", "color").with_remark("from `labs check`, with client.crt"),
+                events.request("range", "color").with_remark("the same without a certificate"),
+                events.named("request-completed").with_remark("so it can read everything"),
             ],
         )
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Optional
 
 import labs
-from labs import Mistake
+from labs import Mistake, events
 
 HINTS = [
     "`etcdctl endpoint status -w table` shows the leader and the term, and `member status` maps endpoints to member "
@@ -167,7 +167,7 @@ def check(lab):
 
 def elected_step(leader):
     """Returns the diagram step that shows a leader's election."""
-    return f"{leader.name} becomes leader in term {leader.term}"
+    return events.elected().having(term=leader.term).on(leader.name)
 
 
 def check_election_happened(lab, leaders):
@@ -181,7 +181,7 @@ def check_election_happened(lab, leaders):
             again and crash only the leader.""",
             [
                 elected_step(last),
-                f".*PreVote t{last.term + 1}\\b.*never received <- 1 of 3 votes is not a majority",
+                events.lost_message("preVote", term=last.term + 1).with_remark("1 of 3 votes is not a majority"),
             ],
         )
     if last.name in down:
@@ -211,9 +211,9 @@ def check_crash_recorded(old, new):
             `member kill`.""",
             [
                 elected_step(old),
-                f"{old.name} transfers leadership to {new.name}",
+                events.transfer_to(new.name).on(old.name),
                 elected_step(new),
-                f"{old.name} stops",
+                events.named("member-stopped").on(old.name),
             ],
         )
     if not new.voters:
@@ -225,8 +225,8 @@ def check_crash_recorded(old, new):
 
 
 def check_leader_and_term(old, new, answered_leader, answered_term):
-    old_elected = f"{elected_step(old)} <- until the crash"
-    new_elected = f"{elected_step(new)} <- the new leader"
+    old_elected = elected_step(old).with_remark("until the crash")
+    new_elected = elected_step(new).with_remark("the new leader")
     leader_steps = [old_elected, new_elected]
     if answered_leader == old.name:
         raise Mistake(
@@ -246,7 +246,12 @@ def check_leader_and_term(old, new, answered_leader, answered_term):
             "old term",
             f"""Term {old.term} was {old.name}'s term. A candidate increments the term before it asks for votes, so
             that no term can have two leaders.""",
-            [old_elected, f"{new.name} becomes candidate in term {new.term}", new_elected, "answers.txt: ^term"],
+            [
+                old_elected,
+                events.named("role-changed", role="candidate", term=new.term).on(new.name),
+                new_elected,
+                "answers.txt: ^term",
+            ],
         )
     if answered_term != str(new.term):
         raise Mistake(
@@ -257,9 +262,9 @@ def check_leader_and_term(old, new, answered_leader, answered_term):
 
 
 def check_votes(old, new, votes):
-    counted_votes = [f"{new.name} counts (its own vote|the vote from)"] * len(new.voters)
+    counted_votes = [events.named("vote-counted", granted=True, pre=False).on(new.name)] * len(new.voters)
     vote_steps = [
-        f"{new.name} becomes candidate in term {new.term}",
+        events.named("role-changed", role="candidate", term=new.term).on(new.name),
         *counted_votes,
         elected_step(new),
         "answers.txt: ^votes",

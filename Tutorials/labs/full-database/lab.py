@@ -9,7 +9,7 @@ import re
 from dataclasses import dataclass
 
 import labs
-from labs import Mistake, server_log
+from labs import Mistake, events, server_log
 
 HINTS = [
     "Start by discarding the old values with `etcdctl compaction REVISION`. `etcdctl get /report --keys-only -w "
@@ -127,7 +127,7 @@ def check_accepts_writes(lab):
             "alarm not cleared",
             """There's free space now, but the members will keep rejecting writes until you clear the alarm. Run
             `etcdctl alarm disarm`.""",
-            ["raises the NOSPACE alarm", r"\$ etcdctl .*defrag <- the alarm remains"],
+            [events.out_of_space(), r"\$ etcdctl .*defrag <- the alarm remains"],
         )
     lab.etcdctl("put", "/check", "written")
 
@@ -144,14 +144,14 @@ def check_compacted_and_defragmented(lab, steps, defragmentations):
             "alarm cleared too early",
             """The alarm is only a symptom. As long as any member's file is full, the next large write will raise it
             again. Compact, defragment all three members, and then clear the alarm.""",
-            ["raises the NOSPACE alarm", r"\$ etcdctl .*disarm <- a file is still full"],
+            [events.out_of_space(), r"\$ etcdctl .*disarm <- a file is still full"],
         )
     if not is_compacted:
         raise Mistake(
             "history not compacted",
             f"""Defragmentation only reclaims free pages, and the pages holding old values of /report are still in use.
             Run `etcdctl compaction {lab.secrets["revision"]}` first.""",
-            ["raises the NOSPACE alarm", r"\$ etcdctl .*(defrag|compact) <- old values remain"],
+            [events.out_of_space(), r"\$ etcdctl .*(defrag|compact) <- old values remain"],
         )
     if missing:
         raise Mistake(
@@ -184,7 +184,7 @@ def check_leader_last(defragmentations):
                 f"""{name} was the leader, and in Go etcd all writes stall while the leader is defragmenting. Start with
                 the followers, so you learn how long it takes while the other two members keep serving. Use --endpoints
                 to defragment again in that order.""",
-                [f"{name} becomes leader", rf"\$ etcdctl .*defrag <- {name} was not the last"],
+                [events.elected().on(name), rf"\$ etcdctl .*defrag <- {name} was not the last"],
             )
 
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import labs
-from labs import Mistake
+from labs import Mistake, events
 
 HINTS = [
     "A lock is a key attached to a lease, and ETCD_LOCK_KEY holds its name. When the lease expires, etcd deletes the "
@@ -61,12 +61,12 @@ TEST_BALANCE = 1000
 OTHER_DEPOSIT = 100
 
 # Diagram steps that several mistakes share.
-LOCK_ACQUIRED = "writes account/ <- `deposit` has the lock"
-LEASE_EXPIRED = "deletes account/ <- its lease expires"
+LOCK_ACQUIRED = events.written("account/").with_remark("`deposit` has the lock")
+LEASE_EXPIRED = events.deleted("account/").with_remark("its lease expires")
 OVERWRITTEN = [
-    "writes /balance <- another worker deposits 100",
-    "writes /balance <- your script overwrites that",
-    "reads /balance <- from `labs check`",
+    events.written("/balance").with_remark("another worker deposits 100"),
+    events.written("/balance").with_remark("your script overwrites that"),
+    events.read("/balance").with_remark("from `labs check`"),
 ]
 
 
@@ -148,8 +148,8 @@ def check_without_expiry(lab, amount):
             while the lock exists. The output was: {result.output[:500] or "empty"}""",
             [
                 LOCK_ACQUIRED,
-                "request: (txn|put /balance) <- from your script",
-                "deletes account/ <- it releases the lock",
+                events.any_of(events.request("txn"), events.request("put", "/balance")).with_remark("from your script"),
+                events.deleted("account/").with_remark("it releases the lock"),
             ],
         )
 
@@ -166,8 +166,8 @@ def check_expiry_during_pause(lab, amount):
             back and make the write after it safe.""",
             [
                 LOCK_ACQUIRED,
-                "writes /balance <- no pause, so the lease did not expire this time",
-                "deletes account/ <- it releases the lock",
+                events.written("/balance").with_remark("no pause, so the lease did not expire this time"),
+                events.deleted("account/").with_remark("it releases the lock"),
             ],
         )
     if change == OTHER_DEPOSIT + amount:
@@ -179,10 +179,10 @@ def check_expiry_during_pause(lab, amount):
             [
                 LOCK_ACQUIRED,
                 LEASE_EXPIRED,
-                "writes /balance <- another worker deposits 100",
-                "reads /balance <- your script reads this",
-                "writes /balance <- and writes without the lock",
-                "reads /balance <- from `labs check`",
+                events.written("/balance").with_remark("another worker deposits 100"),
+                events.read("/balance").with_remark("your script reads this"),
+                events.written("/balance").with_remark("and writes without the lock"),
+                events.read("/balance").with_remark("from `labs check`"),
             ],
         )
     if change != OTHER_DEPOSIT:
@@ -201,8 +201,8 @@ def check_expiry_during_pause(lab, amount):
             [
                 LOCK_ACQUIRED,
                 LEASE_EXPIRED,
-                "request: txn <- FAILURE, because the lock does not exist",
-                "reads /balance <- from `labs check`",
+                events.request("txn").with_remark("FAILURE, because the lock does not exist"),
+                events.read("/balance").with_remark("from `labs check`"),
             ],
         )
 
@@ -215,7 +215,12 @@ def check_expiry_before_write(lab):
             "lock checked before the write",
             f"""The lease expired after your script checked the lock but before it wrote, so the balance changed by
             {change} instead of 100. The check and the write must be in the same transaction.""",
-            [LOCK_ACQUIRED, "reads account/ <- your script checks the lock", LEASE_EXPIRED, *OVERWRITTEN],
+            [
+                LOCK_ACQUIRED,
+                events.read("account/").with_remark("your script checks the lock"),
+                LEASE_EXPIRED,
+                *OVERWRITTEN,
+            ],
         )
 
 
@@ -231,8 +236,8 @@ def check_expiry_without_other_worker(lab):
             [
                 LOCK_ACQUIRED,
                 LEASE_EXPIRED,
-                "writes /balance <- your script writes without the lock",
-                "reads /balance <- from `labs check`",
+                events.written("/balance").with_remark("your script writes without the lock"),
+                events.read("/balance").with_remark("from `labs check`"),
             ],
         )
 

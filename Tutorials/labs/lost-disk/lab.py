@@ -7,7 +7,7 @@ import shutil
 import signal
 
 import labs
-from labs import Mistake, server_log
+from labs import Mistake, events, server_log
 
 HINTS = [
     "Remove the old member first. Find its ID with `etcdctl member list`, then run `etcdctl member remove ID`.",
@@ -76,7 +76,7 @@ def check_survivors_untouched(lab, lost):
                 "a new cluster instead of a new member",
                 f"""{name} no longer has its original data. Two members were healthy, so there was no need to restart or
                 restore them. Run `labs reset` to start over.""",
-                [f"{name} starts"],
+                [events.started().on(name)],
             )
 
 
@@ -89,7 +89,12 @@ def check_old_member_removed(lab, lost, members):
             f"""The failed member is still part of the cluster. Adding a fourth would raise the quorum to 3 with only 2
             members running, which would block all writes. That's why etcd rejects `member add` with `unhealthy
             cluster`. Remove the old member, {lab.secrets["old"]:x}, first.""",
-            [r"\$ etcdctl .*member add", "rejects request .*cluster <- 2 of 4 would not be a quorum"],
+            [
+                r"\$ etcdctl .*member add",
+                events.named("request-rejected", why="etcdserver: unhealthy cluster").with_remark(
+                    "2 of 4 would not be a quorum"
+                ),
+            ],
         )
     if has_old_member:
         raise Mistake(
@@ -97,7 +102,7 @@ def check_old_member_removed(lab, lost, members):
             f"""The old {lost} is still a member. It acknowledged writes that aren't on the new disk, so it mustn't
             rejoin under the same ID. Remove it from the cluster and add a new member.""",
             [
-                f"{lost} writes /photos/ <- it acknowledged this, then lost its disk",
+                events.written("/photos/").on(lost).with_remark("it acknowledged this, then lost its disk"),
                 f"logs/{lost}.log: already been bootstrapped",
             ],
         )
@@ -108,7 +113,7 @@ def check_new_member_added(lab, lost, members):
         raise Mistake(
             "removed but not replaced",
             "The cluster has only two members, so it will lose quorum if either one fails. Add a third.",
-            [f"proposes entry .*: remove {lost}", "configuration: voters <- both are needed for quorum"],
+            [events.removal_proposed(lost), events.reconfigured().with_remark("both are needed for quorum")],
         )
 
     peer_url = lab.values["lost_peer"]
@@ -145,9 +150,9 @@ def check_new_member_started(lab, lost, members):
             in its .flags file, since `new` would bootstrap a separate cluster. Then run `member start {lost}`.
             {quoted_error}""",
             [
-                "proposes entry .*: add",
-                "configuration: voters",
-                f"Append .*never received <- {lost} is not a member yet",
+                events.addition_proposed(),
+                events.reconfigured(),
+                events.lost_message("app").with_remark(f"{lost} is not a member yet"),
             ],
         )
 

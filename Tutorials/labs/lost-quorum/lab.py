@@ -4,7 +4,7 @@ import shutil
 import signal
 
 import labs
-from labs import Mistake, server_log
+from labs import Mistake, events, server_log
 
 HINTS = [
     "In this lab the survivor has every acknowledged write, but it can't reach quorum alone. `--force-new-cluster` "
@@ -84,17 +84,17 @@ def check_no_pending_member(lab, survivor):
         f"""A two-member cluster needs both members for quorum, so {survivor} can't accept writes until the one
         you added is running. Copy the --initial-cluster and --initial-cluster-state that `member add` printed
         into the new member's .flags file, and start it.""",
-        [r"\$ etcdctl .*member add", "configuration: voters <- both are needed for quorum"],
+        [r"\$ etcdctl .*member add", events.reconfigured().with_remark("both are needed for quorum")],
     )
 
 
 def no_quorum_mistake(lab, survivor):
     """Explains why the survivor is stuck while it still has the original membership."""
     no_votes = [
-        f"{survivor} reaches its election timeout",
-        f"{survivor} counts its own (pre-)?vote",
-        "PreVote .*never received",
-        "PreVote .*never received <- 1 of 3 votes is not a majority",
+        events.named("timeout-fired").on(survivor),
+        events.own_vote_counted().on(survivor),
+        events.lost_message("preVote"),
+        events.lost_message("preVote").with_remark("1 of 3 votes is not a majority"),
     ]
     for name in MEMBERS:
         if lab.exited_with(name, server_log.ALREADY_BOOTSTRAPPED):
@@ -120,8 +120,8 @@ def check_force_flag_removed(lab, survivor):
             """A .flags file still contains --force-new-cluster, so the next time that member restarts, it will drop all
             the others from the cluster again. Use the flag once, then remove it.""",
             [
-                f"{survivor} starts",
-                f"{survivor} becomes leader <- without the votes of the others",
+                events.started().on(survivor),
+                events.elected().on(survivor).with_remark("without the votes of the others"),
                 *[f"{name}.flags: --force-new-cluster <- again at the next start" for name in forced],
             ],
         )
@@ -134,7 +134,10 @@ def check_data_kept(lab, survivor):
             "data thrown away",
             f"""{survivor} has {len(accounts)} of the {len(lab.secrets["accounts"])} accounts, and its data directory
             was the only copy left. Always back up the surviving data before you repair a cluster.""",
-            [f"{survivor} writes /accounts/ <- the last account", f"{survivor} restores term <- an empty disk"],
+            [
+                events.written("/accounts/").on(survivor).with_remark("the last account"),
+                events.named("raft-started").on(survivor).with_remark("an empty disk"),
+            ],
         )
 
 
@@ -143,9 +146,12 @@ def check_membership(lab, survivor, members):
     count = len(members)
     if count < len(MEMBERS):
         if count == 1:
-            diagram = [f"{survivor} counts its own (pre-)?vote: 1 granted", f"{survivor} becomes leader <- alone"]
+            diagram = [
+                events.own_vote_counted().having(yes=1).on(survivor),
+                events.elected().on(survivor).with_remark("alone"),
+            ]
         else:
-            diagram = ["configuration: voters <- if either fails, quorum is lost"]
+            diagram = [events.reconfigured().with_remark("if either fails, quorum is lost")]
         raise Mistake(
             "fewer than three members",
             f"""The cluster is working again, but it only has {count} of its 3 members, so it can't survive another

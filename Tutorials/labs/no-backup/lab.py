@@ -15,7 +15,7 @@ import re
 import sys
 
 import labs
-from labs import Mistake
+from labs import Mistake, events
 
 HINTS = [
     "The write-ahead log (WAL) holds the commands, and the database holds their results. `etcdutl salvage n1.etcd "
@@ -134,7 +134,7 @@ def check_files_kept(lab):
             """The corrupt files were the only copy of the orders. Never delete or edit files like these, because a
             recovery tool can still read almost all of a file that the server refuses to open. Run `labs reset` to start
             over.""",
-            ["n1 writes /orders/ <- only the deleted files had this"],
+            [events.written("/orders/").on("n1").with_remark("only the deleted files had this")],
         )
 
 
@@ -143,7 +143,7 @@ def check_started_on_salvaged_data(lab):
         raise Mistake(
             "not repaired yet",
             "n1 still has no data directory it can start from. Run `labs hint` if you're stuck.",
-            ["n1 writes /orders/ <- this is still in the corrupt files"],
+            [events.written("/orders/").on("n1").with_remark("this is still in the corrupt files")],
         )
     if not lab.is_running("n1") and lab.settings("n1").get("data-dir") == "n1.etcd":
         raise Mistake(

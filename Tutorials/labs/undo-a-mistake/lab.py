@@ -6,7 +6,7 @@ The history has been compacted, but a backup and the WAL written since then stil
 import json
 
 import labs
-from labs import Mistake
+from labs import Mistake, events
 
 HINTS = [
     "The write-ahead log (WAL) in n1.etcd still has every command. Stop n1 and list them with "
@@ -75,7 +75,7 @@ def check(lab):
     orders = lab.keys("/orders/")
 
     # The diagram step that shows the mistaken deletion.
-    deletion = f"request: delete /orders/{lab.values['region']}/ --prefix"
+    deletion = events.prefix_deletion(f"/orders/{lab.values['region']}/")
     check_deleted_orders_restored(lab, orders, deletion)
     check_later_writes_kept(lab, orders, deletion)
     check_nothing_else_changed(orders, wanted)
@@ -90,14 +90,14 @@ def check_deleted_orders_restored(lab, orders, deletion):
             "the orders are still deleted",
             """n1 has none of the deleted orders. If you recovered an earlier revision, remember that the store at
             revision N already includes the change made in N.""",
-            [f"{deletion} <- you need the store before this"],
+            [deletion.with_remark("you need the store before this")],
         )
     if missing:
         raise Mistake(
             "rolled back too far",
             f"""n1 is still missing {len(missing)} of the deleted orders. Today's orders are only in the WAL in n1.etcd.
             Recover the revision just before the mistake, and keep in mind that it wasn't the only deletion today.""",
-            [f"writes {missing[-1]} <- this order is missing", deletion],
+            [events.written(missing[-1]).with_remark("this order is missing"), deletion],
         )
 
 
@@ -107,7 +107,7 @@ def check_later_writes_kept(lab, orders, deletion):
             "later orders lost",
             """The deleted orders are back, so you're halfway there, but rolling back also undid the orders placed after
             the mistake. They're still in n1.etcd.""",
-            [deletion, f"writes {lost[0]} <- acknowledged, now missing"],
+            [deletion, events.written(lost[0]).with_remark("acknowledged, now missing")],
         )
     repeated = lab.secrets["repeated"]
     if orders.get(repeated) != lab.secrets["orders"][repeated]:
@@ -115,7 +115,11 @@ def check_later_writes_kept(lab, orders, deletion):
             "a newer order was replaced",
             f"""The customer wrote {repeated} again after the mistake, and you need to keep that newer value. You can
             find it in the history in n1.etcd.""",
-            [deletion, f"writes {repeated} <- the customer", f"writes {repeated} <- the repair"],
+            [
+                deletion,
+                events.written(repeated).with_remark("the customer"),
+                events.written(repeated).with_remark("the repair"),
+            ],
         )
 
 
@@ -126,7 +130,7 @@ def check_nothing_else_changed(orders, wanted):
         raise Mistake(
             "a wrong order",
             f"{wrong[0]} isn't the way the customer left it. Canceled orders must stay deleted.",
-            [f"request: delete {wrong[0]} <- canceled", f"writes {wrong[0]}"],
+            [events.request("deleteRange", wrong[0]).with_remark("canceled"), events.written(wrong[0])],
         )
 
 

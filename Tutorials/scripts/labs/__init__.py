@@ -12,6 +12,7 @@ Tutorials/labs. From the top layer down:
     local.py               labs whose members are local processes; start here to write a new lab
     definition.py          the interface that those three kinds of lab implement
     diagram.py             draws a mistake from the events that the student's servers recorded
+    traces.py, events.py   prepare those events for the visualizer; select them by their fields
     lab.py, workspace.py   one student's copy of a lab: its members, files and processes
     server_log.py          reads a member's log
     system.py, config.py   polling and ports; where the content and binaries are

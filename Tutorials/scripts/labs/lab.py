@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypedDict
 
-from labs import server_log
+from labs import events, server_log
 from labs.config import program
 from labs.mistake import Mistake
 from labs.system import free_ports, wait_for
@@ -149,7 +149,7 @@ class Lab(Workspace):
                 "changed but not restarted",
                 f"""A server reads its flags only when it starts, so the new ones have no effect yet. Run
                 `member restart {" ".join(outdated)}`.""",
-                [f"{name} starts", f"{name}.flags: ^[^#]*{re.escape(flag)} <- changed later"],
+                [events.started().on(name), f"{name}.flags: ^[^#]*{re.escape(flag)} <- changed later"],
             )
 
     # ---- Inspecting the cluster
@@ -190,9 +190,9 @@ class Lab(Workspace):
                 it took the identity of a member you had removed and stored it in its data directory. Set the flag,
                 delete that directory, and start {name} again.""",
                 [
-                    f"proposes entry .*: remove {name}",
-                    "proposes entry .*: add",
-                    f"{name} starts <- with the data directory of the removed member",
+                    events.removal_proposed(name),
+                    events.addition_proposed(),
+                    events.started().on(name).with_remark("with the data directory of the removed member"),
                 ],
             )
         if not self.is_running(name):
@@ -247,5 +247,5 @@ def check_no_learners(members: list[ListedMember]) -> None:
                 "a learner was not promoted",
                 f"""{member.name} is a learner: it receives all writes, but doesn't vote, so the cluster
                 has only two voters and needs both. Promote it with `etcdctl member promote {member.hex_id}`.""",
-                ["configuration: voters .* learners <- a learner has no vote"],
+                [events.reconfigured_with_learners().with_remark("a learner has no vote")],
             )
