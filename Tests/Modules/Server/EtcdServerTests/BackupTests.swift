@@ -11,7 +11,7 @@ import Testing
 @Suite("Backups")
 struct BackupTests {
     @Test("a server that replaces its database in the middle of a backup does not unmap the old file")
-    func replaced() throws {
+    func backupKeepsOldFileMapped() throws {
         let directory = try TemporaryDirectory()
         let firstReadBytes = 5000
         let metaPagesBytes = 2 * 4096

@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 extension Processes {
-    @Suite("One data directory, several programs", .needsOtherPrograms)
+    @Suite("Sharing a data directory with etcd", .needsOtherPrograms)
     struct DirectoryTests {
         /// Writes new keys and new versions of keys, deletes some, and creates a deleted key again.
         private func fill(_ server: ServerProcess, _ round: Int) throws {
@@ -30,8 +30,8 @@ extension Processes {
             [Program.old, Program.ours, Program.ours],
         ]
 
-        @Test("each program continues where the previous one stopped, with the same hash", arguments: orders)
-        func handedOver(programs: [String]) throws {
+        @Test("our server and etcd can take turns on a data directory, and get the same hash", arguments: orders)
+        func takingTurnsPreservesHash(programs: [String]) throws {
             let scratch = try TemporaryDirectory()
             var hash: String?
             for (round, program) in programs.enumerated() {
@@ -46,8 +46,10 @@ extension Processes {
             #expect(scratch.list("data/member/snap").contains { $0.hasSuffix(".snap") })
         }
 
-        @Test("the same after kill -9, when the database lags behind the log", arguments: orders.prefix(2))
-        func killed(programs: [String]) throws {
+        @Test(
+            "our server and etcd can take turns after kill -9, when the database lags behind the WAL",
+            arguments: orders.prefix(2))
+        func takingTurnsAfterKill(programs: [String]) throws {
             let scratch = try TemporaryDirectory()
             var hash: String?
             for (round, program) in programs.enumerated() {
@@ -65,8 +67,8 @@ extension Processes {
             (["user", "add", "root:x"], ["user", "list"]),
         ]
 
-        @Test("leases and users are kept, in the log and in the database", arguments: commandsAndQueries)
-        func kept(command: [String], query: [String]) throws {
+        @Test("leases and users survive switching between etcd and our server", arguments: commandsAndQueries)
+        func leasesAndUsersSurvive(command: [String], query: [String]) throws {
             // The 25 puts only trigger a snapshot with the lower count.
             for count in ["1000", "10"] {
                 let scratch = try TemporaryDirectory()
@@ -98,8 +100,8 @@ extension Processes {
             return second.log
         }
 
-        @Test("if a directory cannot be used, the error names the file and says what to do")
-        func unusable() throws {
+        @Test("a corrupt database, a truncated WAL or a newer cluster version fails startup with a specific error")
+        func corruptDirectoryFailsStartup() throws {
             let database = "data/member/snap/db"
             let notDatabaseError = try failure { scratch in
                 try String(repeating: "not a database ", count: 3000)
@@ -138,8 +140,8 @@ extension Processes {
             )
         }
 
-        @Test("a data directory with other files causes a warning, which says so if it is one level too deep")
-        func misplaced() throws {
+        @Test("pointing --data-dir at the member subdirectory logs a warning that suggests the right path")
+        func dataDirectoryTooDeep() throws {
             let scratch = try TemporaryDirectory()
             let first = try ServerProcess(Program.ours, in: scratch)
             first.stop()
@@ -152,7 +154,7 @@ extension Processes {
         }
 
         @Test("the real etcdctl accepts a snapshot from our server")
-        func saved() throws {
+        func etcdctlAcceptsSnapshot() throws {
             let scratch = try TemporaryDirectory()
             let server = try ServerProcess(Program.ours, in: scratch)
             let value = String(repeating: "z", count: 100_000)

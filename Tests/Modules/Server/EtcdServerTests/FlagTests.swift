@@ -30,7 +30,7 @@ private func settings(_ arguments: String..., environment: [(String, String)] = 
 @Suite("Flags")
 struct FlagTests {
     @Test("the defaults are the same as etcd's")
-    func defaults() throws {
+    func defaultsMatchEtcd() throws {
         let settings = try settings()
         #expect(settings.name == "default")
         #expect(settings.directory == "default.etcd")
@@ -43,7 +43,7 @@ struct FlagTests {
     }
 
     @Test("flags can have one or two dashes, and a space or an equals sign before the value")
-    func spellings() throws {
+    func flagSyntaxVariants() throws {
         for words in [["-name", "x"], ["--name", "x"], ["-name=x"], ["--name=x"]] {
             var warnings: [String] = []
             guard case .start(let settings) = FlagParser.read(arguments: words, environment: [], warnings: &warnings)
@@ -119,7 +119,7 @@ struct FlagTests {
     ]
 
     @Test("invalid flags have the same messages as in Go's flag package", arguments: misuses)
-    func misuse(arguments: [String], text: String) {
+    func parseErrorMessages(arguments: [String], text: String) {
         var warnings: [String] = []
         guard case .misused(let message) = FlagParser.read(arguments: arguments, environment: [], warnings: &warnings)
         else {
@@ -197,7 +197,7 @@ struct FlagTests {
     ]
 
     @Test("invalid settings have etcd's messages", arguments: rejections)
-    func rejected(arguments: [String], text: String) {
+    func validationErrorMessages(arguments: [String], text: String) {
         var warnings: [String] = []
         guard
             case .rejected(let error) = FlagParser.read(arguments: arguments, environment: [], warnings: &warnings)
@@ -208,8 +208,8 @@ struct FlagTests {
         #expect(error.description == text)
     }
 
-    @Test("faults can be injected only from this machine, unless a second flag allows more")
-    func faults() throws {
+    @Test("fault injection requires a local client URL, unless --unsafe-remote-fault-injection is set")
+    func remoteFaultInjectionNeedsOptIn() throws {
         for (url, isAccepted) in [
             ("http://127.0.0.1:2379", true), ("http://localhost:2379", true), ("http://[::1]:2379", true),
             ("unix://socket", true), ("unix:///run/etcd.sock", true), ("http://0.0.0.0:2379", false),
@@ -232,8 +232,8 @@ struct FlagTests {
         }
     }
 
-    @Test("flags of missing features are rejected as in an etcd without them, except with their default value")
-    func missing() throws {
+    @Test("a flag for an unsupported feature is rejected unless it has its default value")
+    func unsupportedFlagsAreRejected() throws {
         guard case .misused(let text) = read("--proxy=on").0 else {
             Issue.record("it was accepted, and would have had no effect")
             return
@@ -242,14 +242,14 @@ struct FlagTests {
         _ = try settings("--max-learners=1", "--proxy=off", "--corrupt-check-time=0")
     }
 
-    @Test("a flag without effect causes a warning that says why, except with its default value")
-    func withoutEffect() {
+    @Test("setting an ignored flag to a non-default value logs a warning")
+    func ignoredFlagWarns() {
         let (_, warnings) = read("--enable-pprof", "--backend-bbolt-freelist-type=map")
         #expect(warnings.count == 1 && warnings[0].hasPrefix("--enable-pprof=true has no effect. "))
     }
 
-    @Test("settings for TLS that have no effect cause etcd's warnings, but not for health checks and metrics")
-    func withoutTLS() {
+    @Test("TLS flags cause etcd's warnings for plain HTTP client and peer URLs, but not for metrics URLs")
+    func tlsFlagsWithHTTPWarn() {
         let ignoredFilesWarning =
             "scheme is HTTP while key and cert files are present; ignoring key and cert files: http://localhost:"
         func clientAuthWarning(_ flag: String) -> String {
@@ -275,8 +275,8 @@ struct FlagTests {
         return (action, warnings)
     }
 
-    @Test("a file can contain large quotas, numbers with an exponent, and aliases")
-    func numbers() throws {
+    @Test("a configuration file can contain large quotas, scientific notation and YAML aliases")
+    func configFileNumbers() throws {
         let (action, _) = try readConfigFile(
             "a: &count 1e5\nquota-backend-bytes: 2e12\nsnapshot-count: *count\nelection-timeout: 2000.0")
         guard case .start(let settings) = action else { throw SettingsError("\(action)") }
@@ -328,8 +328,8 @@ struct FlagTests {
         """,
     ]
 
-    @Test("a configuration file replaces all flags", arguments: files)
-    func configFile(text: String) throws {
+    @Test("command-line flags are ignored when a configuration file is given", arguments: files)
+    func configFileOverridesFlags(text: String) throws {
         let (action, warnings) = try readConfigFile(text, "--data-dir=d")
         guard case .start(let settings) = action else {
             Issue.record("\(action)")
@@ -343,8 +343,8 @@ struct FlagTests {
         #expect(warnings.count { !$0.hasPrefix("scheme is HTTP") } == 1 || text != Self.files[0], "\(warnings)")
     }
 
-    @Test("a configuration file may contain all words for true and false, and keys with capital letters")
-    func configWords() throws {
+    @Test("a configuration file accepts YAML booleans such as `off` and `Yes`, and capitalized keys")
+    func configFileBooleansAndCase() throws {
         let (action, warnings) = try readConfigFile(
             "Name: foo\npre-vote: off\nforce-new-cluster: Yes\ninitial-cluster:")
         guard case .start(let settings) = action else {
@@ -360,8 +360,8 @@ struct FlagTests {
         #expect(empty.cluster.isEmpty)
     }
 
-    @Test("mistakes in a configuration file are named")
-    func configMistakes() throws {
+    @Test("unknown keys, invalid syntax, invalid values and a missing configuration file are reported")
+    func configFileErrors() throws {
         #expect(try readConfigFile("nmae: m1").1.last?.hasSuffix("line 1: unknown key nmae; it is ignored") == true)
         for (text, expected) in [
             ("a: [", "error converting YAML to JSON: yaml: line 2: did not find expected node content"),
@@ -381,8 +381,8 @@ struct FlagTests {
         #expect(error.description == "open /nonexist: no such file or directory")
     }
 
-    @Test("checks for corrupt data can be switched on with the flags of etcd 3.5 and 3.6")
-    func dataChecks() throws {
+    @Test("corruption checks can be enabled with either etcd 3.5's or 3.6's flags")
+    func corruptionCheckFlags() throws {
         let old = try settings(
             "--experimental-initial-corrupt-check", "--experimental-compact-hash-check-enabled",
             "--experimental-corrupt-check-time=1m", "--experimental-compact-hash-check-time=5s")
@@ -395,7 +395,7 @@ struct FlagTests {
         }
     }
 
-    @Test("checkpoints of leases can be switched on, and stored only if they are on")
+    @Test("lease checkpoints can be enabled, and persisting them requires that they are")
     func leaseCheckpoints() throws {
         #expect(try settings("--experimental-enable-lease-checkpoint").isOn(.leaseCheckpoint))
         #expect(try settings("--feature-gates=LeaseCheckpoint=true").isOn(.leaseCheckpoint))
@@ -419,7 +419,7 @@ struct FlagTests {
     }
 
     @Test("a flag that etcd has removed causes one warning, wherever it is set")
-    func removed() throws {
+    func removedFlagWarnsOnce() throws {
         let line = "etcd 3.7 has removed --experimental-memory-mlock. Use --memory-mlock instead."
         #expect(read("--experimental-memory-mlock", "--experimental-memory-mlock").1 == [line])
         #expect(read(environment: [("ETCD_EXPERIMENTAL_MEMORY_MLOCK", "true")]).1 == [line])
@@ -428,8 +428,8 @@ struct FlagTests {
         #expect(read("--memory-mlock", "--experimental-early-election=false").1 == [])
     }
 
-    @Test("the retention of automatic compactions is a number of hours, a duration or a number of revisions")
-    func retention() throws {
+    @Test("auto-compaction retention accepts hours, a duration or a number of revisions")
+    func autoCompactionRetention() throws {
         // Periods are in milliseconds. In revision mode, a duration counts as one revision per nanosecond.
         let cases: [(mode: String, text: String, expected: HistoryRetention)] = [
             ("periodic", "0", .everything), ("periodic", "8", .period(28_800_000)),
@@ -442,8 +442,8 @@ struct FlagTests {
         }
     }
 
-    @Test("--help and --version override all other flags")
-    func words() {
+    @Test("--help and --version print their text instead of starting the server")
+    func helpAndVersion() {
         for word in ["-h", "--help", "-help"] {
             guard case .help = read("--name", "x", word).0 else {
                 Issue.record("\(word)")
@@ -458,8 +458,8 @@ struct FlagTests {
         #expect(Usage.flags.contains("--initial-cluster-token 'etcd-cluster'"))
     }
 
-    @Test("environment variables are used if the flag is not on the command line")
-    func environment() throws {
+    @Test("ETCD_ environment variables set flags, and conflicting, invalid or unknown ones are reported")
+    func environmentVariables() throws {
         let settings = try settings("--data-dir=d", environment: [("ETCD_NAME", "e"), ("ETCD_SNAPSHOT_COUNT", "")])
         #expect(settings.name == "e")
         #expect(settings.snapshotCount == 10_000)

@@ -11,10 +11,10 @@ import TestSupport
 import Testing
 
 extension Processes {
-    @Suite("Calls, gateway and metrics", .needsOtherPrograms)
+    @Suite("gRPC methods, JSON gateway and metrics", .needsOtherPrograms)
     struct GatewayTests {
-        @Test("every method in the table of calls is served, unless the table marks it as planned")
-        func table() throws {
+        @Test("every gRPC method in the API schema is served, unless it's marked as unimplemented")
+        func everyMethodIsServed() throws {
             let server = try ServerProcess(Program.ours)
             let client = try Client(server)
             for call in EtcdAPISchema.calls {
@@ -25,8 +25,8 @@ extension Processes {
             #expect(server.process.isRunning)
         }
 
-        @Test("the gateway sends each message of a stream as one line: a watch and a backup")
-        func streams() throws {
+        @Test("the gateway streams watches and snapshots as one JSON message per line")
+        func gatewayStreamsJSONLines() throws {
             let server = try ServerProcess(Program.ours)
             for number in 0..<10 { try server.etcdctl("put", "b\(number)", String(repeating: "x", count: 100_000)) }
             try server.etcdctl("put", "a", "1")
@@ -63,7 +63,7 @@ extension Processes {
             ("kv/compaction", #"{"revision":4,"physical":true}"#),
         ]
 
-        @Test("operations on keys are counted in the same way as by etcd")
+        @Test("the MVCC operation counters match etcd's after the same requests")
         func operationCounts() throws {
             let names = [
                 "etcd_mvcc_delete_total", "etcd_mvcc_put_total", "etcd_mvcc_range_total", "etcd_mvcc_txn_total",
@@ -97,7 +97,7 @@ extension Processes {
         }
 
         @Test("metrics have the same names, types, labels and counts as etcd's")
-        func metrics() throws {
+        func metricsMatchEtcd() throws {
             let servers = try [Program.ours, Program.real].map { try ServerProcess.atOldVersion($0) }
 
             // Run the same workload on both servers, including a read that fails.

@@ -97,10 +97,10 @@ final class Client {
 }
 
 extension Processes {
-    @Suite("Clients that give up", .needsOtherPrograms)
+    @Suite("Abandoned calls", .needsOtherPrograms)
     struct GivingUpTests {
-        @Test("the pages of an abandoned backup are used again")
-        func backups() throws {
+        @Test("an abandoned backup releases its database pages for reuse")
+        func abandonedBackupReleasesPages() throws {
             let server = try ServerProcess(Program.ours)
             let client = try Client(server)
             _ = try client.rewrite()
@@ -116,8 +116,8 @@ extension Processes {
             #expect(sizes[11] < 2 * sizes[2], "\(sizes)")
         }
 
-        @Test("a server that is shut down does not wait until clients close their streams")
-        func shutdown() throws {
+        @Test("shutdown doesn't wait for clients to close their streams")
+        func shutdownIgnoresOpenStreams() throws {
             let server = try ServerProcess(Program.ours)
             let client = try Client(server)
             let lease: LeaseGrantResponse = try client.ask("Lease/LeaseGrant", LeaseGrantRequest(ttl: 60))
@@ -129,8 +129,8 @@ extension Processes {
             #expect(begin.duration(to: .now) < .seconds(6))
         }
 
-        @Test("the memory of an abandoned range is freed")
-        func ranges() throws {
+        @Test("an abandoned range response doesn't leak memory")
+        func abandonedRangeFreesMemory() throws {
             let server = try ServerProcess(Program.ours)
             _ = try Client(server).rewrite()
             var kilobytes: [Int] = []

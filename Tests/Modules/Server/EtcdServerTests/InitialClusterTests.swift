@@ -8,7 +8,7 @@ import Membership
 import ServerSettings
 import Testing
 
-@Suite("The flags of a new member")
+@Suite("Bootstrap flags")
 struct InitialClusterTests {
     /// Any function that returns 20 bytes is good enough here. The real one is tested with real IDs in BootstrapTests.
     private static func hash(_ bytes: ByteView) -> ByteSlice {
@@ -121,15 +121,15 @@ struct InitialClusterTests {
         (["--name=m1", "--initial-cluster=m1=http://localhost:2380, m2=http://10.0.0.2:2380"], "", ""),
     ]
 
-    @Test("mistakes have etcd's message, and say what to type instead", arguments: mistakes.indices)
-    func mistake(row: Int) throws {
+    @Test("invalid bootstrap flags get etcd's error and a suggested fix", arguments: mistakes.indices)
+    func invalidInitialCluster(row: Int) throws {
         let (arguments, beginning, advice) = Self.mistakes[row]
         let text = try error(arguments)
         #expect(text.hasPrefix(beginning) && text.isEmpty == beginning.isEmpty && text.contains(advice), "\(text)")
     }
 
-    @Test("a member asks the other members in the list, in the order of their URLs")
-    func others() throws {
+    @Test("`otherPeers` returns the other members' peer URLs in sorted order")
+    func otherPeersAreSorted() throws {
         let list = "m1=http://a:1,m3=http://c:1,m2=http://b:1,m2=http://d:1"
         #expect(
             try settings(["--name=m1", "--initial-cluster=\(list)"]).otherPeers()
@@ -137,7 +137,7 @@ struct InitialClusterTests {
     }
 
     @Test("a member joins with the ID that the running cluster has given it")
-    func joining() throws {
+    func joinerUsesAssignedID() throws {
         // The first member has an ID that was computed from the default token.
         let first = Bootstrap.memberID(peerURLs: ["http://localhost:2380"], token: "etcd-cluster", sha1: Self.hash)
         let body = ByteSlice(
@@ -163,8 +163,8 @@ struct InitialClusterTests {
         #expect(try error(["--name=new", list, flags[2], "--initial-cluster-token=next"], running) == "")
     }
 
-    @Test("a member that lags neither keeps a new member out, nor lets one in that has lost its data")
-    func differentReplies() throws {
+    @Test("one member's stale member list neither blocks a valid join nor admits a member that lost its data")
+    func joiningWithStaleMemberLists() throws {
         // Each argument is one running member's view of the joiner: its entry in that member's list, if it has one.
         func joinError(_ entries: String...) throws -> String {
             let replies = try entries.map { entry in

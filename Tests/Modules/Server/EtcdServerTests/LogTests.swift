@@ -10,14 +10,14 @@ import Testing
 @Suite("Server log")
 struct LogTests {
     @Test("levels are ordered and have the same names as in etcd")
-    func levels() {
+    func levelsMatchEtcd() {
         #expect(
             ServerLog.Level.allCases.map(\.rawValue) == ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"])
         #expect(ServerLog.Level.warn > .info)
     }
 
-    @Test("a log begins a new file when the current one is large, and deletes the oldest ones")
-    func rotation() throws {
+    @Test("the log file is rotated at its size limit, and the oldest backups are deleted")
+    func rotationDeletesOldBackups() throws {
         let directory = try TemporaryDirectory()
         var settings = Settings()
         settings.logOutputs = [directory["etcd.log"]]
@@ -45,8 +45,8 @@ struct LogTests {
         #expect(throws: SettingsError.self) { try ServerLog(level: .info, settings) }
     }
 
-    @Test("a log can be a pipe, such as the standard output of a container")
-    func pipe() throws {
+    @Test("logs can be written to a pipe, such as a container's standard output")
+    func loggingToPipe() throws {
         let pipe = Pipe()
         var settings = Settings()
         settings.logOutputs = ["/dev/fd/\(pipe.fileHandleForWriting.fileDescriptor)"]
@@ -56,8 +56,8 @@ struct LogTests {
         #expect(String(decoding: pipe.fileHandleForReading.availableData, as: UTF8.self).contains("\"msg\":\"hello\""))
     }
 
-    @Test("older files are compressed, and their names and lines contain the local time")
-    func compression() throws {
+    @Test("rotated log files are compressed, and their names and timestamps use local time")
+    func rotatedFilesAreCompressed() throws {
         let directory = try TemporaryDirectory()
         // The first log line contains all flags. Here it exceeds 1 MiB, so the next line begins a new file.
         let longFlags = [String](
@@ -86,8 +86,8 @@ struct LogTests {
         #expect(text.count > 1 << 20 && text.contains("\"msg\":\"Running: \"") && text.hasSuffix("}\n"))
     }
 
-    @Test("a host that is rejected again and again gets one line per second and error, with the number of attempts")
-    func rejections() {
+    @Test("rejected connections are logged once per second for each host and error, with an attempt count")
+    func rejectionLogsAreThrottled() {
         var throttle = RejectionLogThrottle()
 
         // Twenty attempts per second for three seconds. The first is logged at once.
@@ -102,8 +102,8 @@ struct LogTests {
         #expect(throttle.add(from: "999", "wrong name", at: 8_000_000_001) == nil)
     }
 
-    @Test("times from 1906 to 2255 are formatted as Foundation does")
-    func moments() {
+    @Test("timestamps from 1906 to 2255 are formatted the same way as by Foundation")
+    func timestampFormatting() {
         let formatter = DateFormatter()
         formatter.locale = Locale(identifier: "en_US_POSIX")
         formatter.timeZone = TimeZone(identifier: "UTC")
@@ -120,8 +120,8 @@ struct LogTests {
         #expect(RFC3339Time.preciseText(1_000_000_000) == "1970-01-01T00:00:01Z")
     }
 
-    @Test("times of Go are parsed, with any time zone")
-    func parsedMoments() {
+    @Test("RFC 3339 timestamps are parsed with any UTC offset, and malformed ones are rejected")
+    func timestampParsing() {
         #expect(RFC3339Time.parse("1970-01-01T00:00:01.5Z") == 1_500_000_000)
         #expect(RFC3339Time.parse("1970-01-01T09:00:01.500+09:00") == 1_500_000_000)
         #expect(RFC3339Time.parse("1969-12-31T20:30:01-03:30") == 1_000_000_000)

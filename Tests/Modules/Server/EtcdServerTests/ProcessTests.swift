@@ -8,8 +8,8 @@ import Testing
 extension Processes {
     @Suite("Starting and stopping", .needsOtherPrograms)
     struct ProcessTests {
-        @Test("a new server stops after a signal, and has all keys after a restart")
-        func lifetime() throws {
+        @Test("the server shuts down cleanly on SIGTERM or SIGINT, and keeps its keys across a restart")
+        func stopAndRestart() throws {
             let directory = try TemporaryDirectory()
             let first = try ServerProcess(Program.ours, in: directory)
             try first.etcdctl("put", "a", "1")
@@ -33,14 +33,14 @@ extension Processes {
         }
 
         @Test("SIGTERM stops the server even if its parent process had blocked it")
-        func blocked() throws {
+        func blockedSignalStillStopsServer() throws {
             let server = try ServerProcess(
                 Program.ours, shell: "exec env --block-signal=TERM,INT \"$0\" \"$@\"")
             try server.etcdctl("put", "a", "1")
             #expect(server.stop().status == SIGTERM)
         }
 
-        @Test("if the parent process has closed the standard streams, the log does not go to another file")
+        @Test("closed standard streams are reopened on /dev/null, so logs can't end up in a data file")
         func closedStreams() throws {
             let server = try ServerProcess(Program.ours, shell: "exec <&- >&- 2>&-")
             for stream in 0...2 {
@@ -61,7 +61,7 @@ extension Processes {
         @Test(
             "invalid command lines have the same exit status and message as in a real etcd",
             arguments: exitingCommandLines)
-        func mistakes(arguments: [String]) throws {
+        func exitStatusMatchesEtcd(arguments: [String]) throws {
             let directory = try TemporaryDirectory()
             let ours = try runCommand([Program.ours] + arguments, in: directory.url)
             let real = try runCommand([Program.real] + arguments, in: directory.url)
@@ -81,7 +81,7 @@ extension Processes {
         }
 
         @Test("if an address is in use, the server exits with status 1 and creates no files")
-        func taken() throws {
+        func addressInUse() throws {
             let directory = try TemporaryDirectory()
             let other = try TemporaryDirectory()
             let first = try ServerProcess(Program.ours, in: directory)
@@ -106,7 +106,7 @@ extension Processes {
         }
 
         @Test("a second server with the same directory waits until the first one has exited")
-        func locked() throws {
+        func secondServerWaitsForLock() throws {
             let directory = try TemporaryDirectory()
             let first = try ServerProcess(Program.ours, in: directory)
             try first.etcdctl("put", "a", "1")
@@ -118,8 +118,8 @@ extension Processes {
             #expect(try second.etcdctl("get", "a", "--print-value-only") == "2\n")
         }
 
-        @Test("a data directory without its log is rejected")
-        func logIsGone() throws {
+        @Test("a data directory without its WAL is rejected")
+        func missingWALFailsStartup() throws {
             let directory = try TemporaryDirectory()
             let first = try ServerProcess(Program.ours, in: directory)
             try first.etcdctl("put", "a", "1")
@@ -130,8 +130,8 @@ extension Processes {
             #expect(second.log.contains("there is no WAL"))
         }
 
-        @Test("the peer port serves the list of members")
-        func peers() throws {
+        @Test("the peer port serves /members, /version and /raft/probing, but not /health")
+        func peerEndpoints() throws {
             let server = try ServerProcess(Program.ours)
             let members = try server.curl("/members", peer: true, "-i")
             #expect(members.contains("\"peerURLs\":[\"http://127.0.0.1:28880\"],\"name\":\"m1\",\"clientURLs\":[\""))
@@ -141,8 +141,8 @@ extension Processes {
             #expect(try server.curl("/health", peer: true) == "404 page not found\n")
         }
 
-        @Test("members that compare their data get the same hashes and errors as from a real one")
-        func hashes() throws {
+        @Test("the /members/hashkv peer endpoint returns the same hashes and errors as etcd's")
+        func peerHashMatchesEtcd() throws {
             let replies = try [Program.ours, Program.real].map { program in
                 let server = try ServerProcess.atOldVersion(program)
                 try server.etcdctl("put", "key", "value")
@@ -155,8 +155,8 @@ extension Processes {
             #expect(Set(replies[0]).count == 3)
         }
 
-        @Test("the limit for snapshot files is not the limit for files of the log", arguments: [(2, 4), (4, 2)])
-        func keptFiles(snapshots: Int, logs: Int) throws {
+        @Test("--max-snapshots limits the snapshot files regardless of --max-wals", arguments: [(2, 4), (4, 2)])
+        func snapshotRetention(snapshots: Int, logs: Int) throws {
             let directory = try TemporaryDirectory()
             let server = try ServerProcess(
                 Program.ours, in: directory,
@@ -169,8 +169,8 @@ extension Processes {
             try server.process.wait(for: "old snapshots to be purged") { snapshotFileCount() == snapshots }
         }
 
-        @Test("traces contain all kinds of events, and respect the size limits")
-        func trace() throws {
+        @Test("trace files record each stage of a write, and respect the size limits")
+        func traceFilesAreRotated() throws {
             let directory = try TemporaryDirectory()
             let server = try ServerProcess(
                 Program.ours, in: directory,
@@ -193,7 +193,7 @@ extension Processes {
     @Suite("Disk problems", .needsOtherPrograms)
     struct DiskTests {
         @Test("when the quota is exceeded, puts are rejected and deletions still work")
-        func quota() throws {
+        func quotaExceeded() throws {
             let server = try ServerProcess(Program.ours, flags: ["--quota-backend-bytes", "400000"])
             let value = String(repeating: "q", count: 20_000)
             var attempts = 0
@@ -211,7 +211,7 @@ extension Processes {
         }
 
         @Test("if another program truncates the database, the server exits and never returns wrong data")
-        func cut() throws {
+        func truncatedDatabaseStopsServer() throws {
             let directory = try TemporaryDirectory()
             let server = try ServerProcess(Program.ours, in: directory)
             let value = String(repeating: "x", count: 3000)
@@ -231,7 +231,7 @@ extension Processes {
         }
 
         @Test("when the disk is full, the server exits, and acknowledged writes are not lost")
-        func full() throws {
+        func fullDiskLosesNoWrites() throws {
             let directory = try TemporaryDirectory()
             // Limit the size of files to 66 MB. The server must ignore the signal XFSZ, so that the system call fails
             // instead.

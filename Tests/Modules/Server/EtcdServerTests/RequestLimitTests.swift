@@ -9,7 +9,7 @@ import TestSupport
 import Testing
 
 extension Processes {
-    @Suite("Limits for requests", .needsOtherPrograms)
+    @Suite("Request limits", .needsOtherPrograms)
     struct RequestLimitTests {
         private func put(bytes count: Int = 1) -> PutRequest {
             PutRequest(key: "a", value: ByteSlice([UInt8](repeating: 7, count: count)))
@@ -22,8 +22,8 @@ extension Processes {
                 })
         }
 
-        @Test("--max-txn-ops and --max-request-bytes have an effect")
-        func flags() throws {
+        @Test("requests that exceed --max-txn-ops or --max-request-bytes are rejected")
+        func limitsAreEnforced() throws {
             let server = try ServerProcess(
                 Program.ours, flags: ["--max-txn-ops", "130", "--max-request-bytes", "9000"])
             let client = try Client(server)

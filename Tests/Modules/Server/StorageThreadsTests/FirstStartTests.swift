@@ -26,7 +26,7 @@ struct FirstStartTests {
         _ = try WriteAheadLog.create("/lib/data/member/wal", on: disk, metadata: owner.encoded(), segmentBytes: 4096)
     }
 
-    @Test("the data directory's parent may be unreadable, but a failed fsync of it stops the start")
+    @Test("startup tolerates an unreadable parent directory, but fails on an I/O error while fsyncing it")
     func parentDirectory() throws {
         try directory.prepare()
         disk.fail(DiskFault(.syncDirectory, of: "/lib", kind: .notPermitted))
@@ -36,7 +36,7 @@ struct FirstStartTests {
     }
 
     @Test("only the same member can resume an interrupted first start")
-    func interrupted() throws {
+    func interruptedFirstStart() throws {
         try createEmptyLog(of: 1)
         #expect(throws: StorageError.self, "member 2 would restart as member 1") { _ = try directory.open(2) }
         _ = try directory.open(1)
@@ -59,8 +59,8 @@ struct FirstStartTests {
         _ = try directory.open(database, beginningWith: first, acceptsAnyDatabase: true)
     }
 
-    @Test("of two servers that create the database at once, only one gets it", arguments: [1, 2, Int.max])
-    func race(rivalFinishesAfterOpens: Int) throws {
+    @Test("if two servers create the database at once, only one can open it", arguments: [1, 2, Int.max])
+    func concurrentDatabaseCreation(rivalFinishesAfterOpens: Int) throws {
         // The rival has locked the empty file, and is about to replace it with a new database.
         let empty = try disk.open("/db", .creatingNew)
         _ = try empty.tryLock(.exclusive)

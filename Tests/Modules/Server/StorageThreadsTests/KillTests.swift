@@ -46,8 +46,8 @@ extension OnRealFiles {
             return ByteSlice(Array(text.utf8) + [UInt8](repeating: UInt8(index & 0xFF), count: Int(index * 37 % 700)))
         }
 
-        @Test("no durable data are lost after kill -9", .timeLimit(.minutes(60)))
-        func rounds() throws {
+        @Test("no durable data is lost after kill -9", .timeLimit(.minutes(60)))
+        func killLosesNoDurableData() throws {
             let directory = try TemporaryDirectory()
             let rounds = Settings.long ? 500 : 12
             var previous = AcknowledgedState()

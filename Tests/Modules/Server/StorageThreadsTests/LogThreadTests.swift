@@ -24,7 +24,7 @@ extension OnRealFiles {
         }
 
         @Test("batches are reported in order, once they are durable")
-        func tickets() throws {
+        func batchesAreReportedInOrder() throws {
             let scratch = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: scratch, inbox)
@@ -53,8 +53,8 @@ extension OnRealFiles {
             #expect(try LogReader.read(scratch["member/wal"], on: FileSystem()).entries.count == 600)
         }
 
-        @Test("requested faults delay a sync, or make it fail")
-        func faults() throws {
+        @Test("injected disk faults delay an fsync or make it fail")
+        func injectedDiskFaults() throws {
             let scratch = try TemporaryDirectory()
             let inbox = Inbox()
             let faults = Faults()
@@ -75,7 +75,7 @@ extension OnRealFiles {
             thread.stop()
         }
 
-        @Test("a new commit index is written without a sync")
+        @Test("a new commit index is written without an fsync")
         func commitOnly() throws {
             let scratch = try TemporaryDirectory()
             let inbox = Inbox()
@@ -91,8 +91,8 @@ extension OnRealFiles {
             #expect(try LogReader.read(scratch["member/wal"], on: FileSystem()).state?.commit == 2)
         }
 
-        @Test("a snapshot is saved with the records around it; then old files can be deleted")
-        func snapshot() throws {
+        @Test("after a snapshot is saved, old WAL segments can be purged and a restart begins at the snapshot")
+        func snapshotAllowsPurge() throws {
             let scratch = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: scratch, segmentBytes: 4096, inbox)
@@ -130,7 +130,7 @@ extension OnRealFiles {
         }
 
         @Test("a disk error is reported once, and later batches are never reported as durable")
-        func failure() throws {
+        func diskErrorStopsReports() throws {
             let scratch = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: scratch, segmentBytes: 4096, inbox)
@@ -157,7 +157,7 @@ extension OnRealFiles {
         }
 
         @Test("`stop` first writes all submitted batches")
-        func stopping() throws {
+        func stopFlushesBatches() throws {
             let scratch = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: scratch, inbox)

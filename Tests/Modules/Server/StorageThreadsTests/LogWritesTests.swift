@@ -9,7 +9,7 @@ import Testing
 @Suite("Collecting WAL writes")
 struct LogWritesTests {
     @Test("a new term is written at once, and a new commit index at the next tick", arguments: [false, true])
-    func due(isNewTerm: Bool) {
+    func onlyNewTermIsDueAtOnce(isNewTerm: Bool) {
         var stored = Raft.PersistentState()
         stored.confState.voters = [1, 2, 3]
         stored.hardState.term = isNewTerm ? 1 : 2

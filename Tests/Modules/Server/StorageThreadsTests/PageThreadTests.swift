@@ -24,7 +24,7 @@ extension OnRealFiles {
         private func key(_ number: Int) -> ByteSlice { ByteSlice(utf8: "key \(1_000_000 + number)") }
 
         @Test("after many overlapping commits, a restart finds all data")
-        func commits() throws {
+        func pipelinedCommitsSurviveRestart() throws {
             let scratch = try TemporaryDirectory()
             let inbox = Inbox()
             do {
@@ -84,8 +84,8 @@ extension OnRealFiles {
             return try FileSystem().contents(of: scratch["leader"], limit: 1 << 20)
         }
 
-        @Test("a leader's database replaces ours, even if a crash interrupts this", arguments: [false, true])
-        func restore(isInterrupted: Bool) throws {
+        @Test("a database received from the leader is installed, even across a crash", arguments: [false, true])
+        func receivedDatabaseIsInstalled(isInterrupted: Bool) throws {
             let scratch = try TemporaryDirectory()
             let files = scratch.directory()
             var snapshot = Snapshot(metadata: SnapshotMetadata(index: 7, term: 1))
@@ -132,7 +132,7 @@ extension OnRealFiles {
         }
 
         @Test("a leader's database that is missing or incomplete is rejected", arguments: [0, 100, 9000])
-        func incomplete(length: Int) throws {
+        func incompleteDatabaseIsRejected(length: Int) throws {
             let scratch = try TemporaryDirectory()
             let files = scratch.directory()
             let inbox = Inbox()
@@ -151,8 +151,8 @@ extension OnRealFiles {
             pages.stop()
         }
 
-        @Test("a database can only be opened once, and a second server deletes nothing that the first one receives")
-        func locked() throws {
+        @Test("a second server can't open a locked database, and doesn't delete the first one's incoming snapshot")
+        func databaseIsLocked() throws {
             let scratch = try TemporaryDirectory()
             let files = scratch.directory()
             try files.prepare()
@@ -168,8 +168,8 @@ extension OnRealFiles {
             withExtendedLifetime((scratch, first)) {}
         }
 
-        @Test("a database that is larger than the reserved address range can be opened, and can grow")
-        func large() throws {
+        @Test("a database larger than the requested address reservation gets one of twice its size")
+        func reservationGrowsWithFile() throws {
             let scratch = try TemporaryDirectory()
             func open() throws -> DatabaseFile<FileSystem> {
                 try DatabaseFile.open(scratch["db"], on: FileSystem(), reserving: 1 << 20).get()
@@ -182,7 +182,7 @@ extension OnRealFiles {
 
         /// Uses the program `truncate`, which ignores file locks.
         @Test("if another program truncates the file, reads return an error and the next commit fails")
-        func cut() throws {
+        func truncatedFileCausesErrors() throws {
             let scratch = try TemporaryDirectory()
             let inbox = Inbox()
             let database = try DatabaseFile.open(scratch["db"], on: FileSystem(), reserving: 1 << 30).get()
@@ -224,7 +224,7 @@ extension OnRealFiles {
         }
 
         @Test("a commit writes the pages, syncs, writes the meta page, and syncs again")
-        func order() throws {
+        func commitStepOrder() throws {
             let disk = SimulatedDisk(random: RandomGenerator(seed: 1))
             let database = try DatabaseFile.open("/db", on: disk, reserving: 16 << 20).get()
             var file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)

@@ -21,7 +21,7 @@ import Testing
 import WriteAheadLog
 
 extension OnRealFiles {
-    @Suite("Real etcds with our files", .needsOtherPrograms)
+    @Suite("Running etcd on our files", .needsOtherPrograms)
     struct RealServerTests {
         /// A put as the data of a log entry: field 4 is the request, and field 100 is the header with its ID.
         private func put(_ key: String, _ value: String, id: UInt64) -> ByteSlice {
@@ -157,7 +157,7 @@ extension OnRealFiles {
         @Test(
             "a real etcd returns the keys that we wrote, and we can read what it writes",
             arguments: [InstalledEtcd.reference, .old])
-        func serves(version: InstalledEtcd) throws {
+        func etcdServesOurDataDirectory(version: InstalledEtcd) throws {
             let scratch = try TemporaryDirectory()
             let directory = scratch["data"]
             let puts = 400

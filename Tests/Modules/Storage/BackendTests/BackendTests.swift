@@ -48,7 +48,7 @@ extension Backend {
 @Suite("Databases written by etcd")
 struct GoldenBackendTests {
     @Test("hash, revision, number of keys and size are the same as in etcdutl", arguments: ["3.4.23", "3.5.1"])
-    func status(version: String) throws {
+    func statusMatchesEtcdutl(version: String) throws {
         let file = MemoryFile(try MemoryFile.golden("etcd-\(version).db"))
         defer { withExtendedLifetime(file) {} }
         let text = try MemoryFile.golden("etcd-\(version)-expect.json")
@@ -68,7 +68,7 @@ struct GoldenBackendTests {
     }
 
     @Test("the applied index is read from the databases of each version")
-    func applied() throws {
+    func readsAppliedIndex() throws {
         for (version, index, term) in [("3.5.1", 572, 2), ("3.4.23", 568, 0), ("3.6.14", 572, 2)]
             as [(String, UInt64, UInt64)]
         {
@@ -95,7 +95,7 @@ struct BatchTests {
     private let value: ByteSlice = "v"
 
     @Test("a new database has etcd's ten buckets after its first batch")
-    func buckets() throws {
+    func newDatabaseHasAllBuckets() throws {
         let file = MemoryFile()
         var backend = try file.open()
         #expect(backend.changes == 1)
@@ -120,8 +120,8 @@ struct BatchTests {
         }
     }
 
-    @Test("a batch is committed 100 ms after its first change or at 10,000 changes, and can be read before")
-    func due() throws {
+    @Test("a batch is readable at once, and commits 100 ms after its first change or at 10,000 changes")
+    func commitIntervalAndLimit() throws {
         let file = MemoryFile()
         var backend = try file.open()
         try backend.commit(to: file)
@@ -193,7 +193,7 @@ struct BatchTests {
     }
 
     @Test("at most two batches are written at a time")
-    func bounded() throws {
+    func atMostTwoBatchesInFlight() throws {
         let file = MemoryFile()
         var backend = try file.open()
         try backend.commit(to: file)
@@ -245,7 +245,7 @@ struct BatchTests {
         #expect(backend.changes == before)
     }
 
-    @Test("the server's hash skips the key `term` only in the `meta` bucket, so it notices other differences")
+    @Test("the server's hash ignores the key `term` in the `meta` bucket, but not in other buckets")
     func skippedKeys() throws {
         func hash(_ value: ByteSlice, in bucket: BackendBucket) throws -> UInt32 {
             let file = MemoryFile()
@@ -276,7 +276,7 @@ struct BatchTests {
     }
 
     @Test("the applied index cannot decrease")
-    func backwards() async {
+    func decreasingAppliedIndexTraps() async {
         await #expect(processExitsWith: .failure) {
             let file = MemoryFile()
             var backend = try file.open()
@@ -286,9 +286,9 @@ struct BatchTests {
     }
 
     @Test(
-        "an unreadable value in the bucket `meta` prevents the start, and the error says what to do",
+        "a corrupt value in the `meta` bucket prevents startup, and the error suggests a restore",
         arguments: ["consistent_index", "term", "confState"])
-    func unreadable(name: String) throws {
+    func corruptMetaValueFailsOpen(name: String) throws {
         let file = MemoryFile()
         var backend = try file.open()
         let key = ByteSlice(utf8: name)

@@ -75,7 +75,7 @@ struct RealSoftwareTests {
     }
 
     @Test("etcdutl accepts our files and computes the same hash", arguments: [1, 2, 3] as [UInt64])
-    func status(seed: UInt64) throws {
+    func etcdutlComputesSameHash(seed: UInt64) throws {
         let directory = try TemporaryDirectory()
         defer { withExtendedLifetime(directory) {} }
         let file = MemoryFile()
@@ -114,7 +114,7 @@ struct RealSoftwareTests {
     }
 
     @Test("a real etcd starts with a database that we wrote, and we can read what it adds")
-    func server() throws {
+    func etcdRunsOnOurDatabase() throws {
         let directory = try TemporaryDirectory()
         defer { withExtendedLifetime(directory) {} }
         let golden = checkout.appendingPathComponent("Tests/Modules/Storage/Golden/MinimalDataDirectory")

@@ -32,7 +32,7 @@ struct CopyTests {
     private let name: ByteSlice = "b"
 
     @Test("a copy contains the pinned version, whatever is written in the meantime")
-    func copying() throws {
+    func copyIgnoresLaterWrites() throws {
         for seed in 1...10 as ClosedRange<UInt64> {
             let (disk, model) = try grownFile(seed: seed)
             var random = RandomGenerator(seed: seed)
@@ -64,7 +64,7 @@ struct CopyTests {
     }
 
     @Test("keys inserted in ascending order fill their pages")
-    func filling() throws {
+    func sequentialInsertsFillPages() throws {
         let disk = MemoryFile()
         var file = try disk.open()
         let bucket = try file.createBucket(name.view)
@@ -84,7 +84,7 @@ struct CopyTests {
     }
 
     @Test("each reader on another thread sees its own version while the writer continues")
-    func threads() async throws {
+    func concurrentReadersAreIsolated() async throws {
         let disk = MemoryFile(pageSize: 1024)
         var file = try disk.open()
         let bucket = try file.createBucket(name.view)
@@ -126,7 +126,7 @@ struct CopyTests {
     }
 
     @Test("a growing file is extended in large steps")
-    func growth() throws {
+    func fileGrowsInLargeSteps() throws {
         let disk = MemoryFile()
         var file = try disk.open()
         let bucket = try file.createBucket(name.view)

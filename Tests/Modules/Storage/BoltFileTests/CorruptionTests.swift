@@ -6,7 +6,7 @@ import RandomGenerator
 import Simulation
 import Testing
 
-@Suite("Damaged files")
+@Suite("Corrupt files")
 struct CorruptionTests {
     private let name: ByteSlice = "b"
     private let key: ByteSlice = "k"
@@ -34,7 +34,7 @@ struct CorruptionTests {
     @Test(
         "the newest valid meta page is used, for every page size",
         arguments: [1024, 2048, 4096, 16384, 65536], [4, 5])
-    func torn(pageSize: Int, commits: Int) throws {
+    func tornMetaPageFallsBack(pageSize: Int, commits: Int) throws {
         // A new file is at transaction 1, and commits alternate between the two meta pages. `pages` has the offset of
         // the newer one first. Bytes 16 to 79 of each are its fields and checksum.
         let last = UInt64(commits + 1)
@@ -57,7 +57,7 @@ struct CorruptionTests {
     }
 
     @Test("a corrupt file and a file of another format cause different errors")
-    func foreign() throws {
+    func openErrorsAreDistinct() throws {
         func error(_ disk: MemoryFile) -> BoltError? {
             do { _ = try disk.open() } catch { return error as? BoltError }
             return nil
@@ -105,8 +105,8 @@ struct CorruptionTests {
         #expect(try number(in: disk) == "3", "the last commit is lost")
     }
 
-    @Test("a stored freelist is not read, and no page of it is reused before a newer meta page is durable")
-    func freeList() throws {
+    @Test("a stored freelist is ignored, and no free page is reused until a newer meta page is durable")
+    func storedFreelistIsIgnored() throws {
         let disk = try numberedFile(pageSize: 1024, commits: 20)
         let free = try disk.freePages()
         #expect(try disk.open().freePageCount == free.count)
@@ -146,8 +146,8 @@ struct CorruptionTests {
         #expect(file.check() == [])
     }
 
-    @Test("rejected calls do not change the file or the transaction")
-    func rejections() throws {
+    @Test("invalid keys, oversized values and bucket/value mix-ups are rejected, and the commit still works")
+    func invalidOperationsAreRejected() throws {
         let disk = MemoryFile(pageSize: 1024, reserve: 256 << 10)
         var file = try disk.open()
         let bucket = try file.createBucket(name.view)
@@ -172,7 +172,7 @@ struct CorruptionTests {
     }
 
     @Test("randomly corrupted files cause errors, but never a trap or an endless loop")
-    func random() throws {
+    func randomCorruptionNeverTraps() throws {
         var outcomes = (errors: 0, unaffected: 0)
         try Seeds.each(100) { seed in
             var random = RandomGenerator(seed: seed)

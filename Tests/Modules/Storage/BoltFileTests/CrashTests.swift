@@ -9,8 +9,8 @@ import Testing
 
 @Suite("Crashes")
 struct CrashTests {
-    @Test("20271: after any crash the file contains a committed state, not older than the last acknowledged one")
-    func everywhere() throws {
+    @Test("after any crash, the file holds the last acknowledged commit or a later one (etcd issue 20271)")
+    func crashKeepsAcknowledgedCommits() throws {
         var points: [DiskOperation: Int] = [:]
         var recoveries = 0
         var batches = 0
@@ -38,7 +38,7 @@ struct CrashTests {
     }
 
     @Test("each planted bug is detected", arguments: PlantedBug.allCases)
-    func planted(bug: PlantedBug) {
+    func plantedBugsAreDetected(bug: PlantedBug) {
         var detected: (seed: UInt64, error: any Error)?
         for seed in 1...60 as ClosedRange<UInt64> where detected == nil {
             do { _ = try CrashRig(seed: seed, bug: bug).run(actions: 150) } catch { detected = (seed, error) }

@@ -59,8 +59,8 @@ struct DefragmentationTests {
         }
     }
 
-    @Test("if two values fit on a page, and every second one is deleted, the others move together at once")
-    func merging() throws {
+    @Test("deleting every other value merges the half-empty leaves, without a defragmentation")
+    func deletesMergeHalfEmptyLeaves() throws {
         let disk = MemoryFile()
         var file = try disk.open()
         _ = try fill(&file, on: disk, 1000, keeping: 2, valueBytes: 1800)
@@ -68,8 +68,8 @@ struct DefragmentationTests {
         #expect((250...270).contains(pages), "\(pages) pages contain 500 values")
     }
 
-    @Test("values of a page and a half share their pages, also after deletions", arguments: [1, 2, 3])
-    func sharing(step: Int) throws {
+    @Test("values of a page and a half share overflow pages, even after deletions", arguments: [1, 2, 3])
+    func largeValuesSharePages(step: Int) throws {
         let disk = MemoryFile()
         var file = try disk.open()
         _ = try fill(&file, on: disk, 600, keeping: step, valueBytes: 6000)
@@ -82,8 +82,8 @@ struct DefragmentationTests {
         #expect(file.check() == [])
     }
 
-    @Test("random files keep their content and have almost no free pages afterwards")
-    func content() throws {
+    @Test("defragmenting a random file preserves its content and reclaims most free pages")
+    func defragmentationPreservesContent() throws {
         var freePages = 0
         var totalPages = 0
         for seed in 1...10 as ClosedRange<UInt64> {
@@ -106,9 +106,9 @@ struct DefragmentationTests {
     }
 
     @Test(
-        "half-empty leaves are packed, and the file never needs much more space",
+        "defragmentation packs sparse leaves, and grows the file by at most 10% while it runs",
         arguments: [2, 3, 30])
-    func packing(step: Int) throws {
+    func sparseLeavesArePacked(step: Int) throws {
         let disk = MemoryFile()
         var file = try disk.open()
         let bucket = try fill(&file, on: disk, 60_000, keeping: step, valueBytes: 200)
@@ -152,7 +152,7 @@ struct DefragmentationTests {
     }
 
     @Test("a deleted value isn't written to disk with the rest of its leaf")
-    func holes() throws {
+    func deletedValueIsNotWritten() throws {
         let disk = MemoryFile()
         var file = try disk.open()
         try file.put(name, bytes: 100, of: 0xEE)
@@ -163,7 +163,7 @@ struct DefragmentationTests {
         #expect(!hasSecret)
     }
 
-    @Test("values of many pages are moved, too")
+    @Test("defragmentation moves values that span several pages")
     func largeValues() throws {
         let disk = MemoryFile()
         var file = try disk.open()
@@ -175,7 +175,7 @@ struct DefragmentationTests {
         #expect(file.check() == [])
     }
 
-    @Test("in a file with large pages, the leaves of a branch with more than a thousand of them are moved")
+    @Test("defragmentation finishes with 32 KiB pages, where one branch has over a thousand leaves")
     func largePages() throws {
         let disk = MemoryFile(pageSize: 32_768, reserve: 128 << 20)
         var file = try disk.open()
@@ -203,8 +203,8 @@ struct DefragmentationTests {
         #expect(file.check() == [])
     }
 
-    @Test("no byte of a deleted value remains, whether others write or read meanwhile", arguments: 1...30)
-    func erasing(seed: UInt64) throws {
+    @Test("defragmentation erases deleted values, even with concurrent readers and writers", arguments: 1...30)
+    func deletedValuesAreErased(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
         let disk = MemoryFile()
         var file = try disk.open()
@@ -240,7 +240,7 @@ struct DefragmentationTests {
     }
 
     @Test("the pages of a pinned version stay in the file until it is released")
-    func pinned() throws {
+    func defragmentationWaitsForReaders() throws {
         let disk = MemoryFile()
         var file = try disk.open()
         let bucket = try fill(&file, on: disk, 20_000, keeping: 10, valueBytes: 200)

@@ -7,8 +7,8 @@ import Testing
 
 @Suite("Files written by etcd")
 struct GoldenTests {
-    @Test("every bucket has the expected entries, and is inline if etcd stored it so", arguments: Golden.versions)
-    func content(version: String) throws {
+    @Test("every bucket has the expected entries and inline flag", arguments: Golden.versions)
+    func bucketsMatchGolden(version: String) throws {
         let file = try Golden.file(version)
         defer { withExtendedLifetime(file) {} }
         let root = try file.version().root
@@ -32,7 +32,7 @@ struct GoldenTests {
     }
 
     @Test("meta pages, free pages and sizes are as expected", arguments: Golden.versions)
-    func metas(version: String) throws {
+    func metaPagesMatchGolden(version: String) throws {
         let file = try Golden.file(version)
         defer { withExtendedLifetime(file) {} }
         let expect = try #require(try Golden.json("etcd-\(version)-expect.json")["bbolt"])
@@ -62,8 +62,8 @@ struct GoldenTests {
         #expect(writer.check() == [])
     }
 
-    @Test("a saved snapshot has the same content, although its meta pages are different")
-    func saved() throws {
+    @Test("a saved snapshot has the same content as the live database")
+    func savedSnapshotMatchesDatabase() throws {
         let bytes = try Golden.bytes("etcd-3.5.1-saved.db")
 
         // A saved snapshot is the database followed by its 32-byte SHA-256 hash.
@@ -84,8 +84,8 @@ struct GoldenTests {
         }
     }
 
-    @Test("a cursor finds keys and positions between them", arguments: Golden.versions)
-    func cursors(version: String) throws {
+    @Test("a cursor seeks to an existing key, or else to the next one", arguments: Golden.versions)
+    func cursorSeeksKeys(version: String) throws {
         let file = try Golden.file(version)
         defer { withExtendedLifetime(file) {} }
         let name = ByteSlice(utf8: "key")

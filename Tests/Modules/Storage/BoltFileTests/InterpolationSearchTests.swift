@@ -65,7 +65,7 @@ struct InterpolationSearchTests {
     }
 
     @Test("every existing key is found, and no other", arguments: Shape.allCases)
-    func finds(shape: Shape) throws {
+    func findsExactlyTheStoredKeys(shape: Shape) throws {
         var random = RandomGenerator(seed: 7)
         let (disk, model) = try file(shape, 3_000, &random)
         defer { withExtendedLifetime(disk) {} }
@@ -90,8 +90,8 @@ struct InterpolationSearchTests {
     }
 
     @Test(
-        "on corrupt pages a search ends with a result or an error", arguments: [Shape.counted, .gaps, .high, .short])
-    func corrupt(shape: Shape) throws {
+        "searching corrupt pages returns a result or an error", arguments: [Shape.counted, .gaps, .high, .short])
+    func corruptPagesNeverTrap(shape: Shape) throws {
         let rounds = Int(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 8
         let name: ByteSlice = "b"
         var errors = 0

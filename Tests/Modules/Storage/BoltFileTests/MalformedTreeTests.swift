@@ -151,7 +151,7 @@ struct MalformedTreeTests {
     }
 
     @Test("a defect in the tree is reported, instead of causing a crash, an endless loop or a wrong answer")
-    func defects() throws {
+    func defectsAreReported() throws {
         for row in Self.rows {
             for operation in row.operations {
                 let error = try errorKind { try perform(operation, on: row.pages) }

@@ -100,7 +100,7 @@ struct ModelTests {
     @Test(
         "the tree has the same content as a dictionary after every commit",
         arguments: Shape.all.indices)
-    func dictionary(shape: Int) throws {
+    func treeMatchesDictionary(shape: Int) throws {
         try Seeds.each(6) { seed in try run(Shape.all[shape], seed) }
     }
 

@@ -63,7 +63,7 @@ enum StaleView: CaseIterable, Codable {
 @Suite("Poison", .enabled(if: Poison.isOn && ProcessInfo.processInfo.environment["ETCD_TEST_SANITIZE"] == nil))
 struct PoisonTests {
     @Test("using a stale view stops the process", arguments: StaleView.allCases)
-    func trap(_ bug: StaleView) async {
+    func staleViewTraps(_ bug: StaleView) async {
         let result = await #expect(processExitsWith: .failure, observing: [\.standardErrorContent]) {
             [bug = bug as StaleView] in
             try bug.plant { _ = $0.array }

@@ -7,7 +7,7 @@ import Testing
 @Suite("Splitting and merging")
 struct TreeShapeTests {
     @Test("a full leaf splits in the middle, unless the key is the bucket's last or a half wouldn't fit in a page")
-    func splits() throws {
+    func leafSplitPoints() throws {
         // The keys in insertion order, their value sizes, and the sorted key counts of the resulting leaves.
         let rows: [(keys: String, sizes: [Int], leaves: [Int])] = [
             ("abced", [200, 200, 200, 200, 200], [2, 3]),

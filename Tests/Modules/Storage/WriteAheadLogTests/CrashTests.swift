@@ -369,7 +369,7 @@ struct CrashTests {
     }
 
     @Test("a crash at any write, sync or rename loses no acknowledged record")
-    func everywhere() {
+    func crashKeepsAcknowledgedRecords() {
         var points = Counts<DiskOperation>()
         var checked = 0
         let seeds = Settings.seeds(usually: isOptimized ? 40 : 4)
@@ -407,8 +407,8 @@ struct CrashTests {
         }
     }
 
-    @Test("the test finds planted bugs with the same seeds", arguments: PlantedCrashBug.allCases)
-    func planted(bug: PlantedCrashBug) {
+    @Test("the crash test detects each planted bug", arguments: PlantedCrashBug.allCases)
+    func plantedBugsAreDetected(bug: PlantedCrashBug) {
         for seed in Settings.seeds(usually: 40) {
             do {
                 _ = try run(seed: seed, opensWithoutSync: bug == .notSyncedWhenReopened) { inner in

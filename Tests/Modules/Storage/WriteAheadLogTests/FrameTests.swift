@@ -23,8 +23,8 @@ struct FrameTests {
         #expect((bytes + padding).isMultiple(of: 8))
     }
 
-    @Test("the first records of a log are the same as those of a real 3.5.1")
-    func head() throws {
+    @Test("a WAL's first records are encoded exactly as by etcd 3.5.1")
+    func firstRecordsMatchEtcd() throws {
         let golden = try Golden.bytes("single/log.bytes")
         var checksum: UInt32 = 0
         var buffer = ByteBuffer()
@@ -73,13 +73,13 @@ struct FrameTests {
             "08", "0a00", "1a05 6162", "1800", "1500000000", "00", "0802 23", "ffffffffffffffffffff01",
             "1affffffffffffffff7f",
         ])
-    func noRecord(bytes: String) throws {
+    func invalidRecordsAreRejected(bytes: String) throws {
         let slice = try #require(ByteSlice(hex: bytes))
         #expect(throws: WireError.self) { try Record.View(decoding: slice.view) }
     }
 
-    @Test("after a hole, where checksums are no help, bytes only count as a frame if the whole header is right")
-    func headers() throws {
+    @Test("a frame header is only recognized if its tags and lengths are all valid")
+    func frameHeaderValidation() throws {
         // A frame is an 8-byte length, and then the type (tag 08), checksum (tag 10) and data (tag 1a, with a length).
         let cases: [(name: String, hex: String, isFrame: Bool)] = [
             ("an entry", "0800000000000000 0802 1007 1a02 6162", true),

@@ -12,7 +12,7 @@ import TestSupport
 import Testing
 import WriteAheadLog
 
-@Suite("Logs of real etcd members")
+@Suite("WALs written by etcd")
 struct GoldenLogTests {
     /// Lists the records in the format of the listing that is stored with each log.
     private func listing<Store: Disk>(_ directory: String, on disk: Store) throws -> [String] {
@@ -62,9 +62,9 @@ struct GoldenLogTests {
     }
 
     @Test(
-        "logs of 3.4, 3.5 and 3.6 are read completely",
+        "every record is read from WALs written by etcd 3.4, 3.5 and 3.6",
         arguments: ["single", "single-3.4", "single-3.6"])
-    func single(directoryPath: String) throws {
+    func readsEveryRecord(directoryPath: String) throws {
         let disk = try LogFixture.disk()
         try installSegment(try Golden.bytes("\(directoryPath)/log.bytes"), length: 64_000_000, on: disk)
         let lines = try listing(LogFixture.directory, on: disk)
@@ -85,9 +85,9 @@ struct GoldenLogTests {
 
     /// Not for 3.4: its snapshot records do not contain the configuration, which this log always writes.
     @Test(
-        "writing the same records produces the same frames, with a sync mark before each write",
+        "rewriting etcd's records produces identical frames, apart from our sync marks",
         arguments: ["single", "single-3.6"])
-    func rewritten(directoryPath: String) throws {
+    func rewritingProducesSameFrames(directoryPath: String) throws {
         let golden = try Golden.bytes("\(directoryPath)/log.bytes")
         let source = try LogFixture.disk()
         try installSegment(golden, length: 64_000_000, on: source)
@@ -127,7 +127,7 @@ struct GoldenLogTests {
         #expect(frames.slice().prefix(golden.count) == golden)
     }
 
-    @Test("a log with two files is read completely", .needsOtherPrograms)
+    @Test("every record is read from a WAL with two segments", .needsOtherPrograms)
     func twoSegments() throws {
         let scratch = try TemporaryDirectory()
         let archive = Golden.directory.appendingPathComponent("wal-two-segments/wal.tar.zst").path
@@ -150,9 +150,9 @@ struct GoldenLogTests {
 
     /// Ten logs, intact and corrupt, with the result of starting etcd 3.5.1 on each.
     @Test(
-        "a corrupt log is accepted, repaired or rejected, as by a real etcd",
+        "we accept, repair or reject a corrupt WAL as etcd does",
         arguments: try! Golden.table("damaged/verdicts.txt"))
-    func corrupt(row: [String]) throws {
+    func corruptionVerdictsMatchEtcd(row: [String]) throws {
         // The columns are the name, file length, whether etcd starts, whether it repairs the file, the end of the valid
         // records, the last entry's index, the record count, and etcd's error.
         let length = try #require(Int(row[1]))
@@ -193,7 +193,7 @@ struct GoldenLogTests {
     }
 
     @Test(
-        "a lost sector in a log of etcd is corruption if a later write shows that it had been synced",
+        "a zeroed sector in etcd's WAL is corruption if a later write shows it was fsynced",
         arguments: ["single", "single-3.4", "single-3.6"])
     func lostSector(directoryPath: String) throws {
         let golden = try Golden.bytes("\(directoryPath)/log.bytes").array

@@ -9,7 +9,7 @@ import Simulation
 import Testing
 import WriteAheadLog
 
-@Suite("Reading a log")
+@Suite("Reading the WAL")
 struct LogReaderTests {
     /// Creates a WAL, lets `batches` append to it, and reads it back from the snapshot at `start`.
     private func read(
@@ -27,8 +27,8 @@ struct LogReaderTests {
         contents.entries.map { "\($0.index)@\($0.term)" }.joined(separator: " ")
     }
 
-    @Test("a new log contains only its metadata")
-    func empty() throws {
+    @Test("a new WAL contains only its metadata")
+    func newWALIsEmpty() throws {
         let contents = try read { _ in }
         #expect(contents.metadata == LogFixture.metadata)
         #expect(contents.state == nil && contents.entries.isEmpty && contents.last == LogPosition())
@@ -36,7 +36,7 @@ struct LogReaderTests {
     }
 
     @Test("an entry replaces an earlier one with the same index, and all entries after it")
-    func replaced() throws {
+    func entryOverwritesSuffix() throws {
         let contents = try read { log in
             try log.append(
                 LogFixture.batch(
@@ -120,8 +120,8 @@ struct LogReaderTests {
         #expect(summary(contents) == "101@5")
     }
 
-    @Test("only snapshots up to the last commit index count")
-    func survey() throws {
+    @Test("`survey` only returns snapshots at or below the commit index")
+    func surveySkipsUncommittedSnapshots() throws {
         let disk = try LogFixture.disk()
         var log = try LogFixture.create(on: disk)
         try log.append(
@@ -151,8 +151,8 @@ struct LogReaderTests {
         #expect(try LogReader.read(LogFixture.directory, on: disk, from: start).last.index == 4)
     }
 
-    @Test("valid records that are not a usable log are rejected with the reason")
-    func disorder() throws {
+    @Test("an entry gap, a missing or mismatched snapshot, or a commit index past the end is rejected")
+    func inconsistentRecordsAreRejected() throws {
         func rejection(
             _ start: LogPosition = LogPosition(), _ body: (inout WriteAheadLog<SimulatedDisk>) throws -> Void
         )
@@ -179,7 +179,7 @@ struct LogReaderTests {
                 == .commitBeyondEnd(commit: 2, last: 1))
     }
 
-    @Test("a directory without a log, and a log with a missing file, are rejected")
+    @Test("an empty WAL directory or a missing segment is rejected")
     func missingFiles() throws {
         let disk = try LogFixture.disk()
         try disk.createDirectory(LogFixture.directory, permissions: .privateDirectory)
@@ -234,8 +234,8 @@ struct LogReaderTests {
         #expect(throws: LogError.self) { try walk(segment, on: disk) { try file.truncate(to: 4096) } }
     }
 
-    @Test("a file from another log is rejected")
-    func mixed() throws {
+    @Test("a segment from another member's WAL is rejected")
+    func foreignSegmentIsRejected() throws {
         let disk = try LogFixture.disk()
         var log = try LogFixture.create(on: disk, segmentBytes: 4096)
         try log.append(LogFixture.batch([LogFixture.entry(1, data: ByteSlice([UInt8](repeating: 1, count: 5000)))]))
@@ -255,14 +255,14 @@ struct LogReaderTests {
     }
 
     @Test(
-        "names of log files",
+        "only well-formed segment names are parsed",
         arguments: [
             ("0000000000000000-0000000000000000.wal", true), ("000000000000000a-ffffffffffffffff.wal", true),
             ("000000000000000A-0000000000000000.wal", false), ("0.tmp", false),
             ("0000000000000000-0000000000000000.wal.broken", false), ("0000000000000000_0000000000000000.wal", false),
             ("é00000000000000-0000000000000000.wal", false), ("", false),
         ])
-    func names(text: String, valid: Bool) {
+    func segmentNameParsing(text: String, valid: Bool) {
         #expect((SegmentName(text) != nil) == valid)
         if valid { #expect(SegmentName(text)?.description == text) }
     }

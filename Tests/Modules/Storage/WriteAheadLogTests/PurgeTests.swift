@@ -10,8 +10,8 @@ import WriteAheadLog
 
 @Suite("Purge")
 struct PurgeTests {
-    @Test("log files are deleted oldest first, and files that are needed are kept")
-    func log() throws {
+    @Test("WAL segments are purged oldest first, and only after they've been released")
+    func purgesOnlyReleasedSegments() throws {
         let disk = try LogFixture.disk()
         var log = try LogFixture.create(on: disk, segmentBytes: 4096)
 
@@ -43,7 +43,7 @@ struct PurgeTests {
     }
 
     @Test("each deletion is durable before the next, so a crash can't leave a gap between segments")
-    func order() throws {
+    func deletionsAreSyncedInOrder() throws {
         let disk = try LogFixture.disk()
         for name in ["1.wal", "2.wal", "3.wal"] { _ = try disk.open("/member/\(name)", .creatingNew) }
         var steps: [DiskOperation] = []
@@ -53,7 +53,7 @@ struct PurgeTests {
     }
 
     @Test("snapshot files and received databases are counted separately, and other files are kept")
-    func snapshots() throws {
+    func purgesSnapshotFilesByKind() throws {
         let disk = try LogFixture.disk()
         let names = [
             "0000000000000001-0000000000000005.snap", "0000000000000001-0000000000000009.snap",

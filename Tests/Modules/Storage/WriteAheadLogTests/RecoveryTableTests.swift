@@ -10,8 +10,8 @@ import WriteAheadLog
 
 @Suite("The recovery table")
 struct RecoveryTableTests {
-    @Test("every finding in every place matches exactly one row, and every row is used")
-    func total() {
+    @Test("each combination of finding and segment position matches exactly one row, and every row is used")
+    func tableIsExhaustive() {
         var used: Set<String> = []
         for finding in Finding.allCases {
             for position in SegmentPosition.allCases {
@@ -87,8 +87,8 @@ struct RecoveryTableTests {
         (.lengthWordLost, "torn-length", "hole-in-earlier-file"),
     ]
 
-    @Test("corruption in the newest file", arguments: cases)
-    func newest(corruption: Corruption, row name: String, earlier: String) throws {
+    @Test("corruption in the newest segment is repaired or rejected as the table specifies", arguments: cases)
+    func corruptionInNewestSegment(corruption: Corruption, row name: String, earlier: String) throws {
         let disk = try LogFixture.disk()
         // Two files, so that the newest one has a previous checksum to continue from.
         try twoFiles(on: disk)
@@ -123,8 +123,8 @@ struct RecoveryTableTests {
         try appendsAgain(consume(opened), on: disk)
     }
 
-    @Test("a wiped segment doesn't pass for an empty one")
-    func wiped() throws {
+    @Test("a segment that's all zeros is rejected instead of being treated as empty")
+    func zeroedSegmentIsRejected() throws {
         let disk = try LogFixture.disk()
         try twoFiles(on: disk)
         let zeros = [UInt8](repeating: 0, count: 8192)
@@ -151,8 +151,8 @@ struct RecoveryTableTests {
         #expect(contents.entries.isEmpty && contents.end.row.name == "torn-record")
     }
 
-    @Test("corruption in an earlier file", arguments: cases)
-    func earlier(corruption: Corruption, newest: String, row name: String) throws {
+    @Test("corruption in an earlier segment is rejected, and never repaired", arguments: cases)
+    func corruptionInEarlierSegment(corruption: Corruption, newest: String, row name: String) throws {
         let disk = try LogFixture.disk()
         try twoFiles(on: disk)
         let file = "0000000000000000-0000000000000000.wal"

@@ -14,7 +14,7 @@ struct SnapshotFileTests {
     private let directory = "/member"
 
     @Test("real snapshot files are read and written unchanged", arguments: ["single", "single-3.4", "single-3.6"])
-    func golden(directoryPath: String) throws {
+    func etcdSnapshotsRoundTrip(directoryPath: String) throws {
         // Column 0 is the file name. Columns 2 to 5 are the index, term, voters and learners.
         let row = try #require(try Golden.table("\(directoryPath)/snap.txt").first)
         let bytes = try Golden.bytes("\(directoryPath)/\(row[0])")
@@ -44,8 +44,8 @@ struct SnapshotFileTests {
         #expect(throws: LogError.self) { try SnapshotFiles.newest(among: [], in: directory, on: disk) }
     }
 
-    @Test("the newest snapshot with a record in the log is used; others are ignored")
-    func newest() throws {
+    @Test("the newest snapshot that's recorded in the WAL is used")
+    func newestRecordedSnapshotIsUsed() throws {
         let disk = try LogFixture.disk()
         for (index, term) in [(5, 1), (9, 1), (7, 2), (30, 2)] as [(UInt64, UInt64)] {
             try SnapshotFiles.write(snapshot(index, term: term), in: directory, on: disk)
@@ -66,8 +66,8 @@ struct SnapshotFileTests {
             try disk.status(of: "/member/" + SnapshotFiles.name(of: LogFixture.position(5, 1)))?.permissions == .shared)
     }
 
-    @Test("the snapshot before a corrupt one is used, and each corrupt file is kept under a name of its own")
-    func corrupt() throws {
+    @Test("a corrupt snapshot is skipped in favor of the previous one, and set aside under a unique name")
+    func corruptSnapshotFallsBack() throws {
         let disk = try LogFixture.disk()
         try SnapshotFiles.write(snapshot(5, term: 1), in: directory, on: disk)
         try SnapshotFiles.write(snapshot(9, term: 1), in: directory, on: disk)
@@ -100,7 +100,7 @@ struct SnapshotFileTests {
     }
 
     @Test("a crash does not corrupt a snapshot that is saved again")
-    func again() throws {
+    func overwritingIsCrashSafe() throws {
         let disk = try LogFixture.disk()
         try SnapshotFiles.write(snapshot(9, term: 1), in: directory, on: disk)
         let random = Box(RandomGenerator(seed: 1))
@@ -117,8 +117,8 @@ struct SnapshotFileTests {
         }
     }
 
-    @Test("a change of any bit is detected")
-    func flips() throws {
+    @Test("a flipped bit is either detected or leaves the decoded snapshot unchanged")
+    func bitFlipsNeverChangeSnapshot() throws {
         let intact = SnapshotFiles.encode(snapshot(9, term: 1)).array
         let good = try SnapshotFiles.decode(ByteSlice(intact), named: "x")
         for index in intact.indices {

@@ -37,8 +37,8 @@ struct SyncMarkTests {
         try disk.files(in: [LogFixture.directory])
     }
 
-    @Test("any hole before the last write is rejected, and nothing changes", arguments: [8, 512, 1536])
-    func synced(holeBytes: Int) throws {
+    @Test("a hole in fsynced records is rejected without modifying the WAL", arguments: [8, 512, 1536])
+    func holeInSyncedDataIsRejected(holeBytes: Int) throws {
         let last = try sixWrites(syncing: true).1[5]
         for start in stride(from: 0, through: last - holeBytes, by: holeBytes == 8 ? 8 : 128) {
             let (disk, _) = try sixWrites(syncing: true)
@@ -72,7 +72,7 @@ struct SyncMarkTests {
     }
 
     @Test("a hole is repaired if no sync followed, whatever commit indexes come after it")
-    func unsynced() throws {
+    func holeInUnsyncedDataIsRepaired() throws {
         for sector in 1...7 {
             let (disk, _) = try sixWrites(syncing: false)
             try zero((sector * 512)..<(sector * 512 + 512), on: disk)
@@ -80,8 +80,8 @@ struct SyncMarkTests {
         }
     }
 
-    @Test("a value that contains a log is no proof")
-    func logInValue() throws {
+    @Test("sync marks embedded in an entry's data don't count as evidence of an fsync")
+    func marksInsideValuesAreIgnored() throws {
         let embeddedLog = try LogFixture.bytes(of: name, on: sixWrites(syncing: true).0).prefix(4600)
 
         // Frames are 8-byte aligned, so try the embedded WAL at every alignment.
@@ -117,7 +117,7 @@ struct SyncMarkTests {
 
     /// If we overlook an fsync, the repair discards acknowledged entries. If we infer one that never happened, the
     /// member refuses to start after an ordinary power failure.
-    @Test("without marks, only an entry, a hard state and one more record prove an fsync")
+    @Test("without sync marks, an fsync is only inferred from an entry followed by a hard state and another record")
     func withoutMarks() {
         let cases: [(afterHole: [RecordType], mayBeTorn: Bool)] = [
             ([.entry, .state, .entry], false),
@@ -137,7 +137,7 @@ struct SyncMarkTests {
         }
     }
 
-    @Test("salvaging only blames a power failure for a frame with a missing sector")
+    @Test("a frame only counts as a possible torn write if it has a zeroed sector")
     func looksTorn() {
         let cases: [(name: String, length: UInt64, fileBytes: Int, mayBeTorn: Bool)] = [
             ("the second sector is missing", 1000, 2048, true),
@@ -157,8 +157,8 @@ struct SyncMarkTests {
         }
     }
 
-    @Test("opening changes nothing, and each repair keeps a copy of its own")
-    func copies() throws {
+    @Test("opening the WAL doesn't modify it, and each repair saves a separate backup")
+    func eachRepairKeepsBackup() throws {
         let (disk, starts) = try sixWrites(syncing: false)
         var copies: [String: ByteSlice] = [:]
         for start in [starts[4], starts[2]] {

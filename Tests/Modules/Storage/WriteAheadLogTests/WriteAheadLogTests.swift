@@ -12,8 +12,8 @@ import WriteAheadLog
 
 @Suite("The write-ahead log")
 struct WriteAheadLogTests {
-    @Test("a new log has the same layout as etcd's")
-    func created() throws {
+    @Test("a new WAL has the same layout as etcd's")
+    func newWALMatchesEtcdLayout() throws {
         let disk = try LogFixture.disk()
         let log = try LogFixture.create(on: disk, segmentBytes: 64_000_000)
         let name = "0000000000000000-0000000000000000.wal"
@@ -68,7 +68,7 @@ struct WriteAheadLogTests {
     }
 
     @Test("`durable` changes only at a sync, and goes back when entries are replaced")
-    func durable() throws {
+    func durablePositionFollowsSyncs() throws {
         let disk = try LogFixture.disk()
         var log = try LogFixture.create(on: disk)
         try log.append(LogFixture.batch((1...9).map { LogFixture.entry($0) }))
@@ -105,8 +105,8 @@ struct WriteAheadLogTests {
         #expect(disk.journal.count == actions)
     }
 
-    @Test("a full file is truncated after its last record, and the next one starts with a complete head")
-    func cut() throws {
+    @Test("a full segment is trimmed, and the next starts with checksum, metadata and hard state records")
+    func segmentRollover() throws {
         let disk = try LogFixture.disk()
         var log = try LogFixture.create(on: disk, segmentBytes: 8192)
         let data = ByteSlice([UInt8](repeating: 3, count: 3000))
@@ -169,8 +169,8 @@ struct WriteAheadLogTests {
         #expect(disk.journal.overwritten == 0, "bytes that were written changed")
     }
 
-    @Test("a log can be opened only once at a time")
-    func locked() throws {
+    @Test("a WAL that's already open can't be opened again")
+    func openWALIsLocked() throws {
         let disk = try LogFixture.disk()
         do {
             let log = try LogFixture.create(on: disk)
@@ -183,7 +183,7 @@ struct WriteAheadLogTests {
     }
 
     @Test("bytes after the last record are cleared when the log is opened")
-    func cleared() throws {
+    func openingZeroesTail() throws {
         let disk = try LogFixture.disk()
         let name = "0000000000000000-0000000000000000.wal"
         do {
@@ -215,7 +215,7 @@ struct WriteAheadLogTests {
     }
 
     @Test("after a disk error, nothing more is written")
-    func failing() throws {
+    func diskErrorStopsWrites() throws {
         for call in [FailingDisk.Call.write, .sync, .truncate, .rename, .syncDirectory] {
             let inner = try LogFixture.disk()
             let disk = FailingDisk(inner)
@@ -245,7 +245,7 @@ struct WriteAheadLogTests {
 
     /// Another program may write records without padding, so that the file does not end at a multiple of 8.
     @Test("a log with unaligned records can be read and continued")
-    func unaligned() throws {
+    func unalignedRecordsAreAccepted() throws {
         let disk = try LogFixture.disk()
         do { _ = try LogFixture.create(on: disk).position }
         let name = "0000000000000000-0000000000000000.wal"
@@ -275,7 +275,7 @@ struct WriteAheadLogTests {
             try LogReader.read(LogFixture.directory, on: disk).entries == [LogFixture.entry(1), LogFixture.entry(2)])
     }
 
-    @Test("a failure to prepare the next file does not stop the log while the current file has space")
+    @Test("failing to preallocate the next segment is only an error once that segment is needed")
     func noSpace() throws {
         let disk = try LogFixture.disk()
         var log = try LogFixture.create(on: disk, segmentBytes: 8192)
@@ -298,7 +298,7 @@ struct WriteAheadLogTests {
     }
 
     @Test("an invalid change of term, vote or commit index stops the process")
-    func rules() async {
+    func invalidHardStateChangeTraps() async {
         await #expect(processExitsWith: .failure) {
             Invariants.check(from: LogFixture.state(term: 5), to: LogFixture.state(term: 4))
         }

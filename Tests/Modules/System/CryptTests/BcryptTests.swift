@@ -7,13 +7,13 @@ import Testing
 @Suite("bcrypt")
 struct BcryptTests {
     @Test(
-        "published examples",
+        "published test vectors match their passwords",
         arguments: [
             ("", "$2a$06$DCq7YPn5Rq63x1Lad4cll.TV4S6ytwfsfvkgY8jIucDrjc8deX1s."),
             ("a", "$2a$06$m0CrhHm10qJ3lXRY.5zDGO3rS2KdeeWLuGmsfGlMfOxih58VYVfxe"),
             ("abc", "$2a$06$If6bvum7DFjUnE9p2uDeDu0YHzrHM6tf.iqN8.yx.jNN1ILEf7h0i"),
         ])
-    func published(password: String, stored: String) {
+    func publishedTestVectors(password: String, stored: String) {
         let right = ByteSlice(utf8: password)
         let wrong = ByteSlice(utf8: password + "x")
         // A hash is a 7-character prefix with the cost, 22 characters of salt and 31 of digest.
@@ -49,7 +49,7 @@ struct BcryptTests {
         #expect(!Bcrypt.matches(long.view.prefix(71), stored: stored))
     }
 
-    @Test("Crypt-Y2: no wrong password matches, whatever byte of its hash is different")
+    @Test("Crypt-Y2: none of 500 wrong passwords matches")
     func wrongPasswords() throws {
         let salt = ByteSlice([UInt8](repeating: 7, count: 16))
         let stored = try #require(Bcrypt.hash(ByteView("secret"), cost: 4, salt: salt.view))
@@ -60,7 +60,7 @@ struct BcryptTests {
     }
 
     @Test("invalid costs, salts, passwords and hashes are rejected")
-    func rejected() {
+    func invalidInputIsRejected() {
         let salt = ByteSlice([UInt8](repeating: 1, count: 16))
         let withZero = ByteSlice([1, 0, 2])
         // The cost must be 4 to 31, the salt must be 16 bytes, and the password can't contain a zero byte.

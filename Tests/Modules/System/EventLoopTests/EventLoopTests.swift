@@ -11,7 +11,7 @@ internal import Testing
 
 @Suite struct TimerTests {
     @Test("timers fire in the order of their times and can repeat")
-    func order() {
+    func timersFireInOrder() {
         let loop = EventLoop()
         var fired: [String] = []
         let late = Timer(on: loop) { fired.append("late") }
@@ -45,7 +45,7 @@ internal import Testing
         loop.close()
     }
 
-    @Test("a participant that finds more and more work continues in later turns, without a wait")
+    @Test("a participant that keeps rescheduling itself is spread over several turns")
     func endlessWork() {
         final class Worker: TurnParticipant {
             let loop = EventLoop()
@@ -68,7 +68,7 @@ internal import Testing
         worker.loop.close()
     }
 
-    @Test("a long turn is reported without any participant, and the wait before it does not count")
+    @Test("a long turn's reported duration includes its work, but not the idle wait before it")
     func longTurn() {
         let startTime = EventLoop.preciseNow
         let loop = EventLoop()
@@ -93,7 +93,7 @@ internal import Testing
     }
 
     @Test("a timer that was stopped or released does not fire")
-    func stopped() {
+    func stoppedTimerDoesNotFire() {
         let loop = EventLoop()
         var fired = 0
         let stopped = Timer(on: loop) { fired += 1 }
@@ -112,8 +112,8 @@ internal import Testing
 }
 
 @Suite struct DeadlineTests {
-    @Test("a deadline never fires early, and at most one slot and one turn late", arguments: [1, 7, 8, 9, 30, 100])
-    func precision(milliseconds: Int) {
+    @Test("a deadline never fires early, and is disarmed once it has fired", arguments: [1, 7, 8, 9, 30, 100])
+    func deadlineNeverFiresEarly(milliseconds: Int) {
         let loop = EventLoop()
         let startTime = loop.now
         var firedAt: UInt64 = 0
@@ -130,8 +130,8 @@ internal import Testing
         loop.close()
     }
 
-    @Test("deadlines that are more than one round away fire at the right time")
-    func rounds() {
+    @Test("deadlines beyond one rotation of the timing wheel fire in order, and never early")
+    func deadlinesBeyondOneRotation() {
         let loop = EventLoop()
         let wheel = TimingWheel(on: loop, slots: 4)  // one round takes 32 ms
         let startTime = loop.now
@@ -153,7 +153,7 @@ internal import Testing
     }
 
     @Test("deadlines are no longer armed after their wheel is freed, and can be armed on another one")
-    func outliving() {
+    func deadlinesOutliveTheirWheel() {
         let old = EventLoop()
         let deadlines = (0..<100_000).map { _ in Deadline() }
         for deadline in deadlines { old.deadlines.arm(deadline, after: 5_000_000_000) }
@@ -174,7 +174,7 @@ internal import Testing
     }
 
     @Test("a loop that was not closed may be released before its timers")
-    func unclosed() {
+    func timerOutlivesUnclosedLoop() {
         var timer: Timer?
         do {
             let loop = EventLoop()
@@ -205,8 +205,8 @@ internal import Testing
         loop.close()
     }
 
-    @Test("deadlines can be canceled, moved and armed by the action of another deadline")
-    func cancelling() {
+    @Test("a deadline can be canceled, rescheduled, or rearmed from its own action")
+    func cancelRescheduleAndRearm() {
         let loop = EventLoop()
         var fired: [String] = []
         let startTime = loop.now
@@ -234,7 +234,7 @@ internal import Testing
 
 @Suite struct MailboxTests {
     @Test("messages from several threads arrive once, in the order of each sender and in batches")
-    func order() {
+    func messagesKeepSenderOrder() {
         let loop = EventLoop()
         let messagesPerSender = 20_000
         var lastReceived = [-1, -1, -1]
@@ -263,7 +263,7 @@ internal import Testing
     }
 
     @Test("a mailbox released on another thread is closed on the loop's thread, which also releases its receiver")
-    func forgottenElsewhere() {
+    func releasedOnAnotherThread() {
         /// Records which thread deallocates it. We keep the ID as text, because it isn't `Sendable` on macOS.
         final class LifetimeProbe {
             static let releasingThread = Mutex<String?>(nil)
@@ -291,7 +291,7 @@ internal import Testing
     }
 
     @Test("work on another thread returns its result to the loop and does not block it")
-    func offload() {
+    func offloadedWorkDoesNotBlock() {
         let loop = EventLoop()
         var turnsMeanwhile = 0
         let ticker = Timer(on: loop) { turnsMeanwhile += 1 }
@@ -310,8 +310,8 @@ internal import Testing
         loop.close()
     }
 
-    @Test("hanging lookups delay neither other lookups, the thread pool nor closing, and equal ones share a thread")
-    func lookups() {
+    @Test("hanging DNS lookups block nothing else, and concurrent lookups of one name share a result")
+    func hangingLookupsBlockNothing() {
         let loop = EventLoop()
         // Each semaphore stands in for a name server that doesn't answer until the test is over.
         let nameServers = (0..<20).map { _ in BinarySemaphore() }
@@ -336,7 +336,7 @@ internal import Testing
 
 @Suite struct SignalTests {
     @Test("a signal is handled on the loop")
-    func hangup() {
+    func signalIsHandledOnLoop() {
         let loop = EventLoop()
         var received = 0
         let watch = SignalWatch(.hangup, on: loop) {
@@ -359,12 +359,12 @@ internal import Testing
             (":80", ":80"), ("unix:/tmp/x.sock", "unix:/tmp/x.sock"), ("unix:///tmp/x", "unix:/tmp/x"),
             ("nothing", nil), ("::1:80", nil), ("h:65536", nil), ("h:", nil), ("unix:", nil),
         ] as [(String, String?)])
-    func parse(text: String, expected: String?) {
+    func parsesEndpoints(text: String, expected: String?) {
         #expect(Endpoint(text)?.description == expected)
     }
 
-    @Test("IP addresses and localhost are resolved, and an unknown name causes an error with an explanation")
-    func resolve() throws {
+    @Test("IP addresses and localhost resolve, and an unknown host name throws")
+    func resolvesHosts() throws {
         #expect(try Endpoint("127.0.0.1:80")!.resolve()[0].description == "127.0.0.1:80")
         #expect(try Endpoint("[::1]:80")!.resolve()[0].description == "[::1]:80")
         #expect(try Endpoint("localhost:80")!.resolve()[0].port == 80)

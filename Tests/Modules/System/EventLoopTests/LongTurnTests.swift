@@ -76,15 +76,17 @@ private func busyWait(milliseconds: UInt64) {
 
 @Suite("Long turns")
 struct LongTurnTests {
-    @Test("a turn reads 250 KB from clients, and 500 KB from members", arguments: [(false, 250_000), (true, 500_000)])
-    func flood(isBetweenMembers: Bool, limit: Int) throws {
+    @Test(
+        "a turn stops reading after 250 KB from clients, or 500 KB from peers",
+        arguments: [(false, 250_000), (true, 500_000)])
+    func bytesPerTurnAreLimited(isBetweenMembers: Bool, limit: Int) throws {
         let server = try BusyServer()
         for socket in server.accepted { socket.isPeerConnection = isBetweenMembers }
         // The read that crosses the limit can overshoot it by one client's data.
         #expect(server.receive(40_000) <= limit + 40_000)
     }
 
-    @Test("a turn stops reading when its time is over, however little it has read")
+    @Test("a turn stops reading once it has used its time budget, even if it has read few bytes")
     func slowRequests() throws {
         let server = try BusyServer()
         server.receiver.onReceive = { _ in busyWait(milliseconds: 3) }
@@ -92,8 +94,8 @@ struct LongTurnTests {
         #expect(server.receive(1) <= 6)
     }
 
-    @Test("a member does not queue after the clients")
-    func member() throws {
+    @Test("a peer connection doesn't have to wait until every client has been read")
+    func peersAreReadBeforeClientBacklog() throws {
         let server = try BusyServer()
         var wasPeer: [Bool] = []
         server.accepted[49].isPeerConnection = true
@@ -104,7 +106,7 @@ struct LongTurnTests {
     }
 
     @Test("EventLoop-L6: after a pause within a turn, the next input sees the current time")
-    func pause() throws {
+    func clockIsRefreshedAfterStall() throws {
         let server = try BusyServer()
         var resumedAt: UInt64 = 0
         server.receiver.onReceive = { socket in

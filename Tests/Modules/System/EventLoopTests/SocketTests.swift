@@ -68,7 +68,7 @@ private final class EchoHandler: SocketHandler {
     @Test(
         "both sides receive what the other has sent",
         arguments: ["127.0.0.1:0", "[::1]:0", "unix:/tmp/socket-test-\(UInt32.random(in: 0...(.max)))"])
-    func echo(address: String) throws {
+    func echoRoundTrip(address: String) throws {
         let loop = EventLoop()
         let server = EchoHandler()
         server.echoes = true
@@ -90,8 +90,8 @@ private final class EchoHandler: SocketHandler {
         loop.close()
     }
 
-    @Test("all input of a turn is answered with a single write")
-    func batching() throws {
+    @Test("several flush requests in one turn are coalesced into a single write")
+    func flushesAreCoalesced() throws {
         let loop = EventLoop()
         let server = EchoHandler()
         // The handler requests a hundred flushes, but its output must be written only once.
@@ -152,7 +152,7 @@ private final class EchoHandler: SocketHandler {
     }
 
     @Test("the last message arrives even if input from the peer was not read")
-    func lastWords() throws {
+    func finishWithUnreadInput() throws {
         let loop = EventLoop()
         let server = EchoHandler()
         server.onReceive = { socket in
@@ -176,8 +176,8 @@ private final class EchoHandler: SocketHandler {
         loop.close()
     }
 
-    @Test("a peer that reads slowly receives everything, although the connection is about to close")
-    func slowFarewell() throws {
+    @Test("a finishing socket delivers all its output to a slow reader before it closes")
+    func finishWaitsForSlowReader() throws {
         let loop = EventLoop()
         let server = EchoHandler()
         server.onReceive = { socket in
@@ -207,7 +207,7 @@ private final class EchoHandler: SocketHandler {
     }
 
     @Test("if no server is listening, the error names the call, the address and a remedy")
-    func rejected() throws {
+    func connectionRefused() throws {
         let loop = EventLoop()
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { $0.close() }
         let address = listener.address
@@ -223,7 +223,7 @@ private final class EchoHandler: SocketHandler {
     }
 
     @Test("using a closed socket has no effect")
-    func afterwards() throws {
+    func closedSocketIgnoresCalls() throws {
         let loop = EventLoop()
         let server = EchoHandler()
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { $0.handler = server }
@@ -242,8 +242,8 @@ private final class EchoHandler: SocketHandler {
         #expect(client.closeCount == 1)
     }
 
-    @Test("listening on an address that is in use causes an error with an explanation")
-    func taken() throws {
+    @Test("listening on an address that's in use throws an address-in-use error")
+    func addressInUse() throws {
         let loop = EventLoop()
         let first = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { $0.close() }
         let error = #expect(throws: SystemError.self) { try Listener(at: first.address, on: loop) { $0.close() } }

@@ -10,15 +10,15 @@ import Testing
 struct DirectWriteTests {
     /// Like a log, each write repeats the last page of the one before. 8 pages are the most that are written directly.
     @Test(
-        "small and large writes alternate up to the end of the file, and beyond it",
+        "mixing direct and buffered writes gives the right contents, even past the preallocated size",
         arguments: [[1, 1, 2, 8], [2, 9, 1, 70, 2, 8, 9, 3], [8, 70, 1], [90, 2, 2], [95, 2, 3, 4, 8]])
-    func sameBytes(pageCounts: [Int]) throws {
+    func mixedWritesKeepContents(pageCounts: [Int]) throws {
         try check(pageCounts.map { $0 * 4096 }, overlap: 4096)
     }
 
     /// Some file systems reject all direct writes. We get the same error with a length that isn't a multiple of 512.
     @Test("if the system rejects a direct write, the page cache is used")
-    func rejected() throws {
+    func fallsBackToPageCache() throws {
         try check([99 * 4096, 4097, 4096, 8192], overlap: 0)
     }
 

@@ -9,20 +9,20 @@ import Simulation
 import TestSupport
 import Testing
 
-@Suite("Behavior of every disk")
+@Suite("The Disk contract")
 struct DiskContractTests {
     static let checkIndices = DiskContract<FileSystem>.checks.indices
 
-    @Test("the real disk", arguments: checkIndices)
-    func real(number: Int) throws {
+    @Test("the real disk meets the contract", arguments: checkIndices)
+    func realDiskMeetsContract(number: Int) throws {
         let directory = try TemporaryDirectory()
         try withExtendedLifetime(directory) {
             try DiskContract<FileSystem>.checks[number].check(DiskContract(disk: FileSystem(), root: directory.path))
         }
     }
 
-    @Test("the simulated disk", arguments: checkIndices)
-    func simulated(number: Int) throws {
+    @Test("the simulated disk meets the contract", arguments: checkIndices)
+    func simulatedDiskMeetsContract(number: Int) throws {
         let disk = SimulatedDisk(random: RandomGenerator(seed: UInt64(number)))
         try disk.createDirectory("/root", permissions: .privateDirectory)
         try DiskContract<SimulatedDisk>.checks[number].check(DiskContract(disk: disk, root: "/root"))
@@ -30,7 +30,7 @@ struct DiskContractTests {
 
     /// The simulated disk imitates the errors that Linux returns for invalid calls.
     @Test("random calls have the same results on both disks", .needsLinux, arguments: 0..<40)
-    func differential(seed: Int) throws {
+    func randomCallsAgree(seed: Int) throws {
         let directory = try TemporaryDirectory()
         let simulated = SimulatedDisk(random: RandomGenerator(seed: 0))
         try simulated.createDirectory("/root", permissions: .privateDirectory)

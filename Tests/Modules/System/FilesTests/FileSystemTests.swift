@@ -12,8 +12,8 @@ import Testing
 struct FileSystemTests {
     let disk = FileSystem()
 
-    @Test("a full disk and a failing disk cause different errors, each with a remedy", .needsLinux)
-    func errorsOfDevices() throws {
+    @Test("a full disk and an I/O error are reported as different kinds of error", .needsLinux)
+    func deviceErrors() throws {
         let full = try disk.open("/dev/full", .writing)
         let byte: ByteSlice = "x"
         let error = #expect(throws: DiskError.self) {
@@ -69,13 +69,13 @@ struct FileSystemTests {
         _ = file
     }
 
-    @Test("a program that the user has named does not read our input", .needsLinux)
-    func emptyInput() throws {
+    @Test("a child process gets /dev/null as its standard input", .needsLinux)
+    func childDoesNotInheritStdin() throws {
         let script = #"[ "$(readlink /proc/self/fd/0)" = /dev/null ]"#
         #expect(ChildProcess.wait(for: try ChildProcess.start(["sh", "-c", script], adding: [:])) == 0)
     }
 
-    @Test("a process is found while it replaces its program, as the scripts of the archive do", .needsLinux)
+    @Test("a process can be found by its arguments even while it's calling exec", .needsLinux)
     func findingDuringExec() throws {
         // This shell script execs itself forever. The unique argument identifies its process.
         let script = #"exec sh -c "$0" "$0" "$1""#
@@ -127,7 +127,7 @@ struct FileSystemTests {
     }
 
     @Test("many threads read a mapping while another thread writes to the file")
-    func threads() throws {
+    func concurrentMappingReads() throws {
         let directory = try TemporaryDirectory()
         let file = try disk.open(directory.path + "/a", .creatingNew)
         let mapping = try file.map(reserving: 1 << 20)
@@ -160,7 +160,7 @@ struct FileSystemTests {
     }
 
     @Test("several signals wake a thread once, and without a signal the wait times out")
-    func semaphore() {
+    func semaphoreCoalescesSignals() {
         let semaphore = BinarySemaphore()
         semaphore.signal()
         semaphore.signal()
@@ -188,7 +188,7 @@ struct FileSystemTests {
     }
 
     @Test("the clock agrees with the system's")
-    func clocks() {
+    func wallClockMatchesFoundation() {
         let before = Date().timeIntervalSince1970
         let wall = Double(SystemClock.wallNanoseconds) / 1e9
         // Allow a millisecond for rounding, since a Double can't hold the time to the nanosecond.

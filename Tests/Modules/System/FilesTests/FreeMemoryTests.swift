@@ -11,8 +11,8 @@ struct FreeMemoryTests {
 
     /// `FreeMemory` works on glibc's main arena, but tests run on other threads. So this test reruns itself in a child
     /// process that has only one arena, and where no other test affects the memory usage.
-    @Test("`discard` returns the pages, and `free` and `release` do not")
-    func steps() throws {
+    @Test("`discard` returns freed pages to the operating system, but `free` and `release` don't")
+    func onlyDiscardReturnsPages() throws {
         let environment = ProcessInfo.processInfo.environment
         // Sanitizers have their own allocators.
         guard environment["ETCD_TEST_SANITIZE", default: ""].isEmpty else { return }

@@ -43,7 +43,7 @@ struct GzipTests {
     }
 
     @Test("data that expands beyond the limit is rejected at the limit")
-    func bomb() {
+    func decompressionBombIsRejected() {
         let bomb = compressed(ByteSlice([UInt8](repeating: 0, count: 50_000_000)))
         #expect(bomb.count < 100_000)
         var output = ByteBuffer()
@@ -56,7 +56,7 @@ struct GzipTests {
     }
 
     @Test("truncated data and plain text are rejected, and corrupt data never traps")
-    func corruption() {
+    func invalidInputIsRejected() {
         let intact = compressed("some text that is long enough to be packed, packed, packed")
         for length in 0..<intact.count {
             var output = ByteBuffer()

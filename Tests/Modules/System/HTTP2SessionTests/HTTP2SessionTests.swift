@@ -95,8 +95,8 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
         }
     }
 
-    @Test("a request, a response in parts, and trailers")
-    func wholeExchange() throws {
+    @Test("a request, a streamed response and its trailers are delivered in order")
+    func requestResponseAndTrailers() throws {
         let (client, server) = pair()
         server.whenOpened = { stream in
             server.session.respond(on: stream, Self.ok, isEnd: false)
@@ -189,7 +189,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
     }
 
     @Test("a reused stream object keeps nothing of the previous call", arguments: Ending.allCases, Ending.allCases)
-    func leftovers(first: Ending, second: Ending) throws {
+    func reusedStreamIsReset(first: Ending, second: Ending) throws {
         let reused = try recordCall(of: second, after: first, reusing: true)
         let new = try recordCall(of: second, after: first, reusing: false)
         #expect(reused.reused && !new.reused)
@@ -197,7 +197,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
     }
 
     @Test("a handler that holds its window stops the sender of that stream only")
-    func backpressure() throws {
+    func backpressureIsPerStream() throws {
         let (client, server) = pair(server: { $0.streamWindowBytes = 100_000 })
         server.holdsNewWindows = true
         let stream = try client.session.request(Self.get, hasBody: true, handler: client)
@@ -276,8 +276,8 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
         #expect(server.heads.count == 1)
     }
 
-    @Test("bytes that are not HTTP/2 end the session with an error")
-    func garbage() {
+    @Test("an invalid frame ends the session with an error")
+    func invalidFrameEndsSession() {
         let (_, server) = pair()
         let bytes = ByteSlice([0, 0, 5, 1, 0, 0, 0, 0, 0, 1, 2, 3, 4, 5])  // HEADERS on stream 0
         var failure: HTTP2Failure?
@@ -289,7 +289,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
     }
 
     @Test("when the connection is lost, the handler of each stream is notified once")
-    func lost() throws {
+    func connectionLossClosesStreamsOnce() throws {
         let (client, _) = pair()
         for _ in 0..<3 { _ = try client.session.request(Self.get, hasBody: true, handler: client) }
         client.session.closeAllStreams(.cancel)
@@ -298,7 +298,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
     }
 
     @Test("after closeAllStreams, nghttp2 does not run again, because it has pointers to freed streams")
-    func lostIsLost() throws {
+    func closedSessionDoesNothing() throws {
         let (client, server) = pair()
         // Bodies that wait to be sent, and a request that was not sent yet.
         let streams = try (0..<3).map { _ in try client.session.request(Self.get, hasBody: true, handler: client) }
@@ -324,7 +324,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
 
 @Suite struct HeaderListTests {
     @Test("fields keep their order and duplicates, and a lookup finds the first")
-    func fields() {
+    func fieldOrderAndLookup() {
         let list = HeaderList([("a", "1"), ("b", ""), ("a", "2")])
         #expect(list.count == 3)
         #expect(list.text("a") == "1" && list.text("b") == "" && list["c"] == nil)
@@ -339,7 +339,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
     }
 
     @Test("decimal numbers are formatted and parsed", arguments: [0, 7, 10, 99, 100, 1_234_567, Int.max])
-    func decimals(number: Int) {
+    func decimalRoundTrip(number: Int) {
         var buffer = ByteBuffer()
         buffer.append(decimal: number)
         #expect(buffer.view.lossyText == "\(number)")
@@ -347,9 +347,9 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
     }
 
     @Test(
-        "other text has no decimal value",
+        "empty, signed, non-numeric or overflowing text doesn't parse as a decimal",
         arguments: ["", "-1", "1a", "+1", " 1", "9223372036854775808", "99999999999999999999"])
-    func noDecimals(text: String) {
+    func invalidDecimalsAreRejected(text: String) {
         let slice = ByteSlice(utf8: text)
         #expect(slice.view.decimal == nil)
     }

@@ -47,8 +47,8 @@ internal import Testing
         list.map { $0.pairs.map { "\($0.name): \($0.value)" } }
     }
 
-    @Test("a repeated head is the same list, even after other requests")
-    func again() throws {
+    @Test("repeated request headers reuse the cached list, even after other requests")
+    func repeatedHeadersAreCached() throws {
         let ends = Self.pair()
         let first = try Self.sendRequest(Self.fields, ends)
         #expect(first != nil && first?.isRepeated == false)
@@ -65,8 +65,8 @@ internal import Testing
         #expect(later !== first && Self.text(later) == Self.text(first))
     }
 
-    @Test("a head that is shorter than a cached one, longer or different is a new list, and is validated")
-    func unlike() throws {
+    @Test("headers that differ from a cached list are validated and delivered as sent")
+    func differentHeadersAreValidated() throws {
         let ends = Self.pair()
         let cached = try Self.sendRequest(Self.fields, ends)
         #expect(Self.text(try Self.sendRequest(Array(Self.fields.prefix(4)), ends))?.count == 4)
@@ -89,7 +89,7 @@ internal import Testing
         }
     }
 
-    @Test("a head that begins like a cached one and becomes too large is rejected, and the cached one remains")
+    @Test("oversized headers that start like a cached list are rejected without evicting it")
     func tooLarge() throws {
         let ends = Self.pair(maxHeaderListBytes: 600)
         let cached = try Self.sendRequest(Self.fields, ends)
@@ -98,8 +98,8 @@ internal import Testing
         #expect(try Self.sendRequest(Self.fields, ends) === cached)
     }
 
-    @Test("the content-length of one head does not apply to another")
-    func lengths() throws {
+    @Test("one request's content-length doesn't carry over to the next")
+    func contentLengthIsPerRequest() throws {
         let ends = Self.pair()
         for _ in 0..<2 {
             #expect(try Self.sendRequest(Self.fields + [("content-length", "0")], ends) != nil)
@@ -109,8 +109,8 @@ internal import Testing
         }
     }
 
-    @Test("trailers that begin like a cached head are not treated as a head")
-    func trailers() throws {
+    @Test("trailers aren't mistaken for cached request headers")
+    func trailersBypassCache() throws {
         let ends = Self.pair()
         ends.server.whenOpened = { _ in }
         let cached = try Self.sendRequest(Self.fields, ends)
@@ -128,8 +128,8 @@ internal import Testing
         #expect(ends.client.log.last == "closed PROTOCOL_ERROR")
     }
 
-    @Test("random heads in random order are received as they were sent", arguments: 1...12)
-    func anything(seed: Int) throws {
+    @Test("random header lists are received exactly as they were sent", arguments: 1...12)
+    func randomHeadersRoundTrip(seed: Int) throws {
         var random = RandomGenerator(seed: UInt64(seed))
         let ends = Self.pair()
         // Some values are so long that HPACK drops others from its table, and their memory is reused for later ones.
@@ -150,7 +150,7 @@ internal import Testing
     }
 
     @Test("nghttp2 returns all its memory, and the number of free blocks is limited")
-    func memory() throws {
+    func sessionFreesAllMemory() throws {
         var memory: SessionMemory?
         do {
             let ends = Self.pair()

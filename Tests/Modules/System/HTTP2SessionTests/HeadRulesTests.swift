@@ -30,32 +30,32 @@ extension HTTP2SessionTests {
     @Test(
         "any :authority is accepted",
         arguments: ["127.0.0.1:2379", "http://127.0.0.1:2379", "etcd-1,etcd-2", "", "a b"])
-    func authority(name: String) throws {
+    func anyAuthorityIsAccepted(name: String) throws {
         #expect(try sendRequest(Self.head(authority: name)).accepted == 1)
     }
 
     @Test("a request without a required pseudo-header field is malformed", arguments: [":method", ":scheme", ":path"])
-    func missing(field: String) throws {
+    func missingPseudoHeaderIsRejected(field: String) throws {
         let (accepted, end) = try sendRequest(Self.head(without: field))
         #expect(accepted == 0 && end == "closed PROTOCOL_ERROR")
     }
 
     @Test(
-        "values that would be two words in an HTTP/1.1 request line are malformed",
+        "a path, method or scheme that would break an HTTP/1.1 request line is rejected",
         arguments: [
             (":path", "/a b"), (":path", "/a HTTP/1.1"), (":path", "/\t"), (":path", " /"), (":path", "/ "),
             (":path", "b"),
             (":path", ""), (":method", "GET /x"), (":method", ""), (":scheme", "ht tp"), (":scheme", ""),
         ])
-    func words(name: String, value: String) throws {
+    func invalidPseudoHeaderIsRejected(name: String, value: String) throws {
         let fields = [(":method", "POST"), (":scheme", "http"), (":authority", "t"), (":path", "/a")]
         let (accepted, end) = try sendRequest(HeaderList(fields.map { $0.0 == name ? (name, value) : $0 }))
         #expect(accepted == 0 && end == "closed PROTOCOL_ERROR", "\(name): \(value)")
     }
 
     @Test(
-        "any other path is passed to the service", arguments: ["/", "*", "/%20", "/ü?a=b#c", "/etcdserverpb.KV/Range"])
-    func paths(path: String) throws {
+        "unusual but valid paths are accepted", arguments: ["/", "*", "/%20", "/ü?a=b#c", "/etcdserverpb.KV/Range"])
+    func validPathsAreAccepted(path: String) throws {
         let fields = [(":method", "OPTIONS"), (":scheme", "http"), (":authority", "t"), (":path", path)]
         #expect(try sendRequest(HeaderList(fields)).accepted == 1)
     }
@@ -69,7 +69,7 @@ extension HTTP2SessionTests {
             ("proxy-connection", "x"), ("transfer-encoding", "chunked"), ("te", "gzip"), ("content-length", "x"),
             ("content-length", "-1"), ("content-length", "5"),
         ])
-    func forbidden(name: String, value: String) throws {
+    func forbiddenFieldsAreRejected(name: String, value: String) throws {
         let (accepted, end) = try sendRequest(Self.head([("a", "b"), (name, value)]))
         #expect(accepted == 0 && end == "closed PROTOCOL_ERROR", "\(name): \(value)")
     }
@@ -77,13 +77,13 @@ extension HTTP2SessionTests {
     @Test(
         "unusual but valid fields are accepted",
         arguments: [("te", "trailers"), ("x", "a\tb"), ("content-length", "0"), ("!#$%&'*+-.^_`|~9z", "ü")])
-    func allowed(name: String, value: String) throws {
+    func unusualFieldsAreAccepted(name: String, value: String) throws {
         #expect(try sendRequest(Self.head([(name, value)])).accepted == 1)
     }
 
     @Test(
         "the body must be exactly as long as content-length says", arguments: [("3", true), ("2", false), ("4", false)])
-    func lengths(announced: String, matchesBody: Bool) throws {
+    func bodyMustMatchContentLength(announced: String, matchesBody: Bool) throws {
         let (client, server) = pair()
         let stream = try client.session.request(
             Self.head([("content-length", announced)]), hasBody: true, handler: client)

@@ -20,8 +20,8 @@ struct TLSFilesTests {
         } catch { return error }
     }
 
-    @Test("an error about a file names the file and the remedy")
-    func mistakes() throws {
+    @Test("missing, swapped, mismatched or encrypted TLS files each get a specific error")
+    func invalidFilesAreExplained() throws {
         try authority.issue("a", commonName: "a")
         try authority.issue("b", commonName: "b")
         let pem = authority.path("a.pem")
@@ -40,8 +40,8 @@ struct TLSFilesTests {
         #expect(list.description.contains("revocation list"))
     }
 
-    @Test("a renewed certificate is used for the next handshake, and an invalid one is reported once and not used")
-    func renewal() throws {
+    @Test("a renewed certificate is reloaded, but one that doesn't match the key is reported once and ignored")
+    func certificateIsReloaded() throws {
         try authority.issue("server", commonName: "first", alternatives: "DNS:server.test")
         let files = TLSFiles(certificate: authority.path("server.pem"), key: authority.path("server.key"))
         let context = try TLSContext(.server, files: files)
@@ -80,7 +80,7 @@ struct TLSFilesTests {
         #expect(context.certificate?.commonName == "third")
     }
 
-    @Test("a change of any single file is noticed")
+    @Test("replacing the certificate, key, CA or revocation list triggers a reload")
     func everyFile() throws {
         try authority.issue("server", commonName: "server")
         try authority.issue("client", commonName: "client")

@@ -85,7 +85,7 @@ struct HandshakeTests {
     }
 
     @Test("the handshake succeeds even if the bytes arrive in small pieces", arguments: [Int.max, 1, 7, 1000])
-    func agreement(chunk: Int) throws {
+    func handshakeInSmallChunks(chunk: Int) throws {
         let connection = try Connection(clientContext(), serverContext())
         connection.run(chunk: chunk)
         #expect(connection.client.state == .open && connection.server.state == .open)
@@ -113,7 +113,7 @@ struct HandshakeTests {
     }
 
     @Test("an IP address is checked like a host name")
-    func address() throws {
+    func ipAddressIsVerified() throws {
         var connection = try Connection(clientContext(), serverContext(), host: "127.0.0.1")
         connection.run()
         #expect(connection.client.state == .open)
@@ -124,8 +124,8 @@ struct HandshakeTests {
         #expect(connection.serverError?.kind == .refusedByPeer, "\(String(describing: connection.serverError))")
     }
 
-    @Test("without a common version or cipher suite, the error explains the problem")
-    func versions() throws {
+    @Test("the handshake falls back to TLS 1.2, and fails on both sides if they share no version")
+    func versionNegotiation() throws {
         var old = TLSPolicy()
         old.maximumVersion = .tls12
         old.cipherSuites = ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"]
@@ -165,8 +165,8 @@ struct HandshakeTests {
         #expect(rejection { $0.cipherSuites = ["TLS_RSA_WITH_RC4_128_SHA"] }.contains("not secure"))
     }
 
-    @Test("clients with an unknown, revoked or differently named certificate are rejected")
-    func clients() throws {
+    @Test("missing, untrusted, expired, revoked or wrongly named client certificates are rejected")
+    func clientCertificateChecks() throws {
         var required = TLSPolicy()
         required.clientCertificate = .required
         var alert = ""
@@ -247,7 +247,7 @@ struct HandshakeTests {
     }
 
     @Test("a client that skips verification accepts every server")
-    func unverified() throws {
+    func skippingVerification() throws {
         var rules = TLSPolicy()
         rules.skipsVerification = true
         let stranger = try TLSContext(.client, files: TLSFiles(), rules: rules)
@@ -272,8 +272,8 @@ struct HandshakeTests {
         }
     }
 
-    @Test("random bytes at any time only make the session fail", arguments: 0..<100)
-    func noise(seed: UInt64) throws {
+    @Test("random bytes before or after the handshake are never accepted as data", arguments: 0..<100)
+    func randomBytesYieldNoPlaintext(seed: UInt64) throws {
         var generator = SystemRandomNumberGenerator()
         let connection = try Connection(clientContext(), serverContext())
         // Half the runs send the noise after the handshake, and half in place of it.
@@ -286,7 +286,7 @@ struct HandshakeTests {
     }
 
     @Test("TLS-T3: sending before the end of the handshake stops the process")
-    func exclusive() async {
+    func sendingBeforeHandshakeTraps() async {
         await #expect(processExitsWith: .failure) {
             let directory = try CertificateAuthority()
             let context = try TLSContext(.client, files: TLSFiles(trustedCA: directory.path("ca.pem")))

@@ -9,12 +9,12 @@ import Testing
 @Suite("Hashes and signatures")
 struct SignatureTests {
     @Test(
-        "published hashes of abc",
+        "SHA-1 and SHA-256 match the published test vectors",
         arguments: [
             (Digest.sha1, "a9993e364706816aba3e25717850c26c9cd0d89d"),
             (.sha256, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"),
         ])
-    func digests(digest: Digest, hex: String) {
+    func digestTestVectors(digest: Digest, hex: String) {
         #expect(digest.of(ByteView("abc")).hex == hex)
         var running = RunningDigest(digest)
         running.update(ByteView("a"))
@@ -22,7 +22,7 @@ struct SignatureTests {
         #expect(running.finish().hex == hex)
     }
 
-    @Test("HS256 of the example in RFC 7515, appendix A.1")
+    @Test("HS256 matches the example in RFC 7515, appendix A.1")
     func sharedSecret() throws {
         let key = try #require(
             Data(
@@ -52,9 +52,9 @@ struct SignatureTests {
     static let keyPairMethods = SignatureMethod.allCases.filter { !$0.rawValue.hasPrefix("HS") }
 
     @Test(
-        "the public key accepts only signatures of its private key", .needsOtherPrograms,
+        "a public key verifies a valid signature, but not an altered message or signature", .needsOtherPrograms,
         arguments: SignatureTests.keyPairMethods)
-    func pairs(method: SignatureMethod) throws {
+    func keyPairSignsAndVerifies(method: SignatureMethod) throws {
         let authority = try CertificateAuthority()
         switch method {
         case .es256: try authority.openssl("ecparam -name prime256v1 -genkey -noout -out k.pem")
@@ -94,7 +94,7 @@ struct SignatureTests {
     }
 
     @Test("random bytes are different each time")
-    func randomness() {
+    func randomBytesDiffer() {
         #expect(Randomness.bytes(16) != Randomness.bytes(16))
         #expect(Randomness.bytes(100).count == 100)
     }

@@ -61,7 +61,7 @@ struct TraceFilesTests {
     }
 
     @Test("each start has a new epoch, even if the epoch file was lost")
-    func epochs() throws {
+    func epochIncreasesOnRestart() throws {
         let directory = try TemporaryDirectory()
         let settings = TraceSettings(directory: directory.path + "/made/on/the/way")
         for epoch in 1...3 {
@@ -103,7 +103,7 @@ struct TraceFilesTests {
     @Test(
         "files do not exceed their size limit, and the oldest are deleted at the total limit",
         arguments: [4096, 1 << 20])
-    func rotation(ringBytes: Int) throws {
+    func rotationRespectsSizeLimits(ringBytes: Int) throws {
         let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
         settings.fileLimitBytes = 20_000
@@ -128,7 +128,8 @@ struct TraceFilesTests {
         try checkComplete(all.filter { $0.sequence.rawValue > 1 }, through: 20_000, fromTheBeginning: false)
     }
 
-    @Test("however long a member is idle, its trace stays small, and keeps what has happened", arguments: [3000, 6000])
+    @Test(
+        "routine events are thinned out of an idle member's trace, and notable ones are kept", arguments: [3000, 6000])
     func idleFiles(count: Int) throws {
         let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
@@ -175,8 +176,8 @@ struct TraceFilesTests {
         #expect(next == last + 1)
     }
 
-    @Test("when the ring is full, events are dropped and listed, and the member does not wait")
-    func gaps() throws {
+    @Test("when the ring buffer is full, events are dropped and recorded as gaps")
+    func overflowIsRecordedAsGaps() throws {
         let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
         settings.ringBytes = 4096
@@ -190,7 +191,7 @@ struct TraceFilesTests {
         try checkComplete(records, through: 30_000, fromTheBeginning: true)
     }
 
-    @Test("a ring that is half full is emptied immediately, however long the thread's pause is")
+    @Test("the writer thread wakes up early when the ring buffer is half full")
     func wakesEarly() throws {
         let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
@@ -209,8 +210,8 @@ struct TraceFilesTests {
         try checkComplete(records(directory.path), through: 1_000, fromTheBeginning: true)
     }
 
-    @Test("records of every length are written correctly, also where the ring wraps around")
-    func lengths() throws {
+    @Test("records of varying lengths stay intact when the ring buffer wraps around")
+    func recordsSurviveWraparound() throws {
         let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
         settings.ringBytes = 8192

@@ -61,14 +61,14 @@ struct TutorialTests {
     func hasExamples() { #expect(!Self.examples.isEmpty) }
 
     @Test("jq prints what the page says", .needsOtherPrograms, arguments: examples)
-    func example(example: Example) throws {
+    func jqOutputMatchesPage(example: Example) throws {
         let directory = try TemporaryDirectory()
         try writeTrace(directory.path)
         let result = try runCommand(["sh", "-c", example.command], environment: ["LC_ALL": "C"], in: directory.url)
         #expect(try result.checked().text == example.output)
     }
 
-    @Test("the line shown on the page is the same as in the file")
+    @Test("the page's sample trace line parses to the expected record")
     func shownLine() throws {
         let text = try String(contentsOf: Self.page, encoding: .utf8)
         let blocks = text.components(separatedBy: "```json\n").dropFirst().map { $0.components(separatedBy: "```")[0] }

@@ -12,8 +12,8 @@ struct YAMLTests {
         return try YAML.parse(bytes.view)
     }
 
-    @Test("a typical etcd configuration with maps, lists and text")
-    func configuration() throws {
+    @Test("a typical etcd configuration is parsed into maps, lists and scalars")
+    func parsesEtcdConfiguration() throws {
         let tree = try #require(
             try parse(
                 """
@@ -48,7 +48,7 @@ struct YAMLTests {
     }
 
     @Test("an alias repeats a value, and `<<` adds the entries of another map")
-    func aliases() throws {
+    func aliasesAndMergeKeys() throws {
         let tree = try #require(
             try parse(
                 """
@@ -70,7 +70,7 @@ struct YAMLTests {
     }
 
     @Test("nested aliases cannot expand to a huge tree")
-    func expansion() {
+    func aliasExpansionIsLimited() {
         // The "billion laughs" attack: each level refers to the previous one ten times.
         var text = "a0: &a0 [1, 1, 1, 1, 1, 1, 1, 1, 1, 1]\n"
         for level in 1...9 {
@@ -81,7 +81,7 @@ struct YAMLTests {
     }
 
     @Test("a file without a document is nil")
-    func empty() throws {
+    func emptyDocumentIsNil() throws {
         #expect(try parse("") == nil)
         #expect(try parse("# only a remark\n") == nil)
     }
@@ -92,7 +92,7 @@ struct YAMLTests {
             ("a: 1\nb: [1\n", 3, "expected"), ("a: 1\na: 2\n", 2, "twice"), ("x: 1\ny: *n\n", 2, "unknown anchor"),
             ("a: 1\n---\nb: 2\n", 2, "second document"), ("? [a]\n: b\n", 1, "plain word"), ("\ta: 1\n", 1, "token"),
         ])
-    func rejected(text: String, line: Int, part: String) {
+    func errorsHaveLineNumbers(text: String, line: Int, part: String) {
         do {
             _ = try parse(text)
             Issue.record("accepted: \(text)")
@@ -104,7 +104,7 @@ struct YAMLTests {
     }
 
     @Test("nesting and size are limited")
-    func limits() {
+    func depthAndSizeAreLimited() {
         #expect(throws: YAMLError.self) {
             try parse(String(repeating: "[", count: 100) + String(repeating: "]", count: 100))
         }
@@ -113,7 +113,7 @@ struct YAMLTests {
     }
 
     @Test("random bytes are read or rejected, but never trap", arguments: 0..<200)
-    func noise(seed: Int) {
+    func randomInputNeverTraps(seed: Int) {
         var random = RandomGenerator(seed: UInt64(seed))
         let alphabet = Array("abc:-[]{}#&*'\"\n  \t,?|>%@\u{80}".utf8)
         let noise = (0..<60).map { _ in random.pick(alphabet) }

@@ -16,12 +16,12 @@ import Testing
 import Trace
 import TraceModel
 
-@Suite("Statements of pictures")
+@Suite("Diagram claims")
 struct ClaimTests {
     private static let seeds = UInt64(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 5
 
-    @Test("every statement of every diagram of a random run is true", .needsOptimizer, arguments: 1...seeds)
-    func random(seed: UInt64) throws {
+    @Test("the claims in a random run's diagrams match the simulator's state", .needsOptimizer, arguments: 1...seeds)
+    func claimsMatchSimulator(seed: UInt64) throws {
         let run = ObservedRun(seed: seed)
         var counts: [String: Int] = [:]
 
@@ -81,8 +81,8 @@ struct ClaimTests {
         return choices
     }
 
-    @Test("in complete traces, almost every message is known to be received or lost")
-    func decided() {
+    @Test("with complete traces, over 80% of messages have a known delivery status")
+    func mostDeliveriesAreKnown() {
         var statusCounts: [DeliveryStatus: Int] = [:]
         let run = ObservedRun(seed: 3)
         let history = ScenarioCache.history(run.records, isComplete: false)
@@ -94,8 +94,8 @@ struct ClaimTests {
         #expect(statusCounts[.notRecorded, default: 0] < total / 5, "\(statusCounts)")
     }
 
-    @Test("the comparison notices a wrong statement of each kind")
-    func planted() throws {
+    @Test("the claim checker rejects deliberately false claims")
+    func checkerRejectsFalseClaims() throws {
         let run = ObservedRun(seed: 1)
         let history = ScenarioCache.history(run.records, isComplete: false)
         let checker = ClaimChecker(run: run, history: history)

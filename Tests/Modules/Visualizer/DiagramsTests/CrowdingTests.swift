@@ -11,9 +11,9 @@ import TraceModel
 @Suite("Text overlaps", .serialized)
 struct CrowdingTests {
     @Test(
-        "labels in detailed diagrams cover nothing", .needsOptimizer,
+        "labels in detailed diagrams don't overlap arrows or text", .needsOptimizer,
         arguments: BuiltInScenario.all.map(\.name))
-    func requests(name: String) throws {
+    func detailedLabelsDoNotOverlap(name: String) throws {
         var drawn: [DiagramKind] = []
 
         // Make sure that errors didn't skip most diagrams. Scenarios about elections may have no requests to draw.
@@ -31,8 +31,10 @@ struct CrowdingTests {
         }
     }
 
-    @Test("labels in space-time diagrams cover nothing", .needsOptimizer, arguments: BuiltInScenario.all.map(\.name))
-    func spaceTime(name: String) throws {
+    @Test(
+        "labels in space-time diagrams don't overlap arrows or text", .needsOptimizer,
+        arguments: BuiltInScenario.all.map(\.name))
+    func spaceTimeLabelsDoNotOverlap(name: String) throws {
         var request = DiagramRequest(ScenarioCache.history(try ScenarioCache.records(name)))
         request.level = .lecture
         let diagrams =
@@ -44,8 +46,8 @@ struct CrowdingTests {
         }
     }
 
-    @Test("text on an arrow and on text is detected")
-    func seen() {
+    @Test("the overlap check detects text that covers an arrow or other text")
+    func overlapsAreDetected() {
         var canvas = Canvas(title: "A test", subtitle: "", altText: "")
         let from = canvas.mark(.dot, at: Point(0, 100), Palette.entry, classes: "message append")
         let to = canvas.mark(.ring, at: Point(200, 120), Palette.entry, classes: "message append")

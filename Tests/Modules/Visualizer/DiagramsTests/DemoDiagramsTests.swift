@@ -66,12 +66,12 @@ enum ScenarioCache {
     }
 }
 
-@Suite("Pictures of scenarios", .serialized)
+@Suite("Scenario diagrams", .serialized)
 struct DemoDiagramsTests {
     static let names = BuiltInScenario.all.map(\.name)
 
-    @Test("there are scenarios for everything important that can happen to a cluster, with unique names")
-    func scenarios() {
+    @Test("the essential scenarios exist, and all scenario names are unique")
+    func essentialScenariosExist() {
         #expect(Set(Self.names).count == Self.names.count)
         for name in [
             "leader-dies", "split-vote", "minority-leader", "follower-repair", "slow-disk", "add-and-remove",
@@ -81,8 +81,8 @@ struct DemoDiagramsTests {
         }
     }
 
-    @Test("every diagram matches its golden files, also when drawn twice", arguments: names)
-    func goldens(name: String) throws {
+    @Test("every diagram matches its golden files, and drawing is deterministic", arguments: names)
+    func diagramsMatchGoldenFiles(name: String) throws {
         let diagram = try ScenarioCache.diagram(name)
         try expectGolden(diagram.canvas.dot, at: ScenarioCache.golden("\(name).dot"))
         try expectGolden(diagram.text.plain, at: ScenarioCache.golden("\(name).txt"))
@@ -92,8 +92,8 @@ struct DemoDiagramsTests {
         #expect(again.canvas.dot == diagram.canvas.dot && again.text == diagram.text)
     }
 
-    @Test("members that were killed before they wrote their last events are named in one line")
-    func killed() throws {
+    @Test("a trace cut short by a kill gets a one-line note instead of an incomplete-trace warning")
+    func killedMemberGetsNote() throws {
         let records = try ScenarioCache.records("leader-dies")
         let crash = try #require(
             records.firstIndex {
@@ -158,9 +158,9 @@ struct DemoDiagramsTests {
     }
 
     @Test(
-        "every diagram of every scenario can be drawn in every width, and no line is too long", .needsOptimizer,
+        "scenario diagrams fit pages of 60, 100 and 160 columns", .needsOptimizer,
         arguments: names)
-    func widths(name: String) throws {
+    func textFitsPageWidth(name: String) throws {
         for kind in [DiagramKind.election, .replication, .timeline] {
             for width in [60, 100, 160] {
                 let diagram = try ScenarioCache.diagram(name, kind, width: width)
@@ -172,9 +172,9 @@ struct DemoDiagramsTests {
     }
 
     @Test(
-        "an SVG is well-formed, has a role, a title and a description, and one title per group", .needsOptimizer,
+        "an SVG is well-formed, and has a role, title and description for screen readers", .needsOptimizer,
         arguments: names)
-    func svg(name: String) throws {
+    func svgIsValidAndAccessible(name: String) throws {
         let page = try ScenarioCache.svg(try ScenarioCache.diagram(name).canvas)
         let parser = XMLParser(data: Data(page.utf8))
         let reader = SVGReader()
@@ -191,8 +191,8 @@ struct DemoDiagramsTests {
         #expect(try ScenarioCache.svg(try ScenarioCache.diagram(name).canvas) == page)
     }
 
-    @Test("the PNG of every scenario is not blank", .needsOptimizer, arguments: names)
-    func pixels(name: String) throws {
+    @Test("no scenario renders to a blank PNG", .needsOptimizer, arguments: names)
+    func pngIsNotBlank(name: String) throws {
         for kind in [DiagramKind.election, .replication, .timeline] + (name == "read-index" ? [.read, .write] : []) {
             // No leader is elected, so the logs have only the gray entries of term 1.
             if name == "vote-survives-crash", kind == .replication { continue }
@@ -204,7 +204,7 @@ struct DemoDiagramsTests {
     }
 
     @Test("a page without a drawing counts as blank, even if it has a headline", .needsOptimizer)
-    func blank() throws {
+    func blankPagesAreDetected() throws {
         let empty = Canvas(title: "A headline of some length", subtitle: "and what it means", altText: "")
         var large = empty
         _ = large.addAnchor(at: Point(900, 900))
@@ -221,15 +221,15 @@ struct DemoDiagramsTests {
     }
 
     @Test("a PDF can be rendered")
-    func pages() throws {
+    func rendersPDF() throws {
         let pdf = try ScenarioCache.rendered(try ScenarioCache.diagram("leader-dies").canvas, .pdf)
         #expect(pdf.view.prefix(4) == ByteView(stringLiteral: "%PDF"))
     }
 
     // MARK: - Events that a diagram depends on
 
-    @Test("if a kind of event is removed, the missing numbers are reported", .needsOptimizer)
-    func gaps() throws {
+    @Test("removing all events of one kind makes the diagrams report incomplete traces", .needsOptimizer)
+    func missingEventsAreReported() throws {
         let records = try ScenarioCache.records("leader-dies")
         for kind in Set(records.map { "\(type(of: $0.event.payload).kind.name)" }).sorted() {
             let remaining = records.filter { "\(type(of: $0.event.payload).kind.name)" != kind }
@@ -251,7 +251,7 @@ struct DemoDiagramsTests {
     }
 
     @Test("the timeline has a line for every kind of event in the trace format")
-    func vocabulary() throws {
+    func timelineShowsEveryEventKind() throws {
         var records: [TraceRecord] = []
         func add(_ event: Event) {
             let number = EventSequence(rawValue: UInt64(records.count + 1))
@@ -272,8 +272,8 @@ struct DemoDiagramsTests {
 
     // MARK: - Clocks
 
-    @Test("clocks that differ by hours change no vote and no leader, and no clock puts an effect before its cause")
-    func clocks() throws {
+    @Test("skewed or backward clocks change neither the vote tallies nor the causal order")
+    func clockSkewPreservesCausality() throws {
         let records = try ScenarioCache.records("leader-dies")
         let hour: Int64 = 3_600_000_000_000
         let votes = { (records: [TraceRecord]) in

@@ -10,7 +10,7 @@ import Testing
 import Trace
 import TraceModel
 
-@Suite("Steps of episodes")
+@Suite("Episode steps")
 struct EpisodeStepTests {
     private func diagram(_ kind: DiagramKind, _ records: [TraceRecord], _ level: DiagramLevel = .plain) throws
         -> Diagram
@@ -46,8 +46,8 @@ struct EpisodeStepTests {
         )
     }
 
-    @Test("every row of a ladder has its time, in order, and each term is introduced once")
-    func times() throws {
+    @Test("every step in a sequence diagram has a timestamp, and the abbreviation WAL is spelled out only once")
+    func stepsHaveTimestamps() throws {
         let text = try diagramText(.write, ScenarioCache.commands("put n2 x=1; tick 1"))
         let times = text.matches(of: /(\d+) ms [│●]/).count
         let steps = try #require(text.firstMatch(of: /(\d+) n2 replied/).flatMap { Int($0.1) })
@@ -55,14 +55,14 @@ struct EpisodeStepTests {
         #expect(text.ranges(of: "write-ahead log (WAL)").count == 1 && text.contains("n2 applied entry 5"))
     }
 
-    @Test("clocks that are minutes apart change no step and no time")
+    @Test("clock offsets of minutes don't change a write diagram")
     func offsetClocks() throws {
         let records = try ScenarioCache.commands("tick 2; put n2 x=1; tick 1")
         #expect(try diagramText(.write, records.withClocks(apart: 80)) == diagramText(.write, records))
     }
 
-    @Test("a disk that recovers after the client gave up is shown after that")
-    func gaveUp() throws {
+    @Test("a write that commits after its client gave up shows the cancellation before the disk's recovery")
+    func commitAfterClientGaveUp() throws {
         var records = try ScenarioCache.commands("crash n3; disk n2 hangs; put n1 x=1; tick 4; disk n2 normal; tick 1")
         let request = try #require(records.last { RequestReceived.payload(of: $0.event) != nil })
 
@@ -77,13 +77,13 @@ struct EpisodeStepTests {
             "\(text)")
     }
 
-    @Test("a new leader's first commit is that of its own entry, whenever the next client writes")
+    @Test("an election's first commit is the new leader's empty entry, not the next client write")
     func firstCommit() throws {
         let text = try diagramText(.election, ScenarioCache.commands("transfer n1 -> n2; tick 9; put n2 x=1; tick 1"))
         #expect(text.contains("13 ms │ first commit"), "\(text)")
     }
 
-    @Test("an election after a fault that nobody injected names that fault, and not an earlier one")
+    @Test("an election is attributed to the observed stall that caused it, not to an earlier crash")
     func observedFault() throws {
         let records = try ScenarioCache.commands(
             "crash n3; tick 2; restart n3; tick 5; pause n1; tick 25; resume n1; tick 2")
@@ -91,7 +91,7 @@ struct EpisodeStepTests {
         #expect(text.hasPrefix("The leader n1 stalled. n") && !text.contains("n3 crashed"), "\(text)")
     }
 
-    @Test("a member that catches up after a fault that nobody injected has a repair")
+    @Test("a member's catch-up is shown even if the partition wasn't recorded as an injected fault")
     func observedAbsence() throws {
         let records = try ScenarioCache.commands("partition n3 | n1 n2; tick 3; put n1 x=1; tick 9; heal; tick 3")
         #expect(try diagramText(.replication, records.unlabeled).hasPrefix("n3 was out of contact. It missed 1 write."))
@@ -110,7 +110,7 @@ struct EpisodeStepTests {
         #expect(text.contains(/asked them.*network healed.*n1 asked again.*confirmed n1/), "\(text)")
     }
 
-    @Test("a forwarded read is followed to a leader that never gets its majority")
+    @Test("a forwarded read shows the leader waiting for a quorum that it never gets")
     func unconfirmedForwardedRead() throws {
         let text = try diagramText(
             .read, ScenarioCache.commands("partition n1 n2 | n3 n4 n5; run 5; read n2 x; tick 24", members: 5))
@@ -127,7 +127,7 @@ struct EpisodeStepTests {
         #expect(text.contains(/had to discard `put x`.*installed a snapshot/), "\(text)")
     }
 
-    @Test("ignoring a pre-vote isn't a silence, but not answering the new leader is")
+    @Test("a member is marked silent for not answering the new leader, but not for ignoring a pre-vote")
     func ignoredPreVote() throws {
         let impairments = { (commands: String) in
             RunSummary(ScenarioCache.history(try ScenarioCache.commands(commands).unlabeled)).phases.map {
@@ -138,8 +138,8 @@ struct EpisodeStepTests {
         #expect(try impairments("cut n1 -> n2; cut n1 -> n3; tick 30").last == [1: .silent])
     }
 
-    @Test("a repair shows the logs before and after, and in a lecture the rejection and the retry")
-    func repair() throws {
+    @Test("at the lecture level, a log repair shows the logs before and after, the rejection and the retry")
+    func logRepairSteps() throws {
         let records = try ScenarioCache.records("follower-repair")
         let text = try diagramText(.replication, records, .lecture)
         #expect(
@@ -151,7 +151,7 @@ struct EpisodeStepTests {
     @Test(
         "in a space-time diagram, every message slopes forward in time",
         arguments: [DiagramKind.election, .write, .read])
-    func slopes(kind: DiagramKind) throws {
+    func messagesSlopeForward(kind: DiagramKind) throws {
         let diagram = try diagram(kind, ScenarioCache.commands("put n2 x=1; run 20; read n3 x; run 20"), .lecture)
         let drawn = TextOverlaps(diagram.canvas.dot)
         #expect(drawn.arrows.count >= 6 && drawn.arrows.allSatisfy { $0.to.x > $0.from.x && $0.to.y != $0.from.y })

@@ -42,7 +42,7 @@ struct LayoutTests {
             "\u{0}\u{1}\u{7F}\r\n\t",
             "\u{202E}backwards\u{2028}", "]]><!-- --><script>", "%s%n", "", "\u{FFFE}\u{FEFF}",
         ])
-    func strangers(text: String) throws {
+    func unusualNamesAreEscaped(text: String) throws {
         let records = try records(named: text, key: text)
         for kind in [DiagramKind.election, .replication, .timeline] {
             let diagram = try kind.draw(DiagramRequest(ScenarioCache.history(records)), width: 100)
@@ -56,8 +56,8 @@ struct LayoutTests {
         }
     }
 
-    @Test("one request out of many is found without following them all, and an old one by its index", .needsOptimizer)
-    func many() throws {
+    @Test("the latest of 20,000 writes is found quickly, and an older one by its log index", .needsOptimizer)
+    func findsRequestInLargeTrace() throws {
         let node = RecordedNode(SampleHistories.firstMemberID, name: "n1", clock: .init())
         for number in 0..<20_000 { node.write(.put, [("x", "\(number)")]) }
         let history = CausalHistory.of([node])
@@ -69,7 +69,7 @@ struct LayoutTests {
     }
 
     @Test("binary keys are escaped and shortened in the middle")
-    func keys() {
+    func keysAreEscapedAndShortened() {
         let bytes = ByteSlice([0, 255, 65, 34, 10])
         #expect(Typography.printable(bytes.view) == "\\x00\\xffA\"\\x0a")
         let long = ByteSlice(utf8: String(repeating: "key/", count: 50))
@@ -79,8 +79,8 @@ struct LayoutTests {
                 && Typography.decimal(-3.5, 1) == "-3.5")
     }
 
-    @Test("a shortened key fits no other key of its diagram, wherever they differ", arguments: [4, 9, 16, 24])
-    func keyNames(limit: Int) {
+    @Test("a shortened key can't be confused with another key in the diagram", arguments: [4, 9, 16, 24])
+    func shortenedKeysAreUnambiguous(limit: Int) {
         let texts = ["pods", "podsets", "services/specs"].flatMap { kind in
             ["default", "team-1", "team-2"].flatMap { namespace in
                 ["web", "web-1-canary-release", "web-2-canary-release"].map { "\(kind)/\(namespace)/\($0)" }
@@ -104,14 +104,14 @@ struct LayoutTests {
         #expect(KeyNames().name(keys[0], limit: 20) == "/registry/pods/…/web")
     }
 
-    @Test("a long word is split at the width of the page, also if its characters take two columns")
+    @Test("long words wrap at the page width, even with double-width characters")
     func wideWords() {
         #expect(TextPage.wrapped("a 漢字漢字漢", width: 5) == ["a", "漢字", "漢字", "漢"])
         #expect(TextPage.wrapped("abcdefg", width: 3) == ["abc", "def", "g"])
     }
 
     @Test("a filter draws the selected part and counts what it hides")
-    func filters() throws {
+    func filtersSelectEvents() throws {
         let history = ScenarioCache.history(try ScenarioCache.records("leader-dies"))
         var filter = Filter()
         filter.terms = 3...3
@@ -152,9 +152,9 @@ struct LayoutTests {
     }
 
     @Test(
-        "a few folded events do not get a line of their own in a timeline", .needsOptimizer,
+        "one or two folded minor events don't get their own timeline row", .needsOptimizer,
         arguments: BuiltInScenario.all.map(\.name))
-    func folds(name: String) throws {
+    func shortFoldsAreInlined(name: String) throws {
         let lines = try ScenarioCache.diagram(name, .timeline, width: 160).text.plain.split(separator: "\n")
         let folds = lines.filter { $0.contains("  ..  ") }
         #expect(!folds.isEmpty, "found no folded events")
@@ -167,15 +167,15 @@ struct LayoutTests {
     }
 
     @Test("a leader's crash is drawn above the election that follows, although no message orders the two")
-    func preferences() throws {
+    func crashPrecedesElection() throws {
         let election = try ScenarioCache.diagram("leader-dies", .election).text.plain
         let crash = try #require(election.range(of: "n1 crashed", options: .backwards))
         let timeout = try #require(election.range(of: "n2 asked whether it could win"))
         #expect(crash.lowerBound < timeout.lowerBound)
     }
 
-    @Test("the detailed logs have each append that was rejected, and the repair")
-    func repair() throws {
+    @Test("the detailed replication diagram shows a rejected append and the resulting truncation")
+    func detailedLogRepair() throws {
         let words = try ScenarioCache.diagram("follower-repair", .replication).text.plain
         for part in [
             "n1 rejects prevLogIndex 7, prevLogTerm 3", "n1 truncates its log from entry 6",
@@ -241,7 +241,7 @@ struct LayoutTests {
         #expect(MemberNames(history).members(called: "n2") == [2, 3])
     }
 
-    @Test("a vote is rejected because of an old log, whatever the member voted for before")
+    @Test("a pre-vote rejection is attributed to the candidate's outdated log, not to an earlier vote")
     func rejectedPreVote() throws {
         var records = try ScenarioCache.records("leader-dies")
         for index in records.indices {
@@ -257,7 +257,7 @@ struct LayoutTests {
     }
 
     @Test("a request that a follower has forwarded is found by the ID of its entry")
-    func forwarded() throws {
+    func forwardedRequestIsFound() throws {
         let real = SampleHistories.realNode()
         let records = real.order.map { event in
             var record = real.record(at: Int(event))
@@ -278,7 +278,7 @@ struct LayoutTests {
         #expect(try text(.mvcc, ScenarioCache.history(records), filter).contains("\ny "))
     }
 
-    @Test("a key selects an entry that was overwritten: appended, sent, truncated, never committed")
+    @Test("a key filter shows an overwritten entry being appended, sent and truncated, but not committed")
     func lostEntry() throws {
         let history = ScenarioCache.history(try ScenarioCache.records("follower-repair"))
         var filter = Filter()
@@ -300,8 +300,8 @@ struct LayoutTests {
         #expect(!election.contains("Votes for n1 in term 2"))
     }
 
-    @Test("a key selects the first acknowledgment of its entry by each follower, and no rejection")
-    func acknowledgements() throws {
+    @Test("a key filter shows a follower's first acknowledgment of the entry, but not its rejections")
+    func keyFilterSelectsFirstAck() throws {
         let history = ScenarioCache.history(try ScenarioCache.records("follower-repair"))
         var filter = Filter()
         filter.keys = ["x"]
@@ -312,8 +312,8 @@ struct LayoutTests {
         #expect(try text(.timeline, history, Filter()).contains("n1 -> n3 rejected"))
     }
 
-    @Test("a key selects transactions that change it, and a request selects only its own effects")
-    func selection() throws {
+    @Test("a key filter includes transactions on that key, and a request filter only that request's effects")
+    func keyAndRequestFilters() throws {
         let history = SampleHistories.realNode()
         var filter = Filter()
         filter.keys = ["z"]
@@ -347,7 +347,7 @@ struct LayoutTests {
     }
 
     @Test("a filter that does not apply to a diagram is rejected, not ignored")
-    func rejections() {
+    func inapplicableFiltersAreRejected() {
         var all = Filter()
         var terms = Filter()
         var keys = Filter()

@@ -13,7 +13,7 @@ import Testing
 import Trace
 import TraceModel
 
-@Suite("Pictures of a node")
+@Suite("Write, read and keyspace diagrams")
 struct NodeDiagramsTests {
     /// A test case: a sample history and the diagram to draw from it.
     enum Kind: String, CaseIterable, Sendable {
@@ -94,7 +94,7 @@ struct NodeDiagramsTests {
     }
 
     @Test("DOT and text of every diagram match the golden files", arguments: Kind.allCases)
-    func goldens(kind: Kind) throws {
+    func diagramsMatchGoldenFiles(kind: Kind) throws {
         let diagram = try kind.draw()
         try expectGolden(diagram.canvas.dot, at: ScenarioCache.golden("node-\(kind.rawValue).dot"))
         try expectGolden(diagram.text.plain, at: ScenarioCache.golden("node-\(kind.rawValue).txt"))
@@ -102,7 +102,7 @@ struct NodeDiagramsTests {
     }
 
     @Test("no line of text is wider than the page", arguments: [40, 60, 80, 132])
-    func widths(width: Int) throws {
+    func textFitsPageWidth(width: Int) throws {
         for kind in Kind.allCases {
             for line in try kind.draw(width: width).text.plain.split(separator: "\n") {
                 #expect(TextPage.displayWidth(line) <= width, "\(kind): \(line)")
@@ -110,8 +110,8 @@ struct NodeDiagramsTests {
         }
     }
 
-    @Test("clocks that differ by hours or run backwards do not change a write's latency or its breakdown")
-    func clocks() throws {
+    @Test("clocks that differ by hours don't change a write's latency or its breakdown")
+    func clockSkewPreservesLatency() throws {
         let hour: Int64 = 3_600_000_000_000
         let baseline = try Kind.writeThree.draw(SampleHistories.threeNodes(skews: [0, 0, 0]))
         for skews in [[0, hour, -2 * hour], [5 * hour, -hour, 1], [-hour, 7, 9 * hour]] {
@@ -124,8 +124,8 @@ struct NodeDiagramsTests {
         }
     }
 
-    @Test("the durations of a write add up exactly to the time between arrival and response")
-    func sums() throws {
+    @Test("a write's latency breakdown adds up to the time between request and response")
+    func breakdownAddsUpToLatency() throws {
         for (history, expected) in [
             (SampleHistories.oneWrite(), Int64(1_473_000)), (SampleHistories.threeNodes(), 1_972_000),
         ] {
@@ -140,8 +140,8 @@ struct NodeDiagramsTests {
         }
     }
 
-    @Test("the PNG of every diagram is not blank", .needsOptimizer, arguments: Kind.allCases)
-    func pixels(kind: Kind) throws {
+    @Test("no diagram renders to a blank PNG", .needsOptimizer, arguments: Kind.allCases)
+    func pngIsNotBlank(kind: Kind) throws {
         let png = try ScenarioCache.rendered(try kind.draw().canvas, .png)
         let pixels = try Pixels(png: png.view)
         #expect(pixels.blankness == nil, "\(kind): \(pixels)")
@@ -150,7 +150,7 @@ struct NodeDiagramsTests {
     // A leader without a majority proposed entry 7. The next leader wrote another entry 7, which was committed. The
     // diagram must not show that commit as part of this write.
     @Test("an entry that another leader overwrote is not shown as committed, applied or answered")
-    func overwritten() throws {
+    func overwrittenEntryIsNotCommitted() throws {
         let history = try Kind.writeOverwritten.sample()
         let path = try #require(history.requests([.put]).compactMap(history.writePath).last { $0.overwritten != nil })
         #expect(path.overwritten != nil && path.overwritingTerm == 3 && path.index == 7 && path.term == 2)
@@ -161,7 +161,7 @@ struct NodeDiagramsTests {
     }
 
     @Test("if a transaction and a put are applied together, each diagram shows only its own changes")
-    func together() throws {
+    func batchedWritesStaySeparate() throws {
         let node = RecordedNode(7, name: "n1", clock: .init())
         node.writeTogether(txn: [("x", "1")], put: [("y", "2")])
         var request = DiagramRequest(CausalHistory.of([node]))
@@ -173,7 +173,7 @@ struct NodeDiagramsTests {
         #expect(!put.contains("comparisons") && !put.contains("2.0 x") && put.contains("3.0 y"), "\(put)")
     }
 
-    @Test("a key filter selects the acknowledgment of an entry, also if the member had acknowledged another one there")
+    @Test("a key filter finds a follower's acknowledgment even if it once acknowledged another entry at that index")
     func oldLeaderReturns() throws {
         let trace = ClusterTrace()
         _ = try Scenario(tracingTo: trace).run(
@@ -202,7 +202,7 @@ struct NodeDiagramsTests {
         for follower in 2...5 { #expect(text.contains("n\(follower) -> n1 ok · match"), "\(text)") }
     }
 
-    @Test("a read that failed is not explained with a later compaction")
+    @Test("a read of a future revision isn't blamed on a later compaction")
     func laterCompaction() throws {
         let node = RecordedNode(7, name: "n1", clock: .init())
         node.write(.put, [("x", "1")])
@@ -214,7 +214,7 @@ struct NodeDiagramsTests {
     }
 
     @Test("a member without a trace is not shown as having lost messages")
-    func untraced() throws {
+    func untracedMemberLosesNoMessages() throws {
         for kind in [Kind.writeThree, .readUnconfirmed] {
             let sample = try kind.sample()
             let records = (0..<sample.count).map { sample.record(at: $0) }
@@ -226,7 +226,7 @@ struct NodeDiagramsTests {
     }
 
     @Test("text in diagrams of writes and reads does not cover arrows or other text", arguments: Kind.allCases)
-    func crowding(kind: Kind) throws {
+    func labelsDoNotOverlap(kind: Kind) throws {
         guard kind.diagram == .write || kind.diagram == .read else { return }
         let overlaps = TextOverlaps(try kind.draw().canvas.dot)
         #expect(overlaps.arrows.count >= 2 && overlaps.words.count >= 3)
@@ -254,8 +254,8 @@ struct NodeDiagramsTests {
         }
     }
 
-    @Test("an empty trace has no diagram, and the error explains why")
-    func nothing() throws {
+    @Test("drawing an empty trace throws an error")
+    func emptyTraceThrows() throws {
         let empty = HistoryLoader().finish()
         #expect(throws: DiagramError.self) { try DiagramKind.write.draw(DiagramRequest(empty), width: 80) }
         #expect(throws: DiagramError.self) { try DiagramKind.read.draw(DiagramRequest(empty), width: 80) }
@@ -263,7 +263,7 @@ struct NodeDiagramsTests {
     }
 
     @Test("filters select a request by its number and keys by their prefix")
-    func filters() throws {
+    func requestAndKeyFilters() throws {
         var request = DiagramRequest(SampleHistories.keys())
         request.filter.keys = ["y"]
         #expect(try DiagramKind.write.draw(request, width: 100).text.plain.hasPrefix("`put y"))
@@ -282,7 +282,7 @@ struct NodeDiagramsTests {
     }
 
     @Test("keys and revisions that do not fit into the diagram are counted")
-    func counts() throws {
+    func omittedKeysAreCounted() throws {
         let node = RecordedNode(7, name: "n1", clock: .init())
         for number in 10...25 { node.write(.put, [("k\(number)", "1")]) }
         for number in 10...25 { node.read("k\(number)") }
@@ -311,7 +311,7 @@ struct NodeDiagramsTests {
         #expect(text.contains("The traces don't include revisions 3 to 9"), "\(text)")
     }
 
-    @Test("a client does not wait for the disk of the leader if it is slower than the quorum")
+    @Test("a write doesn't wait for the leader's slow disk if the followers form a quorum")
     func slowDisk() throws {
         let text = try Kind.writeSlowDisk.draw().text.plain
         let lines = text.split(separator: "\n")
@@ -320,7 +320,7 @@ struct NodeDiagramsTests {
     }
 
     @Test("revisions can be selected by their request and by their log entries")
-    func revisions() throws {
+    func revisionFilters() throws {
         var request = DiagramRequest(SampleHistories.realNode())
         request.filter.indexes = 8...9
         let some = try DiagramKind.mvcc.draw(request, width: 100).text.plain

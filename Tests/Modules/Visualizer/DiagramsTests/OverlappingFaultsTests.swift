@@ -6,7 +6,7 @@ import Testing
 import Trace
 import TraceModel
 
-@Suite("Pictures of overlapping faults")
+@Suite("Diagrams of overlapping faults")
 struct OverlappingFaultsTests {
     private func records(_ commands: String, members: Int = 3) throws -> [TraceRecord] {
         try ScenarioCache.commands(commands, members: members)
@@ -38,7 +38,7 @@ struct OverlappingFaultsTests {
         #expect(diagram.contains(/paused.*am I leader.*runs again.*yes.*n2 resumed/), "\(diagram)")
     }
 
-    @Test("a headline doesn't call a member the leader after it has stepped down, or claim that it lasted")
+    @Test("a headline doesn't call a former leader the leader, and says how long a leader stayed in office")
     func formerLeader() throws {
         let run = try records("crash n3; tick 20; crash n2; tick 30; crash n1; tick 3")
         #expect(try diagramText(.election, run).contains(/^n2 crashed. n1 crashed.*n3: down/))
@@ -47,7 +47,7 @@ struct OverlappingFaultsTests {
         #expect(try kind.draw(request, width: 80).canvas.title == "n3 crashed. n1 stayed leader for the next 2 s.")
     }
 
-    @Test("a write stays before the crash of a follower that could not record its last replies")
+    @Test("a write is ordered before a follower's crash, even if the crash lost the follower's last events")
     func lostEvents() throws {
         var records = try records("tick 3; put n1 x=1; run 20; crash n2; tick 3")
         let crash = try #require(records.firstIndex { FaultInjected.payload(of: $0.event) != nil })
@@ -61,21 +61,21 @@ struct OverlappingFaultsTests {
     }
 
     @Test("a paused leader steps down in the diagram, although another fault began during its pause")
-    func followUp() throws {
+    func pausedLeaderStepsDown() throws {
         let run = try records("pause n1; tick 30; crash n5; tick 3; resume n1; tick 5", members: 5)
         let diagram = try diagramText(.election, run)
         #expect(diagram.contains("n5 crashed") && diagram.contains("n1 stepped down"))
     }
 
     @Test("two faults that end shortly after each other appear in their order")
-    func ends() throws {
+    func recoveriesAppearInOrder() throws {
         let run = try records(
             "partition n5 | n1 n2 n3 n4; run 20; crash n4; run 20; restart n4; run 200; heal; tick 3", members: 5)
         #expect(try diagramText(.election, run).contains(/40 ms .* 240 ms .*n4 restarted.*The network healed/))
     }
 
-    @Test("one repair is one step, also in the moment of a crash")
-    func sameMoment() throws {
+    @Test("a network heal that coincides with a crash is shown only once")
+    func healDuringCrashAppearsOnce() throws {
         let run = try records("partition n3 | n1 n2; tick 5; crash n1; heal; campaign n3; tick 30")
         #expect(try diagramText(.election, run).ranges(of: "network healed").count == 1)
     }
@@ -86,15 +86,15 @@ struct OverlappingFaultsTests {
         #expect(diagram.contains(/n1 stayed leader.*LEADER, isolated.*300 ms LEADER, rejoins/))
     }
 
-    @Test("the isolated member is called cut off, and not the majority")
-    func isolated() throws {
+    @Test("only the member on the minority side of a partition is labeled isolated")
+    func onlyMinorityIsIsolated() throws {
         let diagram = try diagramText(.write, records("partition n1 | n2 n3; run 5; put n1 x=1; tick 5"))
         #expect(
             diagram.contains("n2: follower n3: follower") && diagram.ranges(of: "isolated").count == 1)
     }
 
-    @Test("a missed write is blamed on the fault that lasted at its time")
-    func firstObstacle() throws {
+    @Test("a missed write is attributed to the fault that was active when it happened")
+    func missedWriteBlamesActiveFault() throws {
         let run = try records(
             "partition n3 | n1 n2; run 5; put n1 x=1; tick 9; crash n3; tick 1; heal; tick 9; restart n3; tick 5")
         #expect(
@@ -109,21 +109,21 @@ struct OverlappingFaultsTests {
         #expect(diagram.contains("Writes were unavailable for about 100 ms."))
     }
 
-    @Test("a fault that an election has overcome appears as a state")
+    @Test("a crash from before the previous election is shown as the member's state, not as a step")
     func earlierFault() throws {
         let diagram = try diagramText(.election, records("crash n1; tick 30; crash n2; tick 30"))
         #expect(diagram.contains("n1: down") && !diagram.contains("n1 crashed"))
     }
 
-    @Test("a forwarded write is followed to its entry, although no member applies it")
-    func forwarded() throws {
+    @Test("a forwarded write is matched to its log entry even if that entry is discarded")
+    func forwardedWriteIsDiscarded() throws {
         let run = try records("partition n1 n2 | n3 n4 n5; run 5; put n2 x=1; tick 30; heal; tick 10", members: 5)
         let diagram = try diagramText(.write, run)
         #expect(diagram.contains("It was discarded.") && diagram.contains("a copy on 2 of 5 disks"))
     }
 
-    @Test("an old leader that is still paused is introduced in the diagram of a later election")
-    func oldRival() throws {
+    @Test("a later election's diagram mentions a paused member that still thinks it's the leader")
+    func pausedOldLeaderIsMentioned() throws {
         let diagram = try diagramText(
             .election,
             records(
@@ -132,7 +132,7 @@ struct OverlappingFaultsTests {
         #expect(diagram.contains("n1 still thought it was leader"))
     }
 
-    @Test("a handover that does not reach the successor is reported as failed")
+    @Test("a leadership transfer to an unreachable member is reported as failed")
     func failedTransfer() throws {
         let diagram = try diagramText(.election, records("partition n3 | n1 n2; run 5; transfer n1 -> n3; tick 30"))
         #expect(diagram.contains(/started handing over to n3.*A handover failed/))
@@ -146,13 +146,13 @@ struct OverlappingFaultsTests {
                 "`put x"))
     }
 
-    @Test("no majority is stated for an episode in which the voters changed")
-    func laterChange() throws {
+    @Test("an episode in which the voters change doesn't state a quorum size")
+    func quorumOmittedAfterVoterChange() throws {
         let diagram = try diagramText(.election, records("crash n4; tick 5; change n1 -n4; tick 5", members: 4))
         #expect(diagram.contains("That left 3 voters") && !diagram.contains("need a majority"))
     }
 
-    @Test("a change of members appears, although the trace of the leader lacks it")
+    @Test("a membership change is shown even if it's missing from the leader's trace")
     func unrecordedChange() throws {
         var run = try records("change n1 -n4; run 30", members: 4)
         let change = run.lastIndex { $0.member == run[0].member && ConfigurationChanged.payload(of: $0.event) != nil }
@@ -160,16 +160,16 @@ struct OverlappingFaultsTests {
         #expect(try diagramText(.election, run).hasPrefix("n4 was removed."))
     }
 
-    @Test("an entry that is discarded comes with the reason why no other member had it")
-    func conflict() throws {
+    @Test("the diagram explains why a discarded entry was never replicated")
+    func discardedEntryIsExplained() throws {
         let run = try records("crash n2; crash n3; put n1 x=1; tick 25; restart n2; restart n3; elect n2; tick 5")
         #expect(
             try diagramText(.replication, run).contains(
                 "added entry 5 as leader of term 2. At that time, n2 was down. n3 was down."))
     }
 
-    @Test("an election lists the faults that were active, and not an earlier change of members")
-    func lastStraw() throws {
+    @Test("an election's headline lists the active faults, but not an earlier membership change")
+    func headlineListsActiveFaults() throws {
         let run = try records(
             "cut n1 -> n2; cut n2 -> n1; tick 3; change n1 -n5; tick 3; pause n3; tick 60", members: 5)
         #expect(
@@ -186,13 +186,13 @@ struct OverlappingFaultsTests {
         #expect(diagram.hasPrefix("The network partitioned n1 (the leader) from n2 and n3. n2 was elected"))
     }
 
-    @Test("a disk that begins to hang during a pause is not dated at the end of that pause")
+    @Test("a disk hang that starts during a pause is shown at its real time, not when the member resumes")
     func faultDuringPause() throws {
         let run = try records("pause n2; tick 3; disk n2 hangs; tick 20; resume n2; tick 1; disk n2 normal; tick 3")
         #expect(try diagramText(.election, run).contains(/300 ms .*n2's disk started hanging.*n2 resumed/))
     }
 
-    @Test("a fault that ends while a write waits for it has a step")
+    @Test("a write that waits for a hanging disk shows the disk's recovery as a step")
     func endedFault() throws {
         let run = try records("crash n3; disk n1 hangs; put n1 x=1; tick 2; disk n1 normal; tick 3")
         #expect(
@@ -207,7 +207,7 @@ struct OverlappingFaultsTests {
         #expect(try diagramText(.replication, run, .lecture).contains("*: not yet known to be on this disk"))
     }
 
-    @Test("a time without a majority is drawn, although an election came before it and none after it")
+    @Test("a quorum loss after the last election is shown, even though it caused no new election")
     func laterQuorumLoss() throws {
         let run = try records("crash n1; tick 30; pause n2; pause n3; tick 5; resume n2; resume n3; tick 3")
         #expect(
@@ -215,7 +215,7 @@ struct OverlappingFaultsTests {
                 /^(The leader )?n2 was paused. (The leader )?n3 was paused.*n1: down/))
     }
 
-    @Test("two members that return together each have a repair of their own")
+    @Test("two members that restart together get separate catch-up episodes")
     func twoRepairs() throws {
         let run = try records(
             "crash n4; put n1 x=1; tick 1; crash n5; put n1 x=2; tick 1; restart n4; run 5; restart n5; tick 5",
@@ -228,7 +228,7 @@ struct OverlappingFaultsTests {
                 "n4 was down. It missed 2 writes."))
     }
 
-    @Test("a request that its sender has dropped is lost, although the traces end too early to show that")
+    @Test("a message dropped by a partition is shown as lost, even if the trace ends right afterward")
     func droppedAtTheEnd() throws {
         let run = try records("partition n3 | n1 n2; run 5; campaign n3; run 1")
         #expect(
@@ -243,13 +243,13 @@ struct OverlappingFaultsTests {
             try diagramText(.election, run).contains(/^n2 crashed. n1 was paused. n. was elected.*n2 restarted/))
     }
 
-    @Test("an entry that was only in the memory of a crashed member is explained")
-    func maybeLost() throws {
+    @Test("an entry that a crashed member hadn't fsynced is marked as possibly not on disk")
+    func unsyncedEntryIsMarked() throws {
         let run = try records("crash n3; disk n2 hangs; put n1 x=1; tick 1; crash n2; tick 1")
         #expect(try diagramText(.replication, run).contains(/n2, down [^,]*term 2\*.*not yet known to be on this disk/))
     }
 
-    @Test("a removal does not end a partition, and makes no member a leader")
+    @Test("removing a member during a partition doesn't make the partition appear healed")
     func removalInPartition() throws {
         let run = try records(
             "partition n1 n2 | n3 n4 n5; run 5; put n1 x=1; tick 40; change n3 -n5; tick 40", members: 5)
@@ -260,8 +260,8 @@ struct OverlappingFaultsTests {
             election.contains(/║.* removed .*║/) && !election.contains("healed"))
     }
 
-    @Test("logs are compared without calling anybody the leader if there is none")
-    func lastLeader() throws {
+    @Test("the replication diagram labels no member as leader when the cluster has none")
+    func logsWithoutLeader() throws {
         let run = try records("partition n3 | n1 n2; run 5; put n1 x=1; tick 3; partition n1 | n2 | n3; tick 30")
         let diagram = try diagramText(.replication, run)
         #expect(diagram.hasPrefix("n3 was isolated. It missed 1 write.") && !diagram.contains(", leader"))
@@ -281,7 +281,7 @@ struct OverlappingFaultsTests {
         #expect(try diagramText(.replication, run, .lecture).contains("abcdefghijk"))
     }
 
-    @Test("a member that has lost one link is not called cut off")
+    @Test("a member that has lost only one link isn't labeled isolated")
     func oneLink() throws {
         let run = try records("cut n1 -> n3; cut n3 -> n1; run 5; put n1 x=1; tick 3; heal; tick 3")
         #expect(try diagramText(.replication, run).hasPrefix("n3 had no link to n1. It missed 1 write."))
@@ -299,7 +299,7 @@ struct OverlappingFaultsTests {
         #expect(lasting.ranges(of: "down").count == 1)
     }
 
-    @Test("the faults of a removed member do not appear in later diagrams, and do not seem to end")
+    @Test("a removed member's faults don't appear in later diagrams")
     func removedWhilePartitioned() throws {
         let run = try records(
             "partition n3 | n1 n2; tick 25; change n1 -n3; tick 3; crash n3; tick 3; "

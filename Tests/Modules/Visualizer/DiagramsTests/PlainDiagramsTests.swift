@@ -12,12 +12,12 @@ import Testing
 import Trace
 import TraceModel
 
-@Suite("Plain pictures")
+@Suite("Plain and lecture diagrams")
 struct PlainDiagramsTests {
     private static let seeds = UInt64(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 3
 
     @Test("the scenarios match the golden files", arguments: [DiagramLevel.plain, .lecture])
-    func scenarios(level: DiagramLevel) throws {
+    func scenariosMatchGoldenFiles(level: DiagramLevel) throws {
         var output = ""
         let extras: [(String, DiagramKind?)] = [
             ("replication", .write), ("minority-leader", .write), ("replication", .mvcc),
@@ -33,9 +33,10 @@ struct PlainDiagramsTests {
     }
 
     @Test(
-        "the episodes of a random run are true, and within the limits", .needsOptimizer, arguments: 1...seeds,
+        "a random run's diagrams make only true claims, and fit a screen and a slide", .needsOptimizer,
+        arguments: 1...seeds,
         [DiagramLevel.plain, .lecture])
-    func random(seed: UInt64, level: DiagramLevel) throws {
+    func randomDiagramsAreTrueAndFit(seed: UInt64, level: DiagramLevel) throws {
         let run = ObservedRun(seed: seed)
         var claimKinds: Set<String> = []
         for records in [run.records, run.truncatedTraces(seed: seed)] {
@@ -71,8 +72,8 @@ struct PlainDiagramsTests {
         #expect(seed > 3 || claimKinds.isSuperset(of: ["elected", "knownCommitted"]), "\(claimKinds)")
     }
 
-    @Test("members that lack only a write which is then discarded have missed nothing")
-    func discarded() throws {
+    @Test("a write that's later discarded doesn't count as missed by the other members")
+    func discardedWriteIsNotMissed() throws {
         let trace = ClusterTrace()
         let script = [
             "members n1 n2 n3", "elect n1", "run 20", "crash n2", "crash n3", "put n1 x=1", "tick 25", "restart n2",
@@ -87,7 +88,7 @@ struct PlainDiagramsTests {
     }
 
     @Test("a fault from an earlier episode is drawn in its lane, and left out of the headline")
-    func overlap() throws {
+    func earlierFaultIsNotInHeadline() throws {
         let trace = ClusterTrace()
         let script = [
             "members n1 n2 n3 n4 n5", "elect n1", "run 20", "partition n5 | n1 n2 n3 n4", "tick 25", "crash n1",
@@ -101,7 +102,7 @@ struct PlainDiagramsTests {
             diagram.canvas.title.hasPrefix("The leader n1 crashed. n") && diagram.text.plain.contains("n5: isolated"))
     }
 
-    @Test("the lack of a leader is not blamed on a member that runs again")
+    @Test("a failed election isn't blamed on a member that has since restarted")
     func endedFault() throws {
         let trace = ClusterTrace()
         let script = [
@@ -128,8 +129,10 @@ struct PlainDiagramsTests {
         #expect(diagram.text.plain.contains("a copy on 1 of 3 disks"))
     }
 
-    @Test("a detailed diagram exceeds the limits")
-    func planted() throws { #expect(Self.exceededLimits(of: try ScenarioCache.diagram("minority-leader")).count >= 3) }
+    @Test("the size check rejects a detailed diagram, which is too large for a slide")
+    func sizeCheckDetectsLargeDiagram() throws {
+        #expect(Self.exceededLimits(of: try ScenarioCache.diagram("minority-leader")).count >= 3)
+    }
 
     /// Describes each dimension in which a diagram is too large for a terminal screen or a slide.
     static func exceededLimits(of diagram: Diagram) -> [String] {
@@ -160,7 +163,7 @@ struct PlainDiagramsTests {
     }
 
     @Test("a term has the same color in the diagrams as in the replay's style sheet")
-    func colors() throws {
+    func termColorsMatchStyleSheet() throws {
         let style = try String(
             contentsOf: checkout.appendingPathComponent("Visualizer/Page/ReplayPage/Views/Ring/Ring.css"),
             encoding: .utf8)

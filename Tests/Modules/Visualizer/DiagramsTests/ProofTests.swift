@@ -20,14 +20,14 @@ import Testing
 import Trace
 import TraceModel
 
-@Suite("Events that pictures depend on")
+@Suite("Events that diagrams depend on")
 struct ProofTests {
     typealias Kind = NodeDiagramsTests.Kind
 
     @Test(
-        "a diagram changes if events listed for it are replaced, and only then", .needsOptimizer,
+        "a diagram depends on exactly the event kinds listed in `drawnFrom`", .needsOptimizer,
         arguments: Kind.allCases)
-    func inPlace(kind: Kind) throws {
+    func dependsOnExactlyListedEvents(kind: Kind) throws {
         let sample = try kind.sample()
         let records = (0..<sample.count).map { sample.record(at: $0) }
         let original = try kind.draw().canvas.dot
@@ -172,7 +172,7 @@ struct ProofTests {
     ]
 
     @Test("every kind of event that a diagram's source mentions is covered by a test")
-    func complete() throws {
+    func allUsedEventKindsAreCovered() throws {
         for (diagrams, files) in Self.sources {
             var mentioned: Set<String> = []
             for file in files {
@@ -188,9 +188,9 @@ struct ProofTests {
     }
 
     @Test(
-        "diagrams, replays and prompts search no events, and the diagrams of steps read only episodes",
+        "diagram, replay and prompt code doesn't search raw events, and step diagrams only read episodes",
         arguments: ["Drawing/Diagrams", "Page/Replay", "Page/Prompts"])
-    func oneAccount(path: String) throws {
+    func renderersAvoidRawEvents(path: String) throws {
         let directory = Self.visualizer.appendingPathComponent(path)
         for file in try FileManager.default.subpathsOfDirectory(atPath: directory.path) where file.hasSuffix(".swift") {
             let source = withoutComments(
@@ -234,7 +234,7 @@ struct ProofTests {
 
     private static let visualizer = checkout.appending(path: "Visualizer")
 
-    @Test("kinds of events are recognized in all spellings")
+    @Test("the source scan finds event kinds written as enum cases, `.kind` or `.self`")
     func readsSources() {
         let source =
             "case .readRoundStarted(let round): [PagesIssued.kind, Nothing.kind] (GapX.self, LogSynced.self) path.answered"
@@ -246,7 +246,7 @@ struct ProofTests {
     @Test(
         "without all events of one kind, every diagram reports that events are missing", .needsOptimizer,
         arguments: Kind.allCases)
-    func gone(kind: Kind) throws {
+    func missingEventKindIsReported(kind: Kind) throws {
         let sample = try kind.sample()
         let records = (0..<sample.count).map { sample.record(at: $0) }
         var reported = 0
@@ -286,8 +286,8 @@ struct ProofTests {
         }
     }
 
-    @Test("a loss that the trace itself reports is shown", arguments: DiagramKind.allCases)
-    func gap(diagram: DiagramKind) throws {
+    @Test("every diagram reports a gap event in the trace", arguments: DiagramKind.allCases)
+    func recordedGapIsReported(diagram: DiagramKind) throws {
         let sample = SampleHistories.withGap()
         let records = (0..<sample.count).map { sample.record(at: $0) }
         let dot = try diagram.draw(DiagramRequest(sample), width: 100).canvas.dot
@@ -301,7 +301,7 @@ struct ProofTests {
     // MARK: - Torn
 
     @Test("if scattered events are missing, the diagram reports it", .needsOptimizer, arguments: Kind.allCases)
-    func losses(kind: Kind) throws {
+    func scatteredLossesAreReported(kind: Kind) throws {
         var rejections: [Int: String] = [:]
         for removedOffset in 0..<5 {
             let sample = try kind.sample()

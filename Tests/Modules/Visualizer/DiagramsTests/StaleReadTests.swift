@@ -48,8 +48,8 @@ struct StaleReadTests {
         !RunSummary(ScenarioCache.history(records)).requests.stale.isEmpty
     }
 
-    @Test("only a linearizable read violates anything by being stale")
-    func verdicts() throws {
+    @Test("a stale read is a violation if it's linearizable, but allowed if it's serializable")
+    func onlyLinearizableIsViolation() throws {
         #expect(
             try run(reading: get("x"), after: 1).drawn().contains("1 serializable read was stale, which is allowed"))
         let text = try run(reading: get("a", upTo: "z", isSerializable: false), after: 1).drawn()
@@ -63,8 +63,8 @@ struct StaleReadTests {
         #expect(try !isStale(run(reading: get("x"), after: -1)))
     }
 
-    @Test("nothing is claimed if different clocks or a stall leave the order open")
-    func open() throws {
+    @Test("a read isn't called stale if clock skew or a stall makes its order with the write uncertain")
+    func uncertainOrderIsNotStale() throws {
         #expect(try !isStale(run(reading: get("x"), after: 2).withClocks(apart: 80)))
         #expect(try isStale(run(reading: get("x"), after: 100).withClocks(apart: -80)))
         #expect(try !isStale(run(reading: get("x"), after: 900, stalledFor: 920)))

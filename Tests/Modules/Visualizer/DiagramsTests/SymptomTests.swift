@@ -51,7 +51,7 @@ extension [TraceRecord] {
     fileprivate var outageSeconds: Double { Double(phases.outages.reduce(0) { $0 + $1.length }) / 1e9 }
 }
 
-@Suite("Faults that nobody injected")
+@Suite("Detecting faults from symptoms")
 struct SymptomTests {
     /// Each case has a script, a cluster size, the expected impairments, and the first outage longer than 0.8 s.
     private static let faults: [(commands: String, size: Int, marks: [MemberID: Impairment], outage: Outage?)] = [
@@ -70,8 +70,8 @@ struct SymptomTests {
         ("crash n3; transfer n1 -> n3; tick 12", 3, [:], .transferStalled),
     ]
 
-    @Test("only the broken members are marked, even without the heartbeats", arguments: faults.indices)
-    func marks(row: Int) throws {
+    @Test("only the faulty members are marked, even in a trace without Raft messages", arguments: faults.indices)
+    func onlyFaultyMembersAreMarked(row: Int) throws {
         let fault = Self.faults[row]
         let records = try ScenarioCache.commands(fault.commands + "; tick 1", members: fault.size).unlabeled
         let phases = records.blanking { $0.kind.name.description.hasPrefix("raft-message") }.phases
@@ -99,7 +99,7 @@ struct SymptomTests {
         #expect(offset.phases.reduce(0) { $0 + $1.length } < 4_000_000_000)
     }
 
-    @Test("a trace without symptoms gives a lower bound, and says why")
+    @Test("a trace without symptom events reports the outage's length as a lower bound, and says why")
     func oldTrace() throws {
         var records = try ScenarioCache.commands("crash n1; tick 25").blanking {
             SymptomObserved.payload(of: $0) != nil
@@ -120,13 +120,13 @@ struct SymptomTests {
     }
 
     @Test("a follower that reaches only the leader isn't in a minority")
-    func star() throws {
+    func linkToLeaderIsEnough() throws {
         let records = try ScenarioCache.commands("cut n2 -> n3; cut n2 -> n4; cut n2 -> n5; tick 1", members: 5)
         #expect(records.phases.last?.value.isInMinority(2) == false)
     }
 
     @Test("a member that missed no write has no catch-up episode, and a follower's crash isn't an election")
-    func episodes() throws {
+    func followerCrashEpisodes() throws {
         let history = ScenarioCache.history(
             try ScenarioCache.commands("crash n1; tick 25; restart n1; tick 3; crash n1; tick 1"))
         #expect(!RunSummary(history).episodes.contains { $0.kind == .replication })
@@ -138,7 +138,7 @@ struct SymptomTests {
     // MARK: Random runs
 
     @Test(
-        "without the injected faults, a random run has the outages that its client saw", .needsOptimizer,
+        "a random run's reported downtime matches what its client saw, with or without fault events", .needsOptimizer,
         arguments: 1...40)
     func randomOutages(seed: Int) throws {
         let records = Self.randomRun(seed: UInt64(seed), putsEvery: 50)

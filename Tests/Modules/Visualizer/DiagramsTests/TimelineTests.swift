@@ -26,7 +26,7 @@ struct TimelineTests {
         + "put n1 x=3; tick 90; heal; tick 9"
 
     @Test("a run with two faults matches the golden file")
-    func golden() throws {
+    func timelineMatchesGoldenFile() throws {
         let diagram = try timeline(ScenarioCache.commands(Self.twoFaultScript))
         try expectGolden(diagram.text.plain, at: ScenarioCache.golden("timeline.txt"))
         try expectGolden(diagram.canvas.dot, at: ScenarioCache.golden("timeline.dot"))
@@ -35,7 +35,7 @@ struct TimelineTests {
     @Test(
         "the lanes of a random run show the members' real states, and nothing commits in an outage", .needsOptimizer,
         arguments: 1...6)
-    func lanes(seed: Int) throws {
+    func lanesMatchSimulator(seed: Int) throws {
         let run = ObservedRun(seed: UInt64(seed))
         let commits = Dictionary(grouping: run.records) { CommitAdvanced.payload(of: $0.event)?.commit ?? .zero }
 
@@ -72,13 +72,13 @@ struct TimelineTests {
     }
 
     @Test("a run with a hundred episodes still fits one screen and one slide", .needsOptimizer)
-    func crowded() throws {
+    func manyEpisodesStillFit() throws {
         let round = "put n1 x=1; tick 6; crash n3; put n1 y=2; tick 6; restart n3; tick 6; "
         try checkLayout(ScenarioCache.commands(String(repeating: round, count: 25) + "tick 1", members: 5))
     }
 
-    @Test("an episode keeps its number as the run goes on, and that number opens it")
-    func numbers() throws {
+    @Test("episode numbers stay the same as the trace grows, and each selects the right diagram")
+    func episodeNumbersAreStable() throws {
         let records = try ScenarioCache.commands(Self.twoFaultScript)
         let episodes = { (count: Int) in
             RunSummary(ScenarioCache.history(Array(records.prefix(count)))).episodes.map { "\($0.kind) \($0.start)" }
@@ -98,7 +98,7 @@ struct TimelineTests {
         #expect(titles.count == expected.count && zip(titles, expected).allSatisfy { $0.hasPrefix($1) }, "\(titles)")
     }
 
-    @Test("lost events are drawn as unknown, and a fault that ended among them doesn't go on")
+    @Test("a gap in a trace is drawn as unknown, and a fault that ended during it isn't shown afterward")
     func lostHistory() throws {
         let records = try ScenarioCache.commands("tick 5; disk n2 slow 5; tick 10; disk n2 normal; tick 30")
 
@@ -123,8 +123,8 @@ struct TimelineTests {
         #expect(RunSummary(history).phases.last?.value.obstacle(of: 2) == .down)
     }
 
-    @Test("a time range leaves out the rest")
-    func zoom() throws {
+    @Test("a time range hides the events outside it, and invalid ranges are rejected")
+    func timeRangeFilter() throws {
         let records = try ScenarioCache.commands(Self.twoFaultScript)
         let text = try timeline(records, time: "0.5-2.5s").text.plain
         #expect(text.contains("[3] n3 crashes") && !text.contains("put x 1") && !text.contains("isolated"))

@@ -21,7 +21,7 @@ private func renderError(_ graph: String) -> String? {
 
 @Suite(.serialized) struct GraphvizTests {
     @Test("each format can be rendered")
-    func formats() throws {
+    func rendersEveryFormat() throws {
         let graph = "digraph { a -> b }"
         #expect(try String(decoding: render(graph, .svg), as: UTF8.self).contains("<svg"))
         #expect(try render(graph, .png).prefix(4) == [0x89, 0x50, 0x4E, 0x47], "the PNG signature")
@@ -29,7 +29,7 @@ private func renderError(_ graph: String) -> String? {
     }
 
     @Test("rendering twice gives the same diagram, even after an error")
-    func repeated() throws {
+    func renderingIsDeterministic() throws {
         let graph = #"digraph pair { graph [layout=nop]; a [pos="0,0"]; b [pos="90,0"]; a -> b }"#
         let first = try render(graph, .svg)
         #expect(renderError("digraph { a [label=<<B>>] }") != nil)
@@ -51,13 +51,13 @@ private func renderError(_ graph: String) -> String? {
             ("digraph { graph [layout=astrology]; a }", "astrology"), ("", "gave no reason"),
             ("digraph { graph [layout=nop]; a [pos=\"0,0\"]; b }", "no position"),
         ])
-    func warnings(graph: String, words: String) {
+    func warningsBecomeErrors(graph: String, words: String) {
         let messages = renderError(graph)
         #expect(messages?.contains(words) == true, "\(graph): \(messages ?? "nothing")")
     }
 
-    @Test("labels can contain any script")
-    func scripts() throws {
+    @Test("labels can contain non-Latin text and escaped characters")
+    func unicodeLabels() throws {
         let text = try String(
             decoding: render(#"digraph { a [label="ключ 鍵 ✕ \"q\" &amp;lt;"] }"#, .svg), as: UTF8.self)
         #expect(text.contains("ключ 鍵 ✕"))

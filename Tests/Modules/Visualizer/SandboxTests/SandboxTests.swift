@@ -11,7 +11,7 @@ import Testing
 @Suite("The sandbox", .serialized)
 struct SandboxTests {
     @Test("each example in the help works", .needsOptimizer)
-    func examples() throws {
+    func helpExamplesWork() throws {
         let rows = try DecodedAnimation(["help"]).outputs[1].split(separator: "\n").filter { $0.hasPrefix("  ") }
         #expect(rows.count > 30)
         for row in rows {
@@ -20,8 +20,8 @@ struct SandboxTests {
         }
     }
 
-    @Test("a wrong line gets an error")
-    func mistakes() throws {
+    @Test("every invalid command prints an error")
+    func invalidCommandsFail() throws {
         let lines = """
             x, put, put a, put a 1 --x, get a b c, get a* b, get a --rev=x, get a --rev, get a --consistency=x, kill, \
             kill n9, get a --endpoints=n9, cut n1 leader, partition, partition n1 n2 n3, partition n1|leader, \
@@ -36,7 +36,7 @@ struct SandboxTests {
     }
 
     @Test("flags, prefixes and ranges select the keys")
-    func keys() throws {
+    func keySelection() throws {
         let reads = [
             "get a*", "get a --prefix --limit 1", "get ab c --keys-only", "etcdctl get a --rev=2 --endpoints=follower",
             "get *", "txn value(a) = 3 then del a --prefix else put c 1",
@@ -61,7 +61,7 @@ struct SandboxTests {
     }
 
     @Test("Tab completes stored keys, flags and their values")
-    func completion() throws {
+    func tabCompletion() throws {
         let sandbox = Sandbox(try Setup(["3", "1", "etcd"]))
         for (number, line) in ["timeout n1", "put color 1", "put cold 1", "put 'co x' 1", "del cold"].enumerated() {
             sandbox.perform(line)
@@ -81,18 +81,18 @@ struct SandboxTests {
             (["delay n3 200"], true), (["delay n3 200", "delay n2 200"], false),
             (["delay n3 200", "delay n2 200", "delay n3 0"], true), (["delay n3 200", "delay n2 200", "heal"], true),
         ])
-    func delay(faults: [String], isFast: Bool) throws {
+    func commitWaitsOnlyForQuorum(faults: [String], isFast: Bool) throws {
         #expect(try DecodedAnimation(faults + ["put x 1"], rest: 600).outputs.last == (isFast ? "OK" : ""))
     }
 
-    @Test("`logs` shows the last events of a member that does nothing", arguments: ["kill", "stop", "pause"])
+    @Test("`logs` shows the last events of a killed, stopped or paused member", arguments: ["kill", "stop", "pause"])
     func quietMember(command: String) throws {
         let animation = try DecodedAnimation(["\(command) n1", "logs n1"], gap: 3000)
         #expect(["n1 crashes", "n1 stops", "n1 is paused"].contains { animation.outputs[2].contains($0) })
     }
 
-    @Test("`draw` answers first, also with --details")
-    func diagrams() throws {
+    @Test("`draw` starts with a one-line summary, with or without --details")
+    func drawStartsWithSummary() throws {
         let kinds = ["election", "election --details", "replication", "write", "read", "key x"]
         let animation = try DecodedAnimation(
             ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start"] + kinds.map { "draw \($0)" })
@@ -116,8 +116,8 @@ struct SandboxTests {
         #expect(animation.outputs[4].hasPrefix("n2 was removed"))
     }
 
-    @Test("the leader rejects what a server rejects")
-    func rejections() throws {
+    @Test("the sandbox rejects invalid membership changes and transfers with etcd's errors")
+    func unsafeMembershipChangesFail() throws {
         let unhealthy = try DecodedAnimation(["kill n2", "add"], rest: 11_000)
         #expect(unhealthy.outputs[2].hasSuffix("\nError: etcdserver: unhealthy cluster"))
         #expect(unhealthy.roles(at: unhealthy.lastStep).count == 3)
@@ -127,8 +127,8 @@ struct SandboxTests {
         #expect(try DecodedAnimation(["remove n1"], members: 1).outputs[1].contains("not enough started members"))
     }
 
-    @Test("each change of the members gets a reply, and no sentence has an old configuration")
-    func replies() throws {
+    @Test("each membership change gets a reply, and captions never show an outdated configuration")
+    func membershipChangesAreReported() throws {
         let animation = try DecodedAnimation(["add", "transfer n4", "remove n1"], gap: 3000, rest: 3000)
         #expect(animation.outputs[1].hasSuffix("n4 has caught up and is now a voter."))
         #expect(animation.outputs[2] == "n1 has made n4 the leader.")
@@ -155,28 +155,28 @@ struct SandboxTests {
         #expect(animation.roles(at: animation.lastStep).keys.sorted() == ["n1", "n2", "n3", "n4"])
     }
 
-    @Test("the empty entry that replaces a second change has no crown")
-    func crowns() throws {
+    @Test("the empty entry that replaces a concurrent membership change isn't drawn as a leader's first entry")
+    func droppedChangeHasNoCrown() throws {
         let animation = try DecodedAnimation(["add", "add", "remove n2"], gap: 10)
         #expect(animation.crowns(of: "n1") == [2])
     }
 
     @Test(
-        "the sentence tells what the actions of one instant have done",
+        "the caption describes the combined effect of commands entered at the same instant",
         arguments: [
             (["stop"], " stops: shutdown"), (["stop", "start"], " starts"), (["restart n1"], "n1 starts"),
             (["pause n2", "resume n2"], "n2 resumes"), (["isolate n3"], "n3 is partitioned from n1 n2 n4 n5"),
             (["partition n1 n2"], "n1 n2 are partitioned from n3 n4 n5"),
             (["isolate n3", "heal"], "All links are restored"),
         ])
-    func sentence(lines: [String], words: String) throws {
+    func captionShowsCombinedEffect(lines: [String], words: String) throws {
         let animation = try DecodedAnimation(lines, members: 5, gap: 0, rest: 0)
         #expect(animation.sentences.last?.contains(words) == true, "\(animation.sentences.suffix(1))")
         #expect(animation.contradictions == [])
     }
 
-    @Test("the links of a member that cannot report them are shown", arguments: ["kill", "stop", "pause"])
-    func links(command: String) throws {
+    @Test("cut links are shown even for a killed, stopped or paused member", arguments: ["kill", "stop", "pause"])
+    func inactiveMemberShowsCutLinks(command: String) throws {
         let cut = try DecodedAnimation(["\(command) n3", "isolate n3"], rest: 0)
         #expect(cut.sentences.last == "n3 is partitioned from n1 n2")
         let healed = try DecodedAnimation(["isolate n3", "\(command) n3", "heal n1 n3"], gap: 100, rest: 0)
@@ -223,7 +223,7 @@ struct SandboxTests {
     }
 
     @Test(
-        "random commands never crash the sandbox, and no sentence contradicts the diagram", .needsOptimizer,
+        "random commands never crash the sandbox, and no caption contradicts the diagram", .needsOptimizer,
         arguments: seeds)
     func randomSession(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)

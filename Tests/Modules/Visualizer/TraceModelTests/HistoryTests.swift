@@ -59,8 +59,8 @@ private func order(_ history: CausalHistory) -> [String] {
 }
 
 @Suite struct HistoryTests {
-    @Test("a receipt comes after its sending, regardless of file order and clocks")
-    func messages() {
+    @Test("a message is ordered as sent before it's received, regardless of file order and clocks")
+    func sendPrecedesReceive() {
         let records = [
             record(1, 1, wall: 9_000_000, tick), record(1, 2, wall: 8_000_000, tick),
             record(1, 3, name: (7, 1), wall: 7_000_000, sent(to: 2)),
@@ -81,14 +81,14 @@ private func order(_ history: CausalHistory) -> [String] {
     }
 
     @Test("a later boot comes after all events of the earlier one")
-    func boots() {
+    func bootsAreOrdered() {
         let merged = history([record(1, 1, epoch: 2, tick), record(1, 1, tick), record(1, 2, tick), record(2, 1, tick)])
         #expect(order(merged) == ["1/1/1", "2/1/1", "1/1/2", "1/2/1"])
         #expect(merged.lanes.map(\.epoch.rawValue) == [1, 2, 1])
     }
 
     @Test("a member whose trace ends early has crashed, unless it was silent for a similar time before")
-    func silence() {
+    func crashIsInferredFromSilence() {
         let started = Event.memberStarted(MemberStarted(name: "n", cluster: 1, version: ""))
 
         // Member 2's trace lasts 16 s, while member 1's ends after 6 s or 1 s. An inferred crash adds one event.
@@ -102,7 +102,7 @@ private func order(_ history: CausalHistory) -> [String] {
     }
 
     @Test("a message that waits for the WAL is sent when its write is durable, or immediately if it already is")
-    func promises() {
+    func sendWaitsForDurableWrite() {
         let durable = Event.writeDurable(WriteDurable(ticket: 5, index: 3))
         let waits = history([
             record(1, 1, name: (7, 1), sent(to: 2, after: 5)), record(1, 2, tick), record(1, 3, durable),
@@ -118,7 +118,7 @@ private func order(_ history: CausalHistory) -> [String] {
     }
 
     @Test("a sent message counts as lost only if its receiver was traced")
-    func lost() {
+    func lossRequiresTracedReceiver() {
         let merged = history([
             record(1, 1, name: (7, 1), sent(to: 2)), record(1, 2, name: (9, 1), sent(to: 3)),
             record(1, 3, name: (7, 2), sent(to: 2)), record(2, 1, name: (7, 2), received(from: 1)),
@@ -129,8 +129,8 @@ private func order(_ history: CausalHistory) -> [String] {
         #expect(merged.partner(of: 2) == 3 && merged.partner(of: 4) == 2)
     }
 
-    @Test("gaps, contradictions, invalid causes and receipts without a sending are reported")
-    func problems() {
+    @Test("gaps, conflicting events, invalid causes and receives without a send are reported")
+    func traceProblemsAreReported() {
         let merged = history([
             record(1, 1, tick), record(1, 4, tick),
             record(1, 9, .gap(Gap(first: .init(rawValue: 5), last: .init(rawValue: 9)))),
@@ -149,7 +149,7 @@ private func order(_ history: CausalHistory) -> [String] {
     }
 
     @Test("a cycle is always broken at the same place, and reported")
-    func circle() {
+    func cycleIsBrokenDeterministically() {
         let records = [
             record(1, 1, name: (8, 1), received(from: 2)), record(1, 2, name: (7, 1), sent(to: 2)),
             record(2, 1, name: (7, 1), received(from: 1)), record(2, 2, name: (8, 1), sent(to: 1)),
@@ -162,8 +162,8 @@ private func order(_ history: CausalHistory) -> [String] {
         }
     }
 
-    @Test("unreadable and incomplete lines are reported and skipped; a directory means all its traces")
-    func files() throws {
+    @Test("loading a directory reads all its trace files, and reports and skips malformed lines")
+    func loadsDirectoryWithBadLines() throws {
         let disk = FileSystem()
         let directory = FileManager.default.temporaryDirectory.appendingPathComponent("traces-\(UUID())").path
         try disk.createDirectory(directory, permissions: .privateDirectory)
@@ -189,7 +189,7 @@ private func order(_ history: CausalHistory) -> [String] {
     }
 
     @Test("every prefix of the order is a consistent cut, in clusters with lost and repeated messages and crashes")
-    func cuts() {
+    func mergedOrderIsCausal() {
         for seed in 1...5 {
             let traced = TracedCluster(seed: UInt64(seed), snapshotEvery: 10) {
                 $0.conditions = NetworkConditions(
@@ -243,7 +243,7 @@ private func order(_ history: CausalHistory) -> [String] {
     }
 
     @Test("random records never trap when merged, replayed and exported")
-    func random() {
+    func randomRecordsNeverTrap() {
         let seeds = Int(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 200
         for seed in 1...seeds {
             var random = RandomGenerator(seed: UInt64(seed))
@@ -320,8 +320,8 @@ extension CausalHistory {
 
 @Suite("Members without a trace")
 struct InferredMemberTests {
-    @Test("a message is matched by the event that reports its connection, and one without that event was lost")
-    func transmitted() {
+    @Test("a send is paired with its receive through its transmission event, and counts as lost without one")
+    func matchesByTransmissionEvent() {
         let merged = history([
             record(1, 1, sent(to: 2)), record(1, 2, sent(to: 2)),
             record(1, 3, name: (7, 1), .raftMessageTransmitted(RaftMessageTransmitted(sent: .init(rawValue: 2)))),
@@ -353,9 +353,9 @@ struct InferredMemberTests {
     }
 
     @Test(
-        "the role, term and log of any member follow from the traces of the others", .needsOptimizer,
+        "an untraced member's role, term and log are inferred from the other traces", .needsOptimizer,
         arguments: [1, 2, 3] as [MemberID])
-    func inferred(member: MemberID) throws {
+    func untracedStateIsInferred(member: MemberID) throws {
         for seed in 1...5 {
             let traced = TracedCluster(seed: UInt64(seed))
             let first = traced.elect()

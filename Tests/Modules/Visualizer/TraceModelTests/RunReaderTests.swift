@@ -11,7 +11,7 @@ import Testing
 import Trace
 import TraceModel
 
-@Suite("Parts of long traces")
+@Suite("Reading long traces")
 struct RunReaderTests {
     /// Writes the traces of a run with three leader crashes and 60 writes under each leader.
     private static func files() throws -> (directory: String, history: CausalHistory) {
@@ -53,10 +53,10 @@ struct RunReaderTests {
     }
 
     @Test(
-        "the part with a repair also has the entries of all members, from where the logs began to differ",
+        "the excerpt for a log repair includes every member's entry at the index where the logs diverged",
         .needsOptimizer,
         arguments: [false, true])
-    func repair(afterRestart: Bool) throws {
+    func excerptCoversLogDivergence(afterRestart: Bool) throws {
         let traced = TracedCluster(seed: 9)
         let old = traced.elect()
         // After a restart, one line has all these entries.
@@ -86,7 +86,7 @@ struct RunReaderTests {
     }
 
     @Test("an outline has the same phases, episodes and requests as the whole trace", .needsOptimizer)
-    func outline() throws {
+    func outlineMatchesFullTrace() throws {
         let (directory, fullHistory) = try Self.files()
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let outline = try reader(directory).overview()
@@ -104,7 +104,7 @@ struct RunReaderTests {
                 && fullSummary.requests.load.count == 240)
     }
 
-    @Test("the live page's outline keeps an outage that nobody injected")
+    @Test("the live page's outline keeps an outage that's only known from its symptoms")
     func observedOutage() throws {
         let traced = TracedCluster(seed: 9)
         let leader = traced.elect()
@@ -138,7 +138,7 @@ struct RunReaderTests {
         #expect(try tailingReader.overview().sequences == expected.sequences)
     }
 
-    @Test("a bounded outline forgets most of a burst, but no role, and its excerpt has the end of each log")
+    @Test("a bounded outline drops most of a write burst, but keeps the phases, episodes and final log indexes")
     func boundedOutline() throws {
         let traced = TracedCluster(seed: 9)
         traced.cluster.crash(traced.elect())

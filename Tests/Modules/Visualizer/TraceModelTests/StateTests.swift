@@ -12,7 +12,7 @@ import TraceModel
 @Suite("State at a cut")
 struct StateTests {
     @Test("every prefix of the order is a consistent cut, and its state is that of the replayed events")
-    func cuts() {
+    func everyPrefixIsConsistent() {
         let traced = TracedCluster(seed: 5)
         traced.write(6, at: traced.elect())
         var loader = HistoryLoader()
@@ -52,7 +52,7 @@ struct StateTests {
     }
 
     @Test("the replayed state of each member is its real state, at any time")
-    func replicas() {
+    func replayedStateMatchesSimulator() {
         let traced = TracedCluster(seed: 2)
         var state = ClusterState()
         var replayed = 0
@@ -88,8 +88,8 @@ struct StateTests {
         #expect(truncations == 1)
     }
 
-    @Test("keys: generations, tombstones, compaction, and a restart that loses what was not in the file")
-    func keyspace() {
+    @Test("the replayed keyspace tracks generations, tombstones, compactions and revisions lost in a restart")
+    func keyspaceReplay() {
         var space = Keyspace()
         func put(_ key: TraceBytes, _ main: Int64, _ sub: Int = 0, version: Int = 1, generation: Int = 1) -> Event {
             .revisionWritten(
@@ -135,8 +135,8 @@ struct StateTests {
         #expect(late.unknownKeys == 12 && late.revision == 50 && late.compacted == 7 && late.untraced.isEmpty)
     }
 
-    @Test("lines parsed quickly and the same lines parsed as JSON give the same history")
-    func spellings() throws {
+    @Test("the fast trace parser and the general JSON parser produce the same history")
+    func fastParserMatchesJSONParser() throws {
         let traced = TracedCluster(seed: 3)
         traced.write(4, at: traced.elect())
         let lines = traced.trace.lines()

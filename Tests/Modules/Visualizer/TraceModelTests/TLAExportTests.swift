@@ -47,8 +47,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
 }
 
 @Suite struct TLAExportTests {
-    @Test("an election: one candidate, a majority, one leader")
-    func election() throws {
+    @Test("an exported election satisfies the specification and contains every expected action")
+    func electionSatisfiesSpecification() throws {
         let (checker, _, warnings) = try follow(.election(), named: "election")
         #expect(warnings.isEmpty)
         #expect(checker.leaders.count >= 1)
@@ -64,8 +64,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         #expect(checker.eventCounts["ApplyConfChange"] == 9)
     }
 
-    @Test("replication with lost messages: all logs end up like the leader's")
-    func replication() throws {
+    @Test("the exported logs converge despite lost messages")
+    func logsConvergeDespiteLoss() throws {
         let traced = TracedCluster.replicationUnderLoss()
         let (checker, _, warnings) = try follow(traced, named: "replication")
         #expect(warnings.isEmpty)
@@ -76,15 +76,15 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     }
 
     @Test("a restart recovers the state of the last Ready")
-    func restart() throws {
+    func restartRecoversLastReady() throws {
         let (checker, _, warnings) = try follow(.restart(), named: "restart")
         #expect(warnings.isEmpty, "\(warnings)")
         #expect(checker.eventCounts["InitState"] == 4)
         #expect(Set(checker.nodes.values.map(\.log.count)).count == 1)
     }
 
-    @Test("single membership changes: a fourth member joins, another leaves")
-    func single() throws {
+    @Test("adding and removing a voter are each exported as a ChangeConf action")
+    func addingAndRemovingMembers() throws {
         let (checker, lines, warnings) = try follow(.singleChange(), named: "single-change")
         #expect(warnings.isEmpty, "\(warnings)")
         #expect(checker.eventCounts["ChangeConf"] == 2)
@@ -94,7 +94,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         #expect(checker.nodes.values.contains { $0.role == "StateLeader" && $0.members.voters.count == 3 })
     }
 
-    @Test("a member that never starts has a line, and a new address is a normal entry")
+    @Test("a member that never starts is still exported, and a peer URL update is exported as a normal entry")
     func absentMember() throws {
         let traced = TracedCluster(seed: 4)
         let leader = traced.elect()
@@ -132,7 +132,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         #expect(checker.nodes.values.allSatisfy { $0.members.voters.count == 4 })
     }
 
-    @Test("the end of a killed member's trace is missing: only heartbeats and replies can be left out")
+    @Test("the export tolerates losing a killed member's last few events, but warns if many are lost")
     func missingEnd() throws {
         let records = try TracedCluster.records(of: "leader-dies")
         let leader = try #require(
@@ -151,7 +151,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         #expect(warnings[3] == [] && warnings[100]?.contains { $0.contains("is killed") } == true, "\(warnings)")
     }
 
-    @Test("the only member of a cluster is killed: the missing end of its trace follows from its next boot")
+    @Test("in a single-member cluster, events lost in a kill are reconstructed from the next boot")
     func killedAlone() throws {
         let traced = TracedCluster { $0.size = 1 }
         let leader = traced.elect()
@@ -170,7 +170,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     }
 
     @Test("a joint change keeps the outgoing voters until it ends, and is reported as unsupported")
-    func joint() throws {
+    func jointConsensusWarns() throws {
         let export = TLAExport(TracedCluster.jointChange().history())
         #expect(!export.warnings.isEmpty)
         #expect(export.warnings.allSatisfy { $0.contains("joint") }, "\(export.warnings)")
@@ -179,8 +179,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         #expect(events.count { $0["name"]?.string == "ChangeConf" } == 2)
     }
 
-    @Test("a snapshot is written as the append of the entries that it stands for")
-    func snapshot() throws {
+    @Test("a snapshot is exported as an append of the entries it covers")
+    func snapshotIsExportedAsAppend() throws {
         let traced = TracedCluster.snapshot()
         let (checker, _, warnings) = try follow(traced, named: "snapshot")
         #expect(warnings.isEmpty, "\(warnings)")
@@ -191,7 +191,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     @Test(
         "every scenario satisfies the specification, except joint consensus", .needsOptimizer,
         arguments: BuiltInScenario.all.map(\.name))
-    func scenarios(name: String) throws {
+    func scenariosSatisfySpecification(name: String) throws {
         let export = TLAExport(try TracedCluster.history(of: name))
         if name == "joint-consensus" {
             #expect(!export.warnings.isEmpty && export.warnings.allSatisfy { $0.contains("joint") })
@@ -202,7 +202,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     }
 
     @Test("a member that returns with a later term: its vote requests are ignored, and the old leader is rejected")
-    func disturbance() throws {
+    func memberRejoinsWithHigherTerm() throws {
         let records = try TracedCluster.disturbance()
         let ignored = records.count { if case .voteIgnored = $0.event { true } else { false } }
         let export = TLAExport(TracedCluster.history(of: records))
@@ -233,7 +233,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     @Test(
         "random runs with lost messages, crashes and elections pass the checker unless a warning was made",
         .needsOptimizer)
-    func seeds() throws {
+    func randomRunsSatisfySpecification() throws {
         let environment = ProcessInfo.processInfo.environment
         let first = Int(environment["ETCD_TEST_FIRST_SEED"] ?? "") ?? 1
         let count = Int(environment["ETCD_TEST_SEEDS"] ?? "") ?? 20
@@ -276,7 +276,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     }
 
     @Test("the same run gives the same file, byte for byte")
-    func repeatable() {
+    func exportIsDeterministic() {
         let first = TLAExport(TracedCluster.restart().history())
         let second = TLAExport(TracedCluster.restart().history())
         let isSame = first.text == second.text
@@ -294,8 +294,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         "forgotten commit": "the commit index is",
     ]
 
-    @Test("the checker detects a wrong trace", .needsOptimizer, arguments: flaws.keys.sorted())
-    func planted(_ flaw: String) throws {
+    @Test("the checker detects each planted flaw", .needsOptimizer, arguments: flaws.keys.sorted())
+    func checkerDetectsPlantedFlaws(_ flaw: String) throws {
         let scenarios = [
             "pre-candidate": "prevote", "steps down twice": "prevote", "snapshot": "snapshot",
             "part of a snapshot": "snapshot", "forgotten commit": "leader-dies",

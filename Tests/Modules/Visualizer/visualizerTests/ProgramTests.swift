@@ -19,15 +19,15 @@ private func withFile(_ name: String, _ body: (String) throws -> Void) throws {
 @Suite("The visualizer", .serialized)
 struct ProgramTests {
     @Test("demo --list prints one scenario per line, beginning with its name")
-    func list() throws {
+    func listsScenarios() throws {
         let result = try visualizer("demo", "--list")
         #expect(result.status == 0)
         let names = result.text.split(separator: "\n").map { $0.prefix { $0 != " " } }
         #expect(names.map(String.init) == BuiltInScenario.all.map(\.name))
     }
 
-    @Test("every format begins correctly, and the same seed gives the same bytes")
-    func formats() throws {
+    @Test("every output format has the right signature, and the same seed gives the same bytes")
+    func formatsAreValidAndRepeatable() throws {
         for (format, start) in [
             ("svg", "<?xml"), ("png", "\u{89}PNG"), ("pdf", "%PDF"), ("dot", "digraph"), ("txt", "The members elected"),
             ("ndjson", "{\"wall\""), ("tla", "{\"tag\""),
@@ -41,8 +41,8 @@ struct ProgramTests {
         }
     }
 
-    @Test("another seed gives another run, and --diagram draws another diagram")
-    func seeds() throws {
+    @Test("--seed changes the run, and --diagram selects the kind of diagram")
+    func seedAndDiagramFlags() throws {
         let first = try visualizer("demo", "split-vote", "--format", "dot")
         let others = try (2...5).map { try visualizer("demo", "split-vote", "--format", "dot", "--seed", "\($0)") }
         #expect(others.contains { $0.status == 0 && $0.output != first.output })
@@ -50,8 +50,8 @@ struct ProgramTests {
         #expect(timeline.status == 0 && timeline.text.contains("ms  n1"))
     }
 
-    @Test("only joint consensus cannot be expressed in the specification: code 3 and an explanation")
-    func specification() throws {
+    @Test("every scenario exports to TLA+ except joint consensus, which exits with status 3 and an explanation")
+    func scenariosExportToTLA() throws {
         for name in BuiltInScenario.all.map(\.name) {
             let result = try visualizer("demo", name, "--format", "tla")
             let isJoint = name == "joint-consensus"
@@ -82,8 +82,8 @@ struct ProgramTests {
     }
 
     @Test(
-        "exporting a trace as TLA+ works as for its scenario, or ends with code 3 and writes nothing")
-    func translation() throws {
+        "a trace file exports to the same TLA+ as its scenario, and a failed export writes nothing")
+    func traceFileExportsToTLA() throws {
         try withFile("trace.ndjson") { file in
             for (name, code) in [("replication", 0), ("joint-consensus", 3), ("leader-dies", 0)] as [(String, Int32)] {
                 #expect(try visualizer("demo", name, "--format", "ndjson", "-o", file).status == 0)
@@ -152,8 +152,8 @@ struct ProgramTests {
         }
     }
 
-    @Test("every diagram can select keys and requests; if nothing matches, the code is 1 with a reason")
-    func keys() throws {
+    @Test("--keys and --request filter a diagram, and exit with status 1 if nothing matches")
+    func keyAndRequestFilters() throws {
         for kind in ["election", "replication", "timeline", "write"] {
             let chosen = try visualizer("demo", "leader-dies", "--diagram", kind, "--keys", "x")
             #expect(chosen.status == 0 && !chosen.text.isEmpty, "\(kind): \(chosen.errors)")
@@ -169,7 +169,7 @@ struct ProgramTests {
     }
 
     @Test(
-        "a wrong command line is explained, with code 2",
+        "an invalid command line prints an error and exits with status 2",
         arguments: [
             ["elections"], ["demo"], ["demo", "no-such-demo"], ["election"], ["election", "--from"],
             ["demo", "election", "--format", "gif"], ["demo", "election", "--seed", "x"],
@@ -181,14 +181,14 @@ struct ProgramTests {
             ["demo", "election", "--fromat", "svg"], ["demo", "read-index", "--terms", "2"],
             ["demo", "read-index", "--all"], ["demo", "election", "--time=1-2"], ["demo", "election", "-o", "x.jpg"],
         ])
-    func usage(arguments: [String]) throws {
+    func invalidArgumentsAreExplained(arguments: [String]) throws {
         let process = try runCommand([builtProgram("visualizer")] + arguments)
         #expect(process.status == 2, "\(arguments): \(process.errors)")
         #expect(process.output.isEmpty && process.errors.hasPrefix("visualizer: "))
     }
 
-    @Test("missing, empty or unsuitable traces end with code 1 and a reason")
-    func nothing() throws {
+    @Test("a missing or empty trace, or an unknown member, prints an error and exits with status 1")
+    func unusableTracesAreExplained() throws {
         let missing = try visualizer("election", "--from", "/no/such/file")
         #expect(missing.status == 1 && missing.errors.contains("/no/such/file"))
         try withFile("empty.ndjson") { file in
