@@ -1,4 +1,4 @@
-// BackupTests.swift: a backup is read from the file in which its version was pinned, whatever becomes of that file.
+// BackupTests.swift: a backup keeps reading the database file it started with, even if that file is replaced.
 
 import BoltFile
 import Bytes

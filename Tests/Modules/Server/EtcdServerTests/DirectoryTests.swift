@@ -88,7 +88,7 @@ extension Processes {
             }
         }
 
-        /// Starts a server in a directory that was changed, and returns its error.
+        /// Creates a data directory, applies `change` to it, and returns the logs of a server that then fails to start.
         private func failure(after change: (TemporaryDirectory) throws -> Void) throws -> String {
             let scratch = try TemporaryDirectory()
             let first = try ServerProcess(Program.ours, in: scratch)
@@ -161,6 +161,7 @@ extension Processes {
             for number in 0..<20 { try server.etcdctl("put", "key\(number)", value) }
             try server.etcdctl("snapshot", "save", scratch["saved.db"])
             let status = try server.etcdctl("snapshot", "status", scratch["saved.db"], "-w", "json")
+            // A new store is at revision 1, and each of the 20 puts adds one.
             #expect(status.contains("\"revision\":21"), "\(status)")
             let size = try FileManager.default.attributesOfItem(atPath: scratch["saved.db"])[.size] as? Int ?? 0
             // A snapshot is a whole number of pages followed by a 32-byte SHA-256 checksum.

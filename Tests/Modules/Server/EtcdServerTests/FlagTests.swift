@@ -288,7 +288,7 @@ struct FlagTests {
         }
     }
 
-    /// The same settings as etcd reads them, and in two forms that only guides use.
+    /// The same configuration in etcd's YAML format, and in two unofficial formats that appear in online guides.
     static let files = [
         """
         --- # m1

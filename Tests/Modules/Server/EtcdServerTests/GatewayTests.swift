@@ -86,7 +86,7 @@ extension Processes {
                 let before = try readCounters()
                 for (path, body) in Self.operations { _ = try server.curl("/v3/\(path)", "-d", body) }
                 var changes = try readCounters().merging(before) { $0 - $1 }
-                // For a compaction, etcd reads a key, only to learn the current revision.
+                // etcd's compaction does an extra range read to learn the current revision, so subtract it.
                 if program == Program.real {
                     for name in names where name.hasSuffix("_range_total") { changes[name, default: 0] -= 1 }
                 }
@@ -127,7 +127,7 @@ extension Processes {
             #expect(lines(ours, isType).count > 20)
             let onlyOurs = [
                 "etcd_server_long_turns_total", "etcd_server_job_seconds", "etcd_server_client_memory_",
-                // Those of etcd 3.6 and 3.7, which test_newer_releases.py compares.
+                // These were added in etcd 3.6 and 3.7. test_newer_releases.py compares them.
                 "etcd_network_known_peers", "etcd_server_feature_enabled", "etcd_server_range_duration_",
                 "etcd_server_request_duration_", "etcd_debugging_server_watch_send_loop_",
             ]

@@ -16,10 +16,10 @@ import Testing
 
 /// A client in this process. Unlike etcdctl, it can stop in the middle of a call.
 final class Client {
-    /// How a client leaves.
+    /// The ways in which a client can abandon a call.
     enum CancellationKind: CaseIterable { case cancel, deadline, disconnect }
 
-    /// Takes the head of a reply and nothing more.
+    /// Records that the response headers arrived or the call ended, and ignores all messages.
     private final class Reader: GRPCClientHandler {
         var hasHead = false
         var hasEnded = false
@@ -45,7 +45,7 @@ final class Client {
         return try #require(result).get()
     }
 
-    /// How a call with an empty request ends; a stream is given half a second.
+    /// Calls a method with an empty request and a half-second timeout, and returns its status.
     func status(of path: String) -> GRPCStatus {
         var status: GRPCStatus?
         channel.unary(path, timeout: 500_000_000) { _ in

@@ -155,7 +155,7 @@ struct InitialClusterTests {
         let bootstrap = try settings(flags + [list]).bootstrap(with: running, sha1: Self.hash)
         #expect(bootstrap.membership.ownID == 7 && bootstrap.membership.clusterID == 0xC1)
         #expect(bootstrap.entries.isEmpty)
-        // The same member as one of the first members of another cluster.
+        // Without --initial-cluster-state=existing, the member would bootstrap a second cluster, so it's rejected.
         #expect(
             try error(["--name=new", list, flags[2]], running).contains(
                 "start it with --initial-cluster-state=existing"))

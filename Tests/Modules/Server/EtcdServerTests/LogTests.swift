@@ -1,4 +1,4 @@
-// LogTests.swift: log levels, files that grow, and times in log lines. This server formats times without a library.
+// LogTests.swift: the server's log levels, rotation and throttling, and its handwritten timestamp formatter.
 
 import EtcdServer
 import Foundation

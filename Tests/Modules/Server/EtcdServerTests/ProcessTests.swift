@@ -14,7 +14,7 @@ extension Processes {
             let first = try ServerProcess(Program.ours, in: directory)
             try first.etcdctl("put", "a", "1")
             try first.etcdctl("put", "a", "2")
-            // logrotate's scripts send the first of these signals. They must not end the server.
+            // logrotate scripts send SIGUSR1. Neither user signal may kill the server.
             for signal in [SIGUSR1, SIGUSR2] { kill(first.process.id, signal) }
             let hash = try first.hash()
             #expect(try first.curl("/version").contains(#""etcdcluster":"3.7.0""#))

@@ -1,4 +1,4 @@
-// LogThreadTests.swift: the thread that writes the log reports batches in order, and only when they are durable.
+// LogThreadTests.swift: the WAL writer thread reports batches in order, and only once they're durable.
 
 import Bytes
 import Disk
@@ -137,7 +137,7 @@ extension OnRealFiles {
             var writes = LogWrites.entries(1...10, ticket: 1)
             thread.submit(&writes)
             _ = try inbox.stored(1)
-            // Without its directory, the log cannot rename the next file.
+            // Moving the WAL directory away makes the switch to the next segment fail.
             try FileManager.default.moveItem(atPath: scratch["member/wal"], toPath: scratch["elsewhere"])
             for ticket in 2...30 as ClosedRange<UInt64> {
                 writes = LogWrites.entries((ticket * 10 - 9)...(ticket * 10), ticket: ticket)

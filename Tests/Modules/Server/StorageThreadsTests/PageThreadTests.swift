@@ -74,7 +74,7 @@ extension OnRealFiles {
             #expect(count == 40 * 200)
         }
 
-        /// A database that contains the effects of all entries up to 7, and is closed again.
+        /// Returns the bytes of a database whose applied index is 7.
         private func leadersDatabase(in scratch: TemporaryDirectory) throws -> ByteSlice {
             let database = try DatabaseFile.open(scratch["leader"], on: FileSystem(), reserving: 1 << 30).get()
             var backend = try database.backend()

@@ -144,6 +144,7 @@ struct RealSoftwareTests {
         let server = try ServerProcess(InstalledEtcd.reference.server, in: directory, name: "c1")
         let reply = try server.post("/v3/kv/range", "{\"key\":\"AA==\",\"range_end\":\"AA==\",\"count_only\":true}")
         #expect(reply["count"]?.string == "\(keysBefore + 600 + 3)")
+        // Our last revision, 662, plus those three puts.
         #expect(reply["header"]?["revision"]?.string == "665")
         let one = try server.post("/v3/kv/range", "{\"key\":\"\(Data("ours/100".utf8).base64EncodedString())\"}")
 
@@ -159,6 +160,7 @@ struct RealSoftwareTests {
         let after = MemoryFile(ByteSlice([UInt8](try Data(contentsOf: database))))
         #expect(try after.version().check() == [])
         let reopened = try after.open()
+        // etcd has applied the three puts after entry 100, and then its own entries.
         #expect(reopened.applied.index > 103)
         #expect(try liveKeys(reopened) == keysBefore + 600 + 3 + 50)
         withExtendedLifetime((file, after)) {}

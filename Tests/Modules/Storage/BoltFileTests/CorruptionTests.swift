@@ -216,7 +216,7 @@ struct CorruptionTests {
         return disk
     }
 
-    /// Calls every operation on a file. Returns true if there was no error.
+    /// Checks, scans, modifies and commits a file. Returns true if there was no error.
     private func exercise(_ disk: MemoryFile, _ random: inout RandomGenerator) -> Bool {
         defer { withExtendedLifetime(disk) {} }
         do {

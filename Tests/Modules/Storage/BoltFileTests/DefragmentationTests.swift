@@ -65,6 +65,7 @@ struct DefragmentationTests {
         var file = try disk.open()
         _ = try fill(&file, on: disk, 1000, keeping: 2, valueBytes: 1800)
         let pages = file.usedByteCount / 4096
+        // The 500 remaining values need 250 leaves, plus a few branch and meta pages.
         #expect((250...270).contains(pages), "\(pages) pages contain 500 values")
     }
 

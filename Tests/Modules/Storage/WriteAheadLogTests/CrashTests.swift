@@ -1,4 +1,4 @@
-// CrashTests.swift: crashes at every write, sync and rename of a random log.
+// CrashTests.swift: simulates a crash at every write, fsync and rename of a random WAL workload.
 //
 // A member appends, syncs, starts new files, saves snapshots and purges on a simulated disk. At each crash point, the
 // test computes four states in which a crash could leave the disk, and starts a new member in each of them. All

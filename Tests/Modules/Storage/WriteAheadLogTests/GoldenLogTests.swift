@@ -1,4 +1,4 @@
-// GoldenLogTests.swift: reads logs that etcd wrote.
+// GoldenLogTests.swift: reads WALs that etcd wrote.
 
 import Bytes
 import Disk
@@ -197,7 +197,7 @@ struct GoldenLogTests {
         arguments: ["single", "single-3.4", "single-3.6"])
     func lostSector(directoryPath: String) throws {
         let golden = try Golden.bytes("\(directoryPath)/log.bytes").array
-        // The last two sectors have the last writes.
+        // Skip the last two sectors, where no later write proves an fsync.
         for sector in 0..<(golden.count / 512 - 2) {
             var bytes = golden
             bytes.replaceSubrange((sector * 512)..<(sector * 512 + 512), with: repeatElement(0, count: 512))
@@ -208,7 +208,7 @@ struct GoldenLogTests {
         }
     }
 
-    /// Creates a log with one file, filled with zeros up to `length`.
+    /// Creates a WAL with one segment, padded with zeros to `length`.
     private func installSegment(_ bytes: ByteSlice, length: Int, on disk: SimulatedDisk) throws {
         try disk.createDirectory(LogFixture.directory, permissions: .privateDirectory)
         let file = try disk.open(joinPath(LogFixture.directory, "0000000000000000-0000000000000000.wal"), .creatingNew)

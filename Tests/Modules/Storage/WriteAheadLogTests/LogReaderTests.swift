@@ -32,6 +32,7 @@ struct LogReaderTests {
         let contents = try read { _ in }
         #expect(contents.metadata == LogFixture.metadata)
         #expect(contents.state == nil && contents.entries.isEmpty && contents.last == LogPosition())
+        // The checksum, metadata and empty snapshot records.
         #expect(contents.end.records == 3)
     }
 

@@ -4,7 +4,7 @@ internal import Bytes
 internal import EventLoop
 internal import Testing
 
-/// Calls a function for each message, and sends bytes when asked.
+/// Calls a closure after each read from the socket, and sends bytes on demand.
 private final class CallbackSocketHandler: SocketHandler {
     var onReceive: (Socket) -> Void
     private(set) var receivedBytes = 0

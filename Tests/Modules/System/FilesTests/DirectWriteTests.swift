@@ -8,7 +8,7 @@ import Testing
 
 @Suite("Direct writes")
 struct DirectWriteTests {
-    /// Like a log, each write repeats the last page of the one before. 8 pages are the most that are written directly.
+    /// As in the WAL, each write overlaps the previous one by a page. Only writes of up to 8 pages use direct I/O.
     @Test(
         "mixing direct and buffered writes gives the right contents, even past the preallocated size",
         arguments: [[1, 1, 2, 8], [2, 9, 1, 70, 2, 8, 9, 3], [8, 70, 1], [90, 2, 2], [95, 2, 3, 4, 8]])

@@ -300,7 +300,7 @@ final class SessionPeer: HTTP2SessionDelegate, HTTP2StreamHandler {
     @Test("after closeAllStreams, nghttp2 does not run again, because it has pointers to freed streams")
     func closedSessionDoesNothing() throws {
         let (client, server) = pair()
-        // Bodies that wait to be sent, and a request that was not sent yet.
+        // Leave request bodies queued in the client, and responses in flight from the server.
         let streams = try (0..<3).map { _ in try client.session.request(Self.get, hasBody: true, handler: client) }
         exchange(client, server)
         for stream in streams { stream.send { $0.append(zeros: 1000) } }

@@ -1,4 +1,4 @@
-// HeadReceiverTests.swift: cached heads must not change what a server receives.
+// HeadReceiverTests.swift: caching request heads (their header lists) must not change what a server receives.
 
 internal import Bytes
 internal import HTTP2Session

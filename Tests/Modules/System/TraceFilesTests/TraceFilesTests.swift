@@ -1,4 +1,4 @@
-// TraceFilesTests.swift: events are written to files, also when the ring or the files are full.
+// TraceFilesTests.swift: writing trace events to files, including rotation and ring buffer overflow.
 
 import Bytes
 import Disk

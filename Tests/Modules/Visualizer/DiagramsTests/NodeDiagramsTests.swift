@@ -126,6 +126,7 @@ struct NodeDiagramsTests {
 
     @Test("a write's latency breakdown adds up to the time between request and response")
     func breakdownAddsUpToLatency() throws {
+        // The expected latencies, in nanoseconds, are the sums of the waits in these samples.
         for (history, expected) in [
             (SampleHistories.oneWrite(), Int64(1_473_000)), (SampleHistories.threeNodes(), 1_972_000),
         ] {

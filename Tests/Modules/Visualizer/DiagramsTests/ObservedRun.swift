@@ -163,7 +163,7 @@ final class ObservedRun {
 
     // MARK: - Incomplete traces
 
-    /// What a reader of the files could find at the end of the run.
+    /// Returns the records with random losses, as if the trace files were read from servers that are still running.
     func truncatedTraces(seed: UInt64) -> [TraceRecord] {
         var random = RandomGenerator(seed: seed)
         let end = Int64(samples.count)

@@ -49,7 +49,7 @@ struct PlainDiagramsTests {
                 let kind = try chosen.choose(episode: episode.number, as: .timeline)
                 choices.append((kind, chosen))
             }
-            // These runs are one long load, whose requests have no episode numbers.
+            // Requests that are part of continuous load don't get episode numbers, so select them with a filter.
             for (kind, method) in [(DiagramKind.write, TraceMethod.put), (.read, .range)] {
                 let arrivals = request.history.requests([method])
                 for index in stride(from: 9, to: arrivals.count, by: 40) {

@@ -14,7 +14,7 @@ import Trace
 import TraceModel
 
 extension [TraceRecord] {
-    /// Replaces events with one that means nothing, so that the sequence numbers show no gap.
+    /// Replaces the matching events with a no-op event, so that the sequence numbers show no gap.
     func blanking(where isRemoved: (Event) -> Bool) -> [TraceRecord] {
         map { record in
             var record = record

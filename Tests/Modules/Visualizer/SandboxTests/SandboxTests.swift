@@ -158,6 +158,7 @@ struct SandboxTests {
     @Test("the empty entry that replaces a concurrent membership change isn't drawn as a leader's first entry")
     func droppedChangeHasNoCrown() throws {
         let animation = try DecodedAnimation(["add", "add", "remove n2"], gap: 10)
+        // The only crown is on the entry that n1 appended when it won term 2.
         #expect(animation.crowns(of: "n1") == [2])
     }
 

@@ -314,7 +314,7 @@ extension TracedCluster {
 }
 
 extension CausalHistory {
-    /// The sendings of all messages that were lost.
+    /// The send events of all lost messages.
     var lostMessages: [Int] { (0..<count).filter { message(sentAt: $0)?.delivery == .lost } }
 }
 

@@ -59,7 +59,7 @@ struct RunReaderTests {
     func excerptCoversLogDivergence(afterRestart: Bool) throws {
         let traced = TracedCluster(seed: 9)
         let old = traced.elect()
-        // After a restart, one line has all these entries.
+        // A restart records the whole Raft log in one event, so 1,500 entries make a very long trace line.
         traced.write(afterRestart ? 1500 : 30, at: old)
         traced.cluster.network.partition([[old], traced.cluster.ids.filter { $0 != old }])
         traced.write(5, at: old)
@@ -99,6 +99,7 @@ struct RunReaderTests {
         #expect(
             outlineSummary.episodes.map(\.start) == fullSummary.episodes.map(\.start) && fullSummary.episodes.count >= 4
         )
+        // The run has four rounds of 60 writes.
         #expect(
             outlineSummary.requests.load.map(\.end) == fullSummary.requests.load.map(\.end)
                 && fullSummary.requests.load.count == 240)

@@ -60,6 +60,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         ] {
             #expect(checker.eventCounts[name, default: 0] > 0, "\(name)")
         }
+        // Each of the three members starts once and applies the three initial membership changes.
         #expect(checker.eventCounts["InitState"] == 3)
         #expect(checker.eventCounts["ApplyConfChange"] == 9)
     }
@@ -72,6 +73,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         #expect(traced.cluster.counts[.lost] > 0)
         #expect(traced.history().lostMessages.count >= traced.cluster.counts[.lost])
         #expect(Set(checker.nodes.values.map(\.log.count)).count == 1)
+        // The leader's empty entry and the 12 puts.
         #expect(checker.eventCounts["Replicate", default: 0] >= 13)
     }
 
@@ -79,6 +81,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     func restartRecoversLastReady() throws {
         let (checker, _, warnings) = try follow(.restart(), named: "restart")
         #expect(warnings.isEmpty, "\(warnings)")
+        // Three initial starts and one restart.
         #expect(checker.eventCounts["InitState"] == 4)
         #expect(Set(checker.nodes.values.map(\.log.count)).count == 1)
     }
@@ -245,7 +248,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
                 $0.conditions = NetworkConditions(
                     dropPerMille: 60, duplicatePerMille: 0, delay: 1...30, latePerMille: 20, lateDelay: 50...400)
                 $0.syncTime = 1...20
-                // With pre-votes and CheckQuorum, as in a real cluster.
+                // Two out of three seeds use pre-votes and CheckQuorum, as a real cluster does.
                 $0.member.raft.preVote = seed % 3 != 0
                 $0.member.raft.checkQuorum = seed % 3 != 0
             }

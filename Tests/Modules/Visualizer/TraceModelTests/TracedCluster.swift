@@ -1,7 +1,7 @@
-// TracedCluster.swift: simulated clusters for the tests of the TLA+ export.
+// TracedCluster.swift: simulated clusters that produce traces for this module's tests.
 //
-// These clusters are small and use neither pre-votes nor CheckQuorum. Most scenarios of the simulator use both. The
-// tests of the diagrams use traces without a cluster (DiagramsTests/SampleHistories.swift).
+// These clusters are small. Unlike most of the simulator's scenarios, they use neither pre-votes nor CheckQuorum
+// unless a test enables them.
 
 import Bytes
 import Identifiers

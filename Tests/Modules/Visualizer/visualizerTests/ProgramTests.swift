@@ -140,7 +140,7 @@ struct ProgramTests {
                 "election", "--from", parts[1], "--from", parts[0], parts[2], "--format=dot")
             #expect(try drawn.output == visualizer("demo", "leader-dies", "--format", "dot").output)
 
-            // If one member's traces are missing, the rest is still a history, and the missing messages are reported.
+            // The export still succeeds without one member's traces, but has fewer events.
             let twoMembers = try visualizer("export", "--from", parts[0], parts[2], "--format", "ndjson")
             #expect(
                 twoMembers.status == 0
