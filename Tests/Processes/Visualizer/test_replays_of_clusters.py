@@ -61,7 +61,7 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
     browser.press("Home")
     browser.search("text", "sends watcher")
     browser.search("text", "sends watcher")
-    browser.click(f'.keys [data-name="store {browser.evaluate("viewer.pane.now.member")}"]')
+    browser.click(f'.keys [data-name="store {browser.evaluate("viewer.pane.currentStep.member")}"]')
     assert browser.texts(".keys .key td")[1:4:2] + browser.texts(".keys .lease") == [
         "green",
         "abc",

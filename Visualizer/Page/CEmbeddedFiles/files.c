@@ -25,6 +25,12 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
     {"Viewer.js", (const unsigned char[]){
         #embed "../ReplayPage/Controls/Viewer.js" suffix(, 0)
     }},
+    {"StepFilter.js", (const unsigned char[]){
+        #embed "../ReplayPage/Model/StepFilter.js" suffix(, 0)
+    }},
+    {"StepReader.js", (const unsigned char[]){
+        #embed "../ReplayPage/Model/StepReader.js" suffix(, 0)
+    }},
     {"HistoryPane.js", (const unsigned char[]){
         #embed "../ReplayPage/Views/Details/HistoryPane.js" suffix(, 0)
     }},

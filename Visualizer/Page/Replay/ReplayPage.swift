@@ -24,7 +24,7 @@ package enum ReplayPage {
         "LogsView.js", "KeysView.js", "RequestView.js", "CaptionView.js", "Controls.js", "Search.js", "URLState.js",
         "Timeline.js", "Overview.js", "ClusterAnimation.js", "Packets.js", "Ring.js", "RingLayout.js", "RingMember.js",
         "Numbers.js", "RingCard.js", "RingClient.js", "RingLog.js", "RingPacket.js", "RingPaths.js", "Symbols.js",
-        "TimelineLayout.js", "FrameLoop.js", "Keyboard.js", "MessageArrows.js",
+        "TimelineLayout.js", "FrameLoop.js", "Keyboard.js", "MessageArrows.js", "StepFilter.js", "StepReader.js",
     ]
 
     /// The base style sheet, which the Kubernetes page shares.

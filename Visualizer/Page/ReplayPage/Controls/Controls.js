@@ -8,9 +8,9 @@
 import { asInstance, byID, element, fill, required, set } from "Elements.js";
 import { connectKeyboard } from "Keyboard.js";
 import { clamp } from "Numbers.js";
-import { currentRequest } from "RequestView.js";
+import { currentRequest, noPinnedRequest } from "RequestView.js";
 
-/** @import { Direction } from "HistoryPane.js" */
+/** @import { Direction } from "StepReader.js" */
 /** @import { Viewer } from "Viewer.js" */
 
 const messageKinds = ["vote", "append", "heartbeat", "snapshot", "read", "other"];
@@ -39,7 +39,7 @@ function connectNavigation(viewer) {
   onClick("first", () => viewer.go(0));
   onClick("back", ({ shiftKey }) => takeStep(viewer, -1, shiftKey));
   onClick("step", ({ shiftKey }) => takeStep(viewer, 1, shiftKey));
-  onClick("last", () => viewer.go(viewer.pane.last));
+  onClick("last", () => viewer.go(viewer.pane.reader.lastStep));
   onClick("play", () => viewer.play(!viewer.isPlaying));
   onClick("difference", () => viewer.go(required(viewer.contents.firstDifference)));
   for (const category of jumpCategories) {
@@ -61,7 +61,7 @@ function connectNavigation(viewer) {
  */
 function takeStep(viewer, direction, includesHidden) {
   if (includesHidden) viewer.go(viewer.step + direction);
-  else viewer.go(viewer.pane.nextStop(viewer.step, direction)?.number ?? viewer.step);
+  else viewer.go(viewer.pane.filter.nextVisibleStep(viewer.step, direction)?.number ?? viewer.step);
 }
 
 /**
@@ -70,7 +70,10 @@ function takeStep(viewer, direction, includesHidden) {
  * @param {Direction} direction
  */
 function jumpToCategory(viewer, category, direction) {
-  const isFound = viewer.seek(direction, (step) => step.category === category && viewer.pane.shows(step.member));
+  const isFound = viewer.seek(
+    direction,
+    (step) => step.category === category && viewer.pane.filter.showsMember(step.member),
+  );
   if (!isFound) viewer.showNotice(`These traces have no ${direction < 0 ? "earlier" : "later"} ${category}.`);
 }
 
@@ -84,7 +87,7 @@ function connectSettings(viewer) {
   onClick("all", () => viewer.change({ showsAll: !settings.showsAll }));
   onClick("projector", () => viewer.change({ isProjector: !settings.isProjector }));
   onClick("axis", () => viewer.change({ isTrueTime: !settings.isTrueTime, zoom: 0 }));
-  onClick("follow", () => viewer.change({ key: settings.key ? "" : currentKey(viewer), request: -1 }));
+  onClick("follow", () => viewer.change({ key: settings.key ? "" : currentKey(viewer), request: noPinnedRequest }));
   onClick("theme", () => viewer.change({ theme: viewer.isDark ? "light" : "dark" }));
   onClick("switch-pane", () => viewer.activatePane(1 - settings.side));
   onClick("print", () => print());
@@ -97,7 +100,7 @@ function connectSettings(viewer) {
  */
 function currentKey({ pane }) {
   if (!pane.hasDrawnStep) return "";
-  return pane.now.key || currentRequest(pane)?.key || "";
+  return pane.currentStep.key || currentRequest(pane)?.key || "";
 }
 
 /** @param {Viewer} viewer */

@@ -6,9 +6,10 @@
 // READ NEXT  URLState.js
 
 import { asInstance, byID } from "Elements.js";
+import { noPinnedRequest } from "RequestView.js";
 
 /** @import { ChapterFacts } from "ChapterFacts.js" */
-/** @import { Direction, StepPredicate } from "HistoryPane.js" */
+/** @import { Direction, StepPredicate } from "StepReader.js" */
 /** @import { Step } from "Types/ReplayData.js" */
 /** @import { Viewer } from "Viewer.js" */
 
@@ -45,13 +46,14 @@ function search(viewer, kind, query, direction) {
   const { pane, settings } = viewer;
   /** @type {StepPredicate} */
   const matches = (step, chapter) => matchers[kind](query, step, chapter);
-  const wrapAroundStart = direction > 0 ? -1 : pane.last + 1;
-  const found = pane.find(viewer.step, direction, matches) ?? pane.find(wrapAroundStart, direction, matches);
+  const wrapAroundStart = direction > 0 ? -1 : pane.reader.lastStep + 1;
+  const found = pane.reader.find(viewer.step, direction, matches) ??
+    pane.reader.find(wrapAroundStart, direction, matches);
   if (!found) return viewer.showNotice(`No event matches the ${kind} “${query}”.`);
 
   if (kind === "key") {
     settings.key = found.key;
-    settings.request = -1;
+    settings.request = noPinnedRequest;
   } else if (kind === "request") {
     settings.key = "";
     settings.request = found.number;

@@ -38,7 +38,7 @@ function readURL(viewer) {
   const event = parseField(fields.get("event"), defaultStep + 1);
 
   // Set the step first, or `go` would stop at any unanswered question on the way.
-  viewer.step = clamp(event - 1, 0, viewer.pane.last);
+  viewer.step = clamp(event - 1, 0, viewer.pane.reader.lastStep);
   viewer.go(viewer.step);
 }
 

@@ -8,14 +8,16 @@
 //
 // A replay can also be a quiz. It then stops before votes and commits, and asks the user to predict them.
 //
-// READ NEXT  HistoryPane.js
+// READ NEXT  StepReader.js
 
 import { required } from "Elements.js";
 import { FrameLoop } from "FrameLoop.js";
 import { HistoryPane } from "HistoryPane.js";
 import { clamp } from "Numbers.js";
+import { noPinnedRequest } from "RequestView.js";
+import { StepReader } from "StepReader.js";
 
-/** @import { Direction, StepPredicate } from "HistoryPane.js" */
+/** @import { Direction, StepPredicate } from "StepReader.js" */
 /** @import { Contents, EncodedChapter, QuestionFact, StepNumber } from "Types/ReplayData.js" */
 
 /** @typedef {typeof defaults} Settings */
@@ -37,8 +39,8 @@ export const defaults = {
   zoom: 0,
   /** The key to follow, or "" for all keys. */
   key: "",
-  /** The first step of the request to keep showing, or -1 to choose automatically. */
-  request: -1,
+  /** The first step of the request to keep showing. */
+  request: noPinnedRequest,
   /** The index of the member whose keys are shown, or -1 to choose automatically. */
   store: -1,
   isProjector: false,
@@ -88,7 +90,8 @@ export class Viewer {
     for (const [side, recording] of contents.recordings.entries()) {
       const firstChapter = chapterCount;
       chapterCount += recording.chapterTimes.length;
-      this.panes.push(new HistoryPane(this, side, recording, (index) => readChapter(firstChapter + index)));
+      const reader = new StepReader(recording, contents.chapterLength, (index) => readChapter(firstChapter + index));
+      this.panes.push(new HistoryPane(this, side, reader));
     }
   }
 
@@ -143,7 +146,7 @@ export class Viewer {
    * @param {StepNumber} step
    */
   go(step) {
-    const target = clamp(step, 0, this.pane.last);
+    const target = clamp(step, 0, this.pane.reader.lastStep);
     this.step = this.#firstOpenQuestion(this.step, target - 1)?.startStep ?? target;
     this.progress = 0;
     this.verdict = null;
@@ -159,7 +162,7 @@ export class Viewer {
    * @param {StepPredicate} matches
    */
   seek(direction, matches) {
-    const found = this.pane.find(this.step, direction, matches);
+    const found = this.pane.reader.find(this.step, direction, matches);
     if (found) this.go(found.number);
     return Boolean(found);
   }
@@ -170,7 +173,7 @@ export class Viewer {
    */
   activatePane(side) {
     this.step = this.#stepIn(this.panes[side]);
-    this.change({ side, request: -1 });
+    this.change({ side, request: noPinnedRequest });
   }
 
   /**
@@ -180,11 +183,11 @@ export class Viewer {
   #stepIn(pane) {
     const { firstDifference = -1 } = this.contents;
     const hasDiverged = firstDifference >= 0 && this.step > firstDifference;
-    if (pane === this.pane || !hasDiverged) return Math.min(this.step, pane.last);
+    if (pane === this.pane || !hasDiverged) return Math.min(this.step, pane.reader.lastStep);
 
     // Once the recordings diverge, their step numbers no longer correspond, so we match them up by time.
-    const { time } = required(this.pane.stepAt(this.step));
-    return Math.min(pane.last, Math.max(firstDifference, pane.lastStepAt(time)));
+    const { time } = required(this.pane.reader.stepAt(this.step));
+    return Math.min(pane.reader.lastStep, Math.max(firstDifference, pane.reader.lastStepAt(time)));
   }
 
   // Predictions
@@ -201,10 +204,10 @@ export class Viewer {
    * @returns {QuestionFact | undefined}
    */
   #firstOpenQuestion(first, last) {
-    if (!this.isQuiz || this.pane.isEmpty) return undefined;
+    if (!this.isQuiz || this.pane.reader.isEmpty) return undefined;
     let step = first;
     while (step <= last) {
-      const chapter = this.pane.chapterAt(step);
+      const chapter = this.pane.reader.chapterAt(step);
       const open = chapter.tables.questions.filter(({ startStep }) =>
         first <= startStep && startStep <= last && !this.answers.has(startStep)
       );
@@ -245,7 +248,7 @@ export class Viewer {
 
   /** @param {number} seconds */
   #advance(seconds) {
-    const next = this.pane.nextStop(this.step, 1);
+    const next = this.pane.filter.nextVisibleStep(this.step, 1);
     if (!next) return this.play(false);
 
     // Until we reach the next step, only the sequence diagram moves, so there's no need to redraw the rest.

@@ -16,7 +16,7 @@ import { Ring, showCaption } from "Ring.js";
 import { intervalsOf, Timeline } from "Timeline.js";
 
 /** @import { ChapterFacts } from "ChapterFacts.js" */
-/** @import { Direction } from "HistoryPane.js" */
+/** @import { Direction } from "StepReader.js" */
 /** @import { Viewer } from "Viewer.js" */
 
 /** @param {Viewer} viewer */
@@ -50,7 +50,7 @@ class Overview {
   /** @param {Viewer} viewer */
   constructor(viewer) {
     this.#viewer = viewer;
-    this.#timeline = new Timeline((time) => viewer.go(viewer.pane.lastStepAt(Math.round(1000 * time))), "any");
+    this.#timeline = new Timeline((time) => viewer.go(viewer.pane.reader.lastStepAt(Math.round(1000 * time))), "any");
     this.#intervals = viewer.panes.map((pane) => intervalsOf(pane.recording));
   }
 
@@ -61,7 +61,7 @@ class Overview {
   /** Returns the animation for the chapter that contains the current step, building it on first use. */
   #currentAnimation() {
     const { pane, step } = this.#viewer;
-    const chapter = pane.chapterAt(step);
+    const chapter = pane.reader.chapterAt(step);
     const animation = this.#animations.get(chapter) ?? new ClusterAnimation(chapter, pane.recording.members);
     this.#animations.set(chapter, animation);
     return animation;
@@ -92,7 +92,7 @@ class Overview {
   play(isPlaying) {
     // Any move stops playback (see `connectOverview`) and brings the rest of the page up to date.
     const viewer = this.#viewer;
-    const startsOver = isPlaying && viewer.step >= viewer.pane.last;
+    const startsOver = isPlaying && viewer.step >= viewer.pane.reader.lastStep;
     viewer.go(startsOver ? 0 : viewer.step);
 
     if (isPlaying) {
@@ -111,8 +111,8 @@ class Overview {
     // `go` stops playback, so we only call it at the end of the recording. Until then, we set the step directly.
     const isPastChapter = this.#time > animation.end;
     const step = isPastChapter ? animation.chapter.last + 1 : animation.stepAt(this.#time);
-    viewer.step = Math.min(viewer.pane.last, step);
-    if (isPastChapter && viewer.step === viewer.pane.last) return viewer.go(viewer.step);
+    viewer.step = Math.min(viewer.pane.reader.lastStep, step);
+    if (isPastChapter && viewer.step === viewer.pane.reader.lastStep) return viewer.go(viewer.step);
 
     this.#drawRing();
     this.#drawTimeline();
@@ -134,16 +134,16 @@ class Overview {
 
     // The very first step only tells us about one member, so we include the other steps that have the same time.
     const sceneStep = step === 0 ? animation.stepAt(animation.start) : step;
-    if (!pane.isEmpty) this.#ring.draw(animation.scene(this.#time ?? animation.timeOf(step), sceneStep));
+    if (!pane.reader.isEmpty) this.#ring.draw(animation.scene(this.#time ?? animation.timeOf(step), sceneStep));
 
-    const placeholder = pane.isEmpty ? "No event has been recorded yet." : "The recording begins here.";
+    const placeholder = pane.reader.isEmpty ? "No event has been recorded yet." : "The recording begins here.";
     showCaption(byID("event-caption"), animation.headlineAt(step), placeholder);
     byID("ring-play").textContent = this.isPlaying ? "Pause" : "Play";
   }
 
   #drawTimeline() {
     const { pane, step, isQuiz, settings } = this.#viewer;
-    const stepTime = pane.stepAt(step)?.time ?? 0;
+    const stepTime = pane.reader.stepAt(step)?.time ?? 0;
     const time = this.#time ?? stepTime / 1000;
     let intervals = this.#intervals[settings.side];
     let end = pane.recording.end / 1000;

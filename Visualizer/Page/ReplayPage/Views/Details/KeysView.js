@@ -7,6 +7,7 @@
 
 import { untracedRanges } from "ChapterFacts.js";
 import { counted, element, heading, note } from "Elements.js";
+import { noPinnedRequest } from "RequestView.js";
 
 /** @import { Child } from "Elements.js" */
 /** @import { HistoryPane } from "HistoryPane.js" */
@@ -19,7 +20,7 @@ const columnTitles = ["key", "value", "version", "lease", "revisions"];
 
 /** @param {HistoryPane} pane */
 export function keysView(pane) {
-  const stores = pane.facts("stores").filter(({ member }) => pane.shows(member));
+  const stores = pane.facts("stores").filter(({ member }) => pane.filter.showsMember(member));
   if (stores.length === 0) return [heading("Keys"), note("No store has been recorded up to this moment.")];
   stores.sort((left, right) => left.member - right.member);
 
@@ -91,7 +92,8 @@ function keyTable(pane, member) {
  */
 function keyRow(pane, history) {
   const { key, value, version, lease, isDeletion, startStep } = history[0];
-  const toggleFollowing = () => pane.viewer.change({ key: pane.settings.key === key ? "" : key, request: -1 });
+  const toggleFollowing = () =>
+    pane.viewer.change({ key: pane.settings.key === key ? "" : key, request: noPinnedRequest });
   const keyAttributes = {
     class: "link",
     title: "Follow this key",
@@ -101,7 +103,7 @@ function keyRow(pane, history) {
   const revisionLinks = history.slice(0, maxRevisionsPerKey).reverse().map((write) => revisionLink(pane, write));
   return element(
     "tr",
-    { class: startStep === pane.now.number ? "key is-new" : "key" },
+    { class: startStep === pane.currentStep.number ? "key is-new" : "key" },
     element("td", {}, element("button", keyAttributes, key)),
     element("td", { class: isDeletion ? "quiet" : "" }, isDeletion ? "(deleted)" : value),
     element("td", {}, isDeletion ? "" : version),

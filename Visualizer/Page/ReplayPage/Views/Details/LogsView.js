@@ -42,7 +42,7 @@ export function logsView(pane) {
     indexes.map((index) => element("th", { scope: "col" }, index)),
     progressColumns.map((title) => element("th", { class: "progress-column" }, title)),
   );
-  const rows = pane.members.map((member) => {
+  const rows = pane.filter.visibleMembers.map((member) => {
     const log = logs.find((candidate) => candidate.member === member);
     return memberRow(pane, member, log, indexes, entries);
   });
@@ -65,8 +65,11 @@ function visibleIndexes(pane, logs) {
   const count = Math.max(minEntryColumns, Math.floor(availableWidth / entryWidth));
 
   // We show the newest entries, unless the current step's member lags so far that its log would be out of view.
-  const newestIndex = Math.max(0, ...logs.filter(({ member }) => pane.shows(member)).map(({ last }) => last));
-  const currentLog = required(logs.find(({ member }) => member === pane.now.member));
+  const newestIndex = Math.max(
+    0,
+    ...logs.filter(({ member }) => pane.filter.showsMember(member)).map(({ last }) => last),
+  );
+  const currentLog = required(logs.find(({ member }) => member === pane.currentStep.member));
   const isLagging = currentLog.last <= newestIndex - count;
   const lastIndex = isLagging ? currentLog.last + lookahead : newestIndex;
   const firstIndex = Math.max(1, lastIndex - count + 1);
@@ -105,7 +108,7 @@ function entryCell(pane, { index, term, command, startStep }, log, conflict) {
   let status = index <= log.commit ? "committed" : "open";
   if (conflict && conflict.first <= index && index <= conflict.last) status = "conflicting";
   const isInMemory = log.durable >= 0 && index > log.durable;
-  const isNew = startStep === pane.now.number;
+  const isNew = startStep === pane.currentStep.number;
   const classes = ["log-entry", status, termColorClass(term), isInMemory ? "in-memory" : "", isNew ? "is-new" : ""];
   return element(
     "td",

@@ -69,7 +69,7 @@ export function drawMembers(pane, section) {
   const headerBackground = svgElement("rect", { class: "header-background", width, height: header.height });
 
   const svg = required(section.firstElementChild);
-  const summaries = pane.members.map((member) => Object.values(headerTexts(pane, member)).join(", "));
+  const summaries = pane.filter.visibleMembers.map((member) => Object.values(headerTexts(pane, member)).join(", "));
   set(svg, { viewBox: `0 0 ${width} ${height}`, "aria-label": summaries.join("; ") });
 
   // Later elements cover earlier ones, so the diagram scrolls underneath its header.
@@ -82,7 +82,7 @@ export function drawMembers(pane, section) {
     futureOverlay,
     dots,
     headerBackground,
-    pane.members.map((member) => columnHeader(diagram, member)),
+    pane.filter.visibleMembers.map((member) => columnHeader(diagram, member)),
     legend(diagram, omittedCount),
   );
 }
@@ -93,7 +93,7 @@ export function drawMembers(pane, section) {
  * @returns {Diagram}
  */
 function layOutDiagram(pane, section) {
-  const { members } = pane;
+  const members = pane.filter.visibleMembers;
   const scale = rem() / normalFontSize;
   const width = section.clientWidth / scale;
   const height = section.clientHeight / scale;
@@ -180,7 +180,9 @@ function legend({ pane, textX }, omittedCount) {
  */
 function roleBars({ pane, x, axis, height }) {
   const { chapter } = pane;
-  const periods = chapter.during(axis.first, axis.last, "roles").filter(({ member }) => pane.shows(member));
+  const periods = chapter.during(axis.first, axis.last, "roles").filter(({ member }) =>
+    pane.filter.showsMember(member)
+  );
   return periods.map(({ member, role, term, startStep, endStep }) => {
     const width = barWidths[role];
     const endY = endStep > chapter.last ? axis.y(chapter.last) + cursorHeight / 2 : axis.y(endStep);
@@ -198,13 +200,13 @@ function roleBars({ pane, x, axis, height }) {
  */
 function eventLines(diagram) {
   const { pane, axis, textX } = diagram;
-  const currentY = axis.y(pane.now.number);
+  const currentY = axis.y(pane.currentStep.number);
   const lastSymbolY = pane.recording.members.map(() => -Infinity);
   let lastTextY = -Infinity;
 
   return axis.lines.map((step) => {
     const y = axis.y(step.number);
-    const isCurrent = step === pane.now;
+    const isCurrent = step === pane.currentStep;
     // In a comparison, the inactive pane can be at a step that's not worth describing.
     if (isCurrent && step !== pane.captionStep) return svgElement("text", { class: "current", x: textX, y }, "now");
 
@@ -215,7 +217,7 @@ function eventLines(diagram) {
     // A message already has an arrow, so it needs no symbol.
     const isMessage = step.messageKind !== "";
     const isCrowded = !hasText && y - lastSymbolY[step.member] < minLineSpacing;
-    const hasSymbol = !isMessage && !isCrowded && pane.shows(step.member);
+    const hasSymbol = !isMessage && !isCrowded && pane.filter.showsMember(step.member);
     if (hasSymbol) lastSymbolY[step.member] = y;
 
     if (!hasText && !hasSymbol) return null;
@@ -250,7 +252,7 @@ function eventSymbol(step, x, y) {
  * @param {number} y
  */
 function eventText({ pane, width, textX }, step, y) {
-  const maxLength = (width - textX) / (step === pane.now ? characterWidths.bold : characterWidths.regular);
+  const maxLength = (width - textX) / (step === pane.currentStep ? characterWidths.bold : characterWidths.regular);
   const text = step.text.length > maxLength ? `${step.text.slice(0, Math.max(0, maxLength - 1))}…` : step.text;
   return [
     svgElement("text", { class: "time", x: timestampWidth, y }, pane.formatTime(step.time)),

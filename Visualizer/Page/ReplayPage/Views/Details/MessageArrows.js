@@ -40,7 +40,7 @@ export function drawMessages(diagram) {
 /** @param {Diagram} diagram */
 function visibleMessages({ pane, axis }) {
   const { hiddenKinds, key } = pane.settings;
-  const members = new Set(pane.members);
+  const members = new Set(pane.filter.visibleMembers);
   const messages = pane.chapter.during(axis.first, axis.last, "messages").filter(({ member, receiver, kind }) =>
     members.has(member) && members.has(receiver) && !hiddenKinds.includes(kind)
   );
@@ -98,8 +98,8 @@ function drawArrow({ message, x1, y1, x2, y2 }) {
  */
 function inFlightDot({ pane, axis: { cursorY } }, { message, x1, y1, x2, y2 }) {
   // During playback the cursor runs ahead of the current step, so we have to check both.
-  const hasLeft = message.departureStep <= pane.now.number || y1 < cursorY;
-  const willArrive = message.arrivalStep > pane.now.number && y2 >= cursorY;
+  const hasLeft = message.departureStep <= pane.currentStep.number || y1 < cursorY;
+  const willArrive = message.arrivalStep > pane.currentStep.number && y2 >= cursorY;
   if (!hasLeft || !willArrive) return null;
 
   // A horizontal arrow has no single crossing point, so its dot goes in the middle.

@@ -3,6 +3,8 @@
 // A waterfall chart breaks the request's latency down into phases, the same ones as in the `write` and `read` diagrams.
 // Below it are the request's steps on all members, each linking to that point in the replay.
 //
+// A step is one trace event. Requests are identified by `startStep`, the step at which they reached a member.
+//
 // READ NEXT  Elements.js
 
 import { element, heading, note } from "Elements.js";
@@ -10,54 +12,68 @@ import { element, heading, note } from "Elements.js";
 /** @import { HistoryPane } from "HistoryPane.js" */
 /** @import { RequestFact, StepNumber } from "Types/ReplayData.js" */
 
+/** The value of the `request` setting while no request is pinned. */
+export const noPinnedRequest = -1;
+
 /**
- * Returns the request that the user has pinned, or else the one that the current step belongs to, or else the latest to
- * arrive. If the user is following a key, only requests for that key count.
+ * Chooses the request to show, or returns undefined if none has arrived yet.
  * @param {HistoryPane} pane
  */
-export function currentRequest({ chapter, now, settings }) {
-  const arrived = chapter.tables.requests.filter(({ startStep, key }) =>
-    startStep <= now.number && (!settings.key || key === settings.key)
-  );
-  const pinned = arrived.find(({ startStep }) => startStep === settings.request);
+export function currentRequest({ chapter, currentStep, settings }) {
+  // If the user is following a key, only the requests for that key count.
+  let candidates = chapter.tables.requests.filter((request) => request.startStep <= currentStep.number);
+  if (settings.key) candidates = candidates.filter((request) => request.key === settings.key);
+
+  const pinned = candidates.find((request) => request.startStep === settings.request);
   if (pinned) return pinned;
 
-  const inProgress = arrived.findLast(({ steps, endStep }) => now.number < endStep && steps.includes(now.number));
-  return inProgress ?? arrived.at(-1);
+  // Prefer the request that the current step is part of, and fall back to the latest one.
+  const inProgress = candidates.filter((request) => currentStep.number < request.endStep);
+  return inProgress.findLast((request) => request.steps.includes(currentStep.number)) ?? candidates.at(-1);
 }
 
-/** @param {HistoryPane} pane */
+/**
+ * Returns the panel's content at the pane's current step.
+ * @param {HistoryPane} pane
+ */
 export function requestView(pane) {
   const request = currentRequest(pane);
   if (!request) return [heading("Request"), note("No request has arrived up to this moment.")];
+
   const member = pane.recording.members[request.member];
   const subtitle = `${request.command} · request ${request.number} of ${member}`;
+  /** @type {HTMLElement[]} */
+  const content = [heading("Request", note(subtitle), element("div", { class: "group" }, pinButton(pane, request)))];
 
-  // While the user is making predictions, the rest of the request would give away the answers.
-  const showsFuture = !pane.viewer.isQuiz;
-  const steps = request.steps.filter((step) => showsFuture || step <= pane.now.number);
-  const showsOutcome = showsFuture || request.endStep <= pane.now.number + 1;
-  return [
-    heading("Request", note(subtitle), element("div", { class: "group" }, pinButton(pane, request))),
-    showsOutcome && request.latency && waterfall(pane, request),
-    showsOutcome && request.replyStep < 0 && note("These traces contain no response."),
-    !request.hasAllSteps && omittedStepsNote(request, member),
-    element("div", { class: "rows" }, element("table", {}, steps.map((step) => stepRow(pane, step)))),
-  ];
+  // A quiz asks the user to predict what happens next, so later steps and the outcome would give away the answers.
+  const revealedSteps = request.steps.filter((step) => !pane.viewer.isQuiz || step <= pane.currentStep.number);
+  const showsOutcome = revealedSteps.length === request.steps.length;
+  if (showsOutcome) {
+    const hasReply = request.replyStep >= 0;
+    if (request.latency) content.push(waterfall(pane, request));
+    if (!hasReply) content.push(note("These traces contain no response."));
+  }
+
+  if (!request.hasAllSteps) content.push(omittedStepsNote(request, member));
+  const rows = revealedSteps.map((step) => stepRow(pane, step));
+  content.push(element("div", { class: "rows" }, element("table", {}, rows)));
+  return content;
 }
 
 /**
+ * Creates the toggle that keeps this request in the panel when later ones arrive.
  * @param {HistoryPane} pane
  * @param {RequestFact} request
  */
 function pinButton({ viewer, settings }, request) {
   const isPinned = settings.request === request.startStep;
-  const onclick = () => viewer.change({ request: isPinned ? -1 : request.startStep });
+  const onclick = () => viewer.change({ request: isPinned ? noPinnedRequest : request.startStep });
   const title = "Keep showing this request";
   return element("button", { "aria-pressed": isPinned, "data-name": "keep", title, onclick }, "keep");
 }
 
 /**
+ * A busy replay only has the full path of some requests (RequestFacts.swift). This says how to draw one of the others.
  * @param {RequestFact} request
  * @param {string} member
  */
@@ -80,7 +96,9 @@ function waterfall(pane, request) {
   const rows = [];
   let elapsed = 0;
   for (const { name, duration, nanoseconds, colorClass } of phases) {
-    const style = `margin-left: ${(100 * elapsed) / total}%; width: ${(100 * nanoseconds) / total}%`;
+    const startPercent = (100 * elapsed) / total;
+    const widthPercent = (100 * nanoseconds) / total;
+    const style = `margin-left: ${startPercent}%; width: ${widthPercent}%`;
     rows.push(waterfallRow(name, duration, element("div", { class: `bar ${colorClass}`, style })));
     elapsed += nanoseconds;
   }
@@ -103,15 +121,18 @@ function waterfallRow(name, duration, bar) {
 }
 
 /**
+ * Creates a row that links to one of the request's steps. Long recordings are decoded one chapter at a time, so a step
+ * outside the current chapter gets no time or description.
  * @param {HistoryPane} pane
  * @param {StepNumber} number
  */
 function stepRow(pane, number) {
-  const { chapter, now } = pane;
+  const { chapter, currentStep } = pane;
   const step = chapter.steps[number - chapter.first];
+
   let rowClass = "";
-  if (number === now.number) rowClass = "current";
-  else if (number > now.number) rowClass = "later";
+  if (number === currentStep.number) rowClass = "current";
+  else if (number > currentStep.number) rowClass = "later";
   return element(
     "tr",
     { class: rowClass },

@@ -50,19 +50,19 @@ export function pixelsPerTime({ settings, recording }) {
  * @returns {TimeAxis}
  */
 export function layOutTimeAxis(pane, top, bottom) {
-  const { chapter, now, viewer } = pane;
+  const { chapter, currentStep, viewer } = pane;
 
   // The current step always gets a line, even if the filters would hide it.
-  const stops = pane.stops(chapter);
-  const earlier = stops.slice(0, countBefore(stops, (step) => step.number >= now.number));
-  const later = stops.slice(countBefore(stops, (step) => step.number > now.number));
-  const lines = [...earlier, now, ...later];
+  const visibleSteps = pane.filter.visibleSteps(chapter);
+  const earlier = visibleSteps.slice(0, countBefore(visibleSteps, (step) => step.number >= currentStep.number));
+  const later = visibleSteps.slice(countBefore(visibleSteps, (step) => step.number > currentStep.number));
+  const lines = [...earlier, currentStep, ...later];
   const position = pane.settings.isTrueTime ? scaleByTime(pane) : scaleByLine(pane, lines);
 
   // During playback, the cursor is partway to the next line.
-  const next = later[0] ?? now;
+  const next = later[0] ?? currentStep;
   const progress = pane.isActive ? viewer.progress : 0;
-  const cursor = position(now.number) + progress * (position(next.number) - position(now.number));
+  const cursor = position(currentStep.number) + progress * (position(next.number) - position(currentStep.number));
 
   // Scroll the cursor to its usual spot, unless that would leave empty space above the start of the chapter.
   const cursorFraction = viewer.isQuiz ? cursorFractions.predicting : cursorFractions.normal;
@@ -75,7 +75,7 @@ export function layOutTimeAxis(pane, top, bottom) {
   const countAboveTop = countBefore(chapter.steps, (step) => y(step.number) >= top);
   const countAboveBottom = countBefore(chapter.steps, (step) => y(step.number) > bottom);
   const first = chapter.first + Math.max(0, countAboveTop - 1);
-  const last = viewer.isQuiz ? now.number : Math.min(chapter.last, chapter.first + countAboveBottom);
+  const last = viewer.isQuiz ? currentStep.number : Math.min(chapter.last, chapter.first + countAboveBottom);
   const visibleLines = lines.slice(
     countBefore(lines, (step) => step.number >= first),
     countBefore(lines, (step) => step.number > last),
