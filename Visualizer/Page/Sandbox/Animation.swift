@@ -75,6 +75,7 @@ extension Sandbox {
             json.field("time", line.time)
             json.field("member", line.member.map(cluster.name) ?? "")
             json.field("isAutomatic", line.isAutomatic ? 1 : 0)
+            json.field("isRecovery", line.isRecovery ? 1 : 0)
             json.list("outputs", line.outputs) { json, output in
                 json.field("time", output.time)
                 json.field("kind", output.kind.rawValue)

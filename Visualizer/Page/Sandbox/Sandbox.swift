@@ -35,6 +35,8 @@ package final class Sandbox {
         var label = ""
         /// Whether `load`, `data` or `endpoint` generated this request, in which case the prompt doesn't show it.
         var isAutomatic = false
+        /// Whether the command created a new cluster from old data, by restoring a backup or forcing a start.
+        var isRecovery = false
         /// If the output is a table, its first row.
         var tableHeader = ""
         var outputs: [CommandOutput] = []

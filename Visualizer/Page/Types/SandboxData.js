@@ -27,6 +27,7 @@
  * @property {number} time
  * @property {string} member The member that a request was sent to. Empty for other commands.
  * @property {Flag} isAutomatic Whether another command, such as `load`, made this request.
+ * @property {Flag} isRecovery Whether it restored a backup or forced a new cluster.
  * @property {OutputData[]} outputs
  */
 
@@ -65,17 +66,17 @@
 
 /**
  * A machine, with its member ID and cluster ID.
- * @typedef {StoreData & { id: string, clusterID: string, condition: Condition }} MachineData
+ * @typedef {StoreData & { id: string, clusterID: string, condition?: Condition }} MachineData
  */
 
 /**
- * Why a member is down. Empty if it's running, or has merely stopped or crashed.
- * @typedef {"" | "notStarted" | "restored" | "diskLost" | "removed"} Condition
+ * Why a member is down. Absent if it's running, or has merely stopped or crashed.
+ * @typedef {"notStarted" | "restored" | "diskLost" | "removed"} Condition
  */
 
 /**
  * @typedef {object} ClusterHealthData
- * @property {string} clusterID The cluster ID.
+ * @property {string} clusterID
  * @property {string} upToDateLeader The leader's name if it's up to date, and otherwise empty.
  * @property {MemberHealth[]} members
  */

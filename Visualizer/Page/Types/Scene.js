@@ -16,7 +16,7 @@
  * @property {SceneDisk} [disk] The open disk (DiskAnimation.js).
  * @property {ClusterHealth[]} [clusters] Present once there's an inventory (MachineAnimation.js).
  * @property {Store[]} [backups] The saved snapshots.
- * @property {string | false} [recoveryCommand] A restore or a forced start that was just typed.
+ * @property {string} [recoveryCommand] A restore or a forced start that was just typed.
  * @property {boolean} [isConcealed] Whether a repair challenge is hiding the members' state.
  * @property {string[]} [targets] What to highlight (Highlights.js).
  * @property {string[]} [changes] What to underline.
@@ -37,7 +37,7 @@
  * @property {Sandbox.StoredWrite[]} keys The latest revision of each live key, sorted by key.
  * @property {Replay.RevisionFact[]} history
  * @property {number | null} timer The fraction of its election timeout that remains.
- * @property {number | false} lease The time until the lease expires, if a leader has exactly one.
+ * @property {number | null} lease The time until the lease expires, if a leader has exactly one.
  * @property {boolean} isWriting Whether it's waiting for an fsync.
  * @property {number} [lastIndex]
  * @property {boolean} [isPartial] Whether the trace only shows part of its log.
@@ -48,11 +48,11 @@
  * @property {number} [delay]
  * @property {boolean} [isUnrecorded]
  * @property {Replay.TimerFact & { pausedAt: number }} [countdown] What `timer` is computed from.
- * @property {number | false} [leaseEnd] What `lease` is computed from.
+ * @property {number | null} [leaseEnd] What `lease` is computed from.
  * @property {string} [id]
  * @property {string} [clusterID]
  * @property {Sandbox.Condition} [condition]
- * @property {string | false} [clusterLabel] The abbreviated cluster ID.
+ * @property {string} [clusterLabel] The abbreviated cluster ID.
  * @property {boolean} [hasMultipleClusters] Whether the machines belong to different clusters.
  */
 

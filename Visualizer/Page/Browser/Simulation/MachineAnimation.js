@@ -14,23 +14,19 @@ import { DiskAnimation } from "DiskAnimation.js";
 /** @import { ChapterFacts } from "ChapterFacts.js" */
 /** @import { MemberFacts } from "ClusterAnimation.js" */
 /** @import { EntryFact } from "Types/ReplayData.js" */
-/** @import { ClusterHealthData, SandboxData, StoreData, StoredWrite } from "Types/SandboxData.js" */
+/** @import { ClusterHealthData, CommandLine, SandboxData, StoreData, StoredWrite } from "Types/SandboxData.js" */
 /** @import { ClusterHealth, Inventory, Machine, Scene, SceneMember } from "Types/Scene.js" */
 
 /** Operators often have to wait for several seconds, so idle time plays this much faster for them. */
 const operatorSpeedup = 3;
 /** Removed members stay on screen if the ring would otherwise have fewer than this. */
 const minRingSize = 3;
-/** Commands within this many milliseconds of a recovery command count as part of it, so they don't hide it. */
+/** Commands within this many milliseconds of a recovery command count as part of it, so it stays on screen. */
 const recoveryWindow = 100;
-/** Matches the commands that start a new cluster from old data. */
-const recoveryPattern = /snapshot restore|--force/;
-
-/**
- * The state of a member that has no trace yet, or has lost its disk.
- * @type {Omit<SceneMember, "name" | "keys">}
- */
-const emptyState = { role: "down", term: -1, entries: [], history: [], timer: null, lease: false, isWriting: false };
+/** How many hex digits of a cluster ID we show. */
+const shortIDLength = 4;
+/** The views leave out a member's term if it has this value. */
+const unknownTerm = -1;
 
 export class MachineAnimation extends DiskAnimation {
   /** @type {Inventory[]} */
@@ -46,7 +42,7 @@ export class MachineAnimation extends DiskAnimation {
       time,
       machines: machines.map((machine) => ({ ...machine, ...contentsOf(machine, sandbox.writes) })),
       clusters: clusters.map(countVoters),
-      backups: backups.map((file) => ({ ...file, ...contentsOf(file, sandbox.writes) })),
+      backups: backups.map((backup) => ({ ...backup, ...contentsOf(backup, sandbox.writes) })),
     }));
   }
 
@@ -63,7 +59,8 @@ export class MachineAnimation extends DiskAnimation {
    * @param {number} step
    */
   member(name, facts, step) {
-    const { id } = this.sandbox.members[facts.roles[0].member];
+    const memberIndex = facts.roles[0].member;
+    const { id } = this.sandbox.members[memberIndex];
     return { ...super.member(name, facts, step), id };
   }
 
@@ -78,6 +75,7 @@ export class MachineAnimation extends DiskAnimation {
   }
 
   /**
+   * Returns the time after `seconds` of playback. By default, it runs faster once operator commands are in use.
    * @override
    * @param {number} time
    * @param {number} seconds
@@ -87,6 +85,7 @@ export class MachineAnimation extends DiskAnimation {
   }
 
   /**
+   * Returns the cluster's state at `time`, with one member for each machine in the latest inventory.
    * @override
    * @param {number} time
    * @returns {Scene}
@@ -96,20 +95,15 @@ export class MachineAnimation extends DiskAnimation {
     const inventory = this.inventories.findLast((candidate) => candidate.time <= time);
     if (!inventory) return scene;
 
+    // Partway through a restore, the machines belong to different clusters. The ring then shows each one's cluster ID.
     const { machines, clusters, backups } = inventory;
     const machinesWithDisks = machines.filter(({ condition }) => condition !== "diskLost");
     const hasMultipleClusters = new Set(machinesWithDisks.map(({ clusterID }) => clusterID)).size > 1;
     const members = this.arrangeInRing(machines.map((machine) => memberOn(machine, scene)));
     for (const member of members) member.hasMultipleClusters = hasMultipleClusters;
 
-    const commands = this.sandbox.commands.filter((line) => line.time <= time);
-    const recovery = commands.findLast((line) => recoveryPattern.test(line.text));
-    if (!recovery) return { ...scene, members, clusters, backups };
-
-    // Requests from before the recovery went to a cluster that no longer exists, so their results would mislead.
-    const calls = scene.calls.filter((call) => call.time >= recovery.time);
-    const isLatestCommand = commands[commands.length - 1].time - recovery.time <= recoveryWindow;
-    return { ...scene, members, calls, clusters, backups, recoveryCommand: isLatestCommand && recovery.text };
+    const pastCommands = this.sandbox.commands.filter((command) => command.time <= time);
+    return withLatestRecovery({ ...scene, members, clusters, backups }, pastCommands);
   }
 
   /**
@@ -127,7 +121,7 @@ export class MachineAnimation extends DiskAnimation {
     const ring = [...members];
     for (const { name } of this.inventories[0].machines) {
       const hasLeft = !members.some((member) => member.name === name);
-      if (hasLeft && ring.length < minRingSize) ring.push({ ...emptyState, name, condition: "removed", keys: [] });
+      if (hasLeft && ring.length < minRingSize) ring.push({ ...blankMember(name), condition: "removed" });
     }
     return ring.sort((left, right) => (left.name < right.name ? -1 : 1));
   }
@@ -138,7 +132,7 @@ export class MachineAnimation extends DiskAnimation {
  * @param {string} id
  */
 export function shortID(id) {
-  return id.slice(0, 4);
+  return id.slice(0, shortIDLength);
 }
 
 /**
@@ -149,9 +143,47 @@ export function shortID(id) {
 export function concealMembers(scene) {
   return {
     ...scene,
-    members: scene.members.map(({ name }) => ({ ...emptyState, name, role: "unknown", keys: [] })),
+    members: scene.members.map(({ name }) => ({ ...blankMember(name), role: "unknown" })),
     packets: scene.packets.filter(({ message }) => !message),
     isConcealed: true,
+  };
+}
+
+/**
+ * Adjusts a scene for the latest recovery, if there was one. A recovery creates a new cluster from old data, either by
+ * restoring a backup or with `--force-new-cluster`.
+ * @param {Scene} scene
+ * @param {CommandLine[]} pastCommands
+ * @returns {Scene}
+ */
+function withLatestRecovery(scene, pastCommands) {
+  const recovery = pastCommands.findLast((command) => command.isRecovery);
+  if (!recovery) return scene;
+
+  // Requests from before the recovery went to a cluster that no longer exists, so their results would mislead.
+  const calls = scene.calls.filter((call) => call.time >= recovery.time);
+
+  // Show the recovery command until the user enters another one.
+  const hasLaterCommand = pastCommands.some((command) => command.time > recovery.time + recoveryWindow);
+  return hasLaterCommand ? { ...scene, calls } : { ...scene, calls, recoveryCommand: recovery.text };
+}
+
+/**
+ * Returns a member that's down, and has no Raft state or data to show.
+ * @param {string} name
+ * @returns {SceneMember}
+ */
+function blankMember(name) {
+  return {
+    name,
+    role: "down",
+    term: unknownTerm,
+    entries: [],
+    keys: [],
+    history: [],
+    timer: null,
+    lease: null,
+    isWriting: false,
   };
 }
 
@@ -162,11 +194,15 @@ export function concealMembers(scene) {
  * @returns {SceneMember}
  */
 function memberOn(machine, scene) {
-  const { id, condition, clusterID } = machine;
-  const isTraced = id !== "" && (condition === "" || condition === "removed");
-  const tracedState = isTraced ? scene.members.find((member) => member.id === id) : undefined;
-  const belongsToCluster = id !== "" && condition !== "diskLost";
-  return { ...(tracedState ?? emptyState), ...machine, clusterLabel: belongsToCluster && shortID(clusterID) };
+  const { name, id, condition, clusterID } = machine;
+
+  // A machine that has lost its disk has no Raft state, and no longer belongs to a cluster.
+  if (condition === "diskLost") return { ...blankMember(name), ...machine };
+
+  // A new or restored member hasn't run yet. If its ID is in the trace, that state belongs to a predecessor.
+  const hasRun = condition !== "notStarted" && condition !== "restored";
+  const tracedMember = hasRun ? scene.members.find((member) => member.id === id) : undefined;
+  return { ...(tracedMember ?? blankMember(name)), ...machine, clusterLabel: shortID(clusterID) };
 }
 
 /**
@@ -176,11 +212,11 @@ function memberOn(machine, scene) {
  */
 function contentsOf(store, allWrites) {
   // A restore can bump the revision with a write that has no key. It isn't user data, so we skip it.
-  const writes = store.writes.map((index) => allWrites[index]).filter(({ key }) => key);
+  const writes = store.writes.map((index) => allWrites[index]).filter(({ key }) => key !== "");
 
   // A key is live unless its latest write is a deletion, which has no value.
   const latestWrites = new Map(writes.map((write) => [write.key, write]));
-  const keys = [...latestWrites.values()].filter((write) => "value" in write);
+  const keys = [...latestWrites.values()].filter((write) => write.value !== undefined);
   keys.sort((left, right) => (left.key < right.key ? -1 : 1));
   return { writes, keys };
 }

@@ -195,7 +195,7 @@ export class ClusterAnimation {
     const members = state.members.map((member) => ({
       ...member,
       timer: member.countdown ? this.#remainingTimeout(member.countdown, time) : null,
-      lease: typeof member.leaseEnd === "number" && Math.max(0, member.leaseEnd - time),
+      lease: typeof member.leaseEnd === "number" ? Math.max(0, member.leaseEnd - time) : null,
       // A packet that hasn't left yet is waiting for its sender's fsync.
       isWriting: member.isWriting || packets.some((packet) => packet.from === member.name && time < packet.start),
     }));
@@ -276,7 +276,9 @@ export class ClusterAnimation {
       isWriting: role !== "down" && log.durable >= 0 && log.durable < log.last,
       countdown: timer && { ...timer, pausedAt: role === "paused" ? this.timeOf(roleFact.startStep) : Infinity },
       // Steps don't say which lease was renewed, so we can only track a lease if it's the only one.
-      leaseEnd: role === "leader" && facts.leases.length === 1 && this.#leaseExpiry(facts.leases[0], roleFact, step),
+      leaseEnd: role === "leader" && facts.leases.length === 1
+        ? this.#leaseExpiry(facts.leases[0], roleFact, step)
+        : null,
     };
   }
 
@@ -292,7 +294,7 @@ export class ClusterAnimation {
   }
 
   /**
-   * Returns when a lease expires, or false if we can't tell. Only the leader tracks expiry, and its trace only reveals
+   * Returns when a lease expires, or null if we can't tell. Only the leader tracks expiry, and its trace only reveals
    * the time if the lease was granted or renewed since its election.
    * @param {Replay.LeaseFact} lease
    * @param {Replay.RoleFact} leadership
@@ -304,7 +306,7 @@ export class ClusterAnimation {
       const restartsTTL = step?.event === "lease-granted" || step?.event === "lease-renewed";
       if (restartsTTL && step.member === leadership.member) return this.timeOf(number) + 1000 * lease.ttl;
     }
-    return false;
+    return null;
   }
 
   /**

@@ -86,6 +86,7 @@ extension Sandbox {
 
         let hadData = cluster.currentMember(of: name)?.hasData == true
         let restored = try install(backup, for: member, on: name, bump: bump)
+        lines[lastLineIndex].isRecovery = true
 
         var report = restored.report(directory: flags["--data-dir"] ?? "\(name).etcd", start: "start \(name)")
         if hadData {

@@ -197,7 +197,7 @@ struct InventoryRecorder {
                 json.field("name", machine.name)
                 json.field("id", "\(machine.id)")
                 json.field("clusterID", "\(machine.cluster)")
-                json.field("condition", machine.condition?.rawValue ?? "")
+                if let condition = machine.condition { json.field("condition", condition.rawValue) }
                 writeStore(machine.store, to: &json)
             }
             json.list("clusters", row.inventory.clusters) { json, health in

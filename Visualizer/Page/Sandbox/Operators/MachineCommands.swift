@@ -109,6 +109,7 @@ extension Sandbox {
         let member = cluster.member(id)
         if member.isUp { throw PromptError("\(cluster.name(of: id)) is running; stop it first") }
         member.forcesNewCluster = member.hasData
+        lines[lastLineIndex].isRecovery = true
         inventoryRecorder.isEnabled = true
         start(id)
     }

@@ -205,7 +205,7 @@ export function remembers(subject, revisions) {
  * @param {number} max
  */
 export function lease(min, max) {
-  return memberClaim("leader", (member) => member.lease !== false && min <= member.lease && member.lease <= max);
+  return memberClaim("leader", (member) => member.lease !== null && min <= member.lease && member.lease <= max);
 }
 
 // MARK: - Messages

@@ -184,7 +184,7 @@ function dataSpans(member, display, cardWidth, alignment) {
  * @param {DisplayOptions} display
  */
 function dataNote({ lease, clusterLabel, hasMultipleClusters, revision = 0 }, { showsClusters, showsRevisions }) {
-  if (lease !== false) return formatLease(lease);
+  if (lease !== null) return formatLease(lease);
   if (clusterLabel && (hasMultipleClusters || showsClusters)) return `cluster ${clusterLabel}`;
   return showsRevisions && revision > 0 ? `revision ${revision}` : "";
 }
