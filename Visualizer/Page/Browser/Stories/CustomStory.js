@@ -189,7 +189,7 @@ function explainFailure(claimLines, scene, hasTimedOut) {
  */
 function describeRelevantState(claimLine, { members, packets, calls }) {
   const [claimName, subject] = claimLine.split(/\s+/).filter((word) => word !== "not");
-  if (["printed", "waits", "noAnswer"].includes(claimName)) return describeLatestRequest(calls);
+  if (["printed", "succeeded", "failed", "waits", "noAnswer"].includes(claimName)) return describeLatestRequest(calls);
   if (["flies", "carries", "isLost", "quiet"].includes(claimName)) return describePackets(packets);
 
   const namedMembers = members.filter((member) => member.name === subject);

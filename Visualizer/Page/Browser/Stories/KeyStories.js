@@ -9,6 +9,7 @@
 import {
   both,
   count,
+  failed,
   flies,
   lease,
   logLength,
@@ -18,6 +19,7 @@ import {
   remembers,
   revision,
   stores,
+  succeeded,
   waits,
 } from "Claims.js";
 import { withLeader } from "Setups.js";
@@ -98,14 +100,14 @@ const revisionsAndWatches = [
   },
   {
     enter: ["compact 6"],
-    until: both(printed("compacted"), remembers("all", "3 6"), quiet),
+    until: both(succeeded(), remembers("all", "3 6"), quiet),
     say: "The history can't grow forever. A *compaction* at revision 6 keeps " +
       "[each key's value as of that revision|n1 n3 log] and discards older ones.",
   },
   {
     ask: {
       say: "The client reads `x` at revision 2 again. What does it get?",
-      choices: { "x=a": printed("x\na"), "x=e": printed("x\ne"), "An error": printed("Error") },
+      choices: { "x=a": printed("x\na"), "x=e": printed("x\ne"), "An error": failed() },
     },
     enter: ["get x --rev=2"],
     until: printed("has been compacted"),
@@ -134,7 +136,7 @@ const leases = [
   },
   {
     enter: ["lease grant 5"],
-    until: both(printed("granted with TTL(5s)"), quiet),
+    until: both(succeeded(), quiet),
     claim: both(lease(4000, 5000), logs("all", "lease", "committed")),
     say: "It requests a five-second *lease*. The lease goes [through the Raft log|entry lease] like any other write, " +
       "and the leader starts [counting down|n1 note].",
@@ -153,7 +155,7 @@ const leases = [
   },
   {
     enter: ["lease keep-alive last"],
-    until: printed("keepalived"),
+    until: succeeded(),
     claim: both(lease(4500, 5000), logLength("all", 3)),
     say: "The application sends a *keep-alive*, which resets the lease to [five seconds|n1 note]. This doesn't " +
       "need a log entry.",

@@ -6,7 +6,7 @@
 //
 // READ NEXT  CustomStory.js
 
-import { both, count, is, noAnswer, not, printed, quiet, revision, stores, waits } from "Claims.js";
+import { both, count, failed, is, noAnswer, not, printed, quiet, revision, stores, succeeded, waits } from "Claims.js";
 import {
   clusterIDCount,
   diskHangs,
@@ -167,7 +167,7 @@ const backupAndRestore = [
     setup: operatorSetup("put x 1"),
     display: withRevisions,
     enter: ["snapshot save backup.db"],
-    until: printed("Snapshot saved"),
+    until: succeeded(),
     claim: both(hasBackupAt(2), revision("all", 2)),
     say: "Replication won't help if you lose all three copies. [A *backup*|backup] is a snapshot of one member's " +
       "database, stored elsewhere. This one is at revision 2.",
@@ -245,7 +245,7 @@ const backupAndRestore = [
   {
     ask: {
       say: "The client sends n3 a normal, linearizable read. What does it get?",
-      choices: { "x=1": printed("x\n1"), "x=3": printed("x\n3"), "An error": printed("Error") },
+      choices: { "x=1": printed("x\n1"), "x=3": printed("x\n3"), "An error": failed() },
     },
     enter: ["get x --endpoints=n1", "get x --endpoints=n3"],
     until: both(printed("x\n1", "get x --endpoints=n1"), printed("x\n3", "get x --endpoints=n3")),
@@ -286,8 +286,8 @@ const losingQuorum = [
   },
   {
     enter: ["member remove n1"],
-    until: printed("Error"),
-    claim: both(printed("Error"), workingVoters(1, 3)),
+    until: failed(),
+    claim: both(failed(), workingVoters(1, 3)),
     say: "Can we remove the dead members? [No.|reply] That's also a write, so it needs the quorum we just lost.",
   },
   {

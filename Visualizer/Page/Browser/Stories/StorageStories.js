@@ -6,7 +6,7 @@
 //
 // READ NEXT  MachineAnimation.js
 
-import { both, is, noAnswer, not, printed, stores, waits } from "Claims.js";
+import { both, is, noAnswer, not, printed, stores, succeeded, waits } from "Claims.js";
 import {
   failedToStart,
   fileSize,
@@ -375,14 +375,14 @@ const reclaimingSpace = [
   },
   {
     enter: ["defrag"],
-    until: printed("Finished"),
-    claim: both(printed("Finished"), fileSize(16), hasRevisions("a", "11")),
+    until: succeeded(),
+    claim: both(succeeded(), fileSize(16), hasRevisions("a", "11")),
     say: "A file can only be truncated at the end, so `defrag` moves the live pages to the front and " +
       "[shrinks it to 16\u00a0KiB|size]. (Go etcd copies them to a new file instead.)",
   },
   {
     enter: ["get b --rev=11"],
-    until: printed("compacted"),
+    until: printed("has been compacted"),
     say: "To recap: deleting adds tombstones, compacting frees pages inside the file, and only *defragmenting* " +
       "shrinks it. Compacted revisions [can't be read|reply].",
   },

@@ -272,6 +272,9 @@ function latestOutputs({ calls }, commandPrefix) {
 
 /**
  * The latest request's last output contains `text`. An empty `text` only matches an empty output.
+ *
+ * The built-in stories only use this for text that etcd defines: keys and values, "OK", watch events and API errors.
+ * For any other output they use `succeeded` or `failed`, so rewording a message can't break them.
  * @param {string} text
  * @returns {Claim}
  */
@@ -281,6 +284,25 @@ export function printed(text, commandPrefix = "") {
     if (!output) return false;
     return text === "" ? output.text === "" : output.text.includes(text);
   };
+}
+
+/**
+ * The latest request has received a successful response.
+ * @returns {Claim}
+ */
+export function succeeded(commandPrefix = "") {
+  return (scene) => {
+    const output = latestOutputs(scene, commandPrefix)?.at(-1);
+    return output !== undefined && !output.isError;
+  };
+}
+
+/**
+ * The latest request has ended with an error, which may be a timeout.
+ * @returns {Claim}
+ */
+export function failed(commandPrefix = "") {
+  return (scene) => Boolean(latestOutputs(scene, commandPrefix)?.at(-1)?.isError);
 }
 
 /**
