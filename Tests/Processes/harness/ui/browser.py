@@ -3,7 +3,7 @@
     with Browser() as browser:
         browser.open("file:///tmp/run.html")
         browser.click("#step")
-        browser.wait_for("document.querySelector('.what').textContent.includes('leader')")
+        browser.wait_for("document.querySelector('.event-text').textContent.includes('leader')")
 
 It speaks the DevTools protocol over two pipes: JSON messages that end with a zero byte. An exception in the page's own
 code fails the next call.
