@@ -296,7 +296,7 @@ def test_stepping_through_a_put_narrates_each_disk_operation_and_keeps_the_focus
     while browser.texts('#disk [data-name="later"]:enabled'):
         assert browser.texts("#disk:focus-within")
         browser.click('#disk [data-name="later"]')
-        browser.wait_for("site.sandbox.shown === site.sandbox.time")
+        browser.wait_for("site.sandbox.drawnTime === site.sandbox.time")
         sentences.append(browser.text("#event-caption .caption-event"))
     order = "appends entry 5.*fsyncs its WAL.*writes page.*fsyncs page.*writes meta page.*fsyncs meta page"
     assert re.search(order, " ".join(sentences)) and len(set(sentences)) == len(sentences), sentences

@@ -20,6 +20,10 @@
 /** A run's maximum number of actions and its maximum length in milliseconds. Opening a link reruns all of it. */
 export const limits = { actions: 200, time: 6 * 3600 * 1000 };
 
+/** How many characters of invalid input an error message repeats. */
+export const maxQuotedLength = 40;
+export const maxQuotedNumberLength = 20;
+
 /** The fields that control the page's appearance. They carry over from one link to the next. */
 export const appearanceFields = ["embed", "theme"];
 
@@ -106,7 +110,8 @@ export function readActions(fields) {
 function parseAction(text) {
   const match = /^(\d+):(.+)$/.exec(text);
   if (!match) {
-    throw new Error(`this URL has the action “${text.slice(0, 40)}”, but an action looks like “2500:put x 1”`);
+    const excerpt = text.slice(0, maxQuotedLength);
+    throw new Error(`this URL has the action “${excerpt}”, but an action looks like “2500:put x 1”`);
   }
   const [, time, command] = match;
   return [readTime(time), command];
@@ -118,7 +123,7 @@ function parseAction(text) {
  */
 export function readTime(text) {
   if (!/^\d+$/.test(text) || Number(text) > limits.time) {
-    throw new Error(`“${text.slice(0, 20)}” in this URL is not a time between zero and six hours`);
+    throw new Error(`“${text.slice(0, maxQuotedNumberLength)}” in this URL is not a time between zero and six hours`);
   }
   return Number(text);
 }

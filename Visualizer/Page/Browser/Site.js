@@ -20,7 +20,7 @@ import { challenges, withSeed } from "Challenge.js";
 import { editorLink, exampleStory, parseCustomStory } from "CustomStory.js";
 import { asInstance, byID, fill } from "Elements.js";
 import { RingWithHighlights } from "Highlights.js";
-import { appearanceFields, currentFields, link } from "Links.js";
+import { appearanceFields, currentFields, link, maxQuotedLength } from "Links.js";
 import { Player } from "Player.js";
 import { Sandbox } from "Sandbox.js";
 import { Simulator } from "Simulator.js";
@@ -75,7 +75,7 @@ function route() {
   }
 
   try {
-    if (!part) throw new Error(`this page has no part “${names[0].slice(0, 40)}”`);
+    if (!part) throw new Error(`this page has no part “${names[0].slice(0, maxQuotedLength)}”`);
     const { titlePrefix, title } = openPart(part.name, fields);
     byID("title-prefix").textContent = titlePrefix;
     byID("title").textContent = title;
@@ -175,7 +175,7 @@ function findByName(items, name, noun) {
   const match = items.find((item) => item.name === name);
   if (match) return match;
   const validNames = items.map((item) => item.name).join(", ");
-  throw new Error(`there is no ${noun} “${name.slice(0, 40)}”, only ${validNames}`);
+  throw new Error(`there is no ${noun} “${name.slice(0, maxQuotedLength)}”, only ${validNames}`);
 }
 
 function playEditedStory() {

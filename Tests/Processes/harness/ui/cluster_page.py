@@ -116,7 +116,7 @@ class ClusterPage(Browser):
             slider.max = 1e9; slider.value = site.sandbox.time + {milliseconds};
             slider.dispatchEvent(new Event("input")); }}""")
         self.settle()
-        self.wait_for("site.sandbox.shown === site.sandbox.time")
+        self.wait_for("site.sandbox.drawnTime === site.sandbox.time")
 
     def role(self, name):
         return self.text(f'.member[data-name="{name}"] .role-label')

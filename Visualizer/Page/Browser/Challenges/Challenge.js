@@ -168,7 +168,7 @@ export class Challenge {
     this.showsHints = true;
 
     // Force a redraw, even if the sandbox is paused.
-    this.sandbox.shown = null;
+    this.sandbox.drawnTime = null;
   }
 
   /** Runs the current hint's command, or starts over if the hints no longer apply. */

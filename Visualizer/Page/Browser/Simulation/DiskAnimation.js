@@ -139,7 +139,7 @@ export class DiskAnimation extends ClusterAnimation {
     for (const piece of pieces) {
       const idsBeforeWrite = history.find((ids) => !ids.includes(piece.id)) ?? [];
       const piecesBeforeWrite = idsBeforeWrite.map((id) => this.piecesByID.get(id));
-      piece.overwritten = piecesBeforeWrite.find((overwritten) => overwritten?.start === piece.start);
+      piece.overwritten = piecesBeforeWrite.find((candidate) => candidate?.start === piece.start);
     }
   }
 
@@ -160,7 +160,8 @@ export class DiskAnimation extends ClusterAnimation {
     });
     markCorruptChildren(pages);
     if (data.currentMeta !== undefined && pages[data.currentMeta]?.isSynced === false) {
-      colorUnfinishedCommit(pages, pages[1 - data.currentMeta]);
+      const olderMeta = pages[1 - data.currentMeta];
+      colorUnfinishedCommit(pages, olderMeta);
     }
     return { ...data, records, pages, index: revisionsByKey(pages) };
   }

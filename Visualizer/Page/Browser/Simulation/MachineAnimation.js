@@ -99,7 +99,7 @@ export class MachineAnimation extends DiskAnimation {
     const { machines, clusters, backups } = inventory;
     const machinesWithDisks = machines.filter(({ condition }) => condition !== "diskLost");
     const hasMultipleClusters = new Set(machinesWithDisks.map(({ clusterID }) => clusterID)).size > 1;
-    const members = this.arrangeInRing(machines.map((machine) => memberOn(machine, scene)));
+    const members = this.arrangeInRing(machines.map((machine) => memberOnMachine(machine, scene)));
     for (const member of members) member.hasMultipleClusters = hasMultipleClusters;
 
     const pastCommands = this.sandbox.commands.filter((command) => command.time <= time);
@@ -193,7 +193,7 @@ function blankMember(name) {
  * @param {Scene} scene
  * @returns {SceneMember}
  */
-function memberOn(machine, scene) {
+function memberOnMachine(machine, scene) {
   const { name, id, condition, clusterID } = machine;
 
   // A machine that has lost its disk has no Raft state, and no longer belongs to a cluster.

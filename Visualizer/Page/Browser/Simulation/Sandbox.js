@@ -71,7 +71,7 @@ export class Sandbox extends ClusterView {
    * The time that was drawn last. Set it to null to force a redraw.
    * @type {number | null}
    */
-  shown = null;
+  drawnTime = null;
   /**
    * The timeline from this run's longest animation. We keep it so that later events don't disappear on rewinding.
    * @type {{ run: Run | null, end: number, intervals: TimelineItem[] }}
@@ -319,7 +319,7 @@ export class Sandbox extends ClusterView {
     this.animation = animation;
     this.loadedTime = loadedTime;
     this.isStale = false;
-    this.shown = null;
+    this.drawnTime = null;
     this.player.state = "ready";
     this.player.onFrame = (seconds) => this.frame(seconds);
     byID("problem").hidden = true;
@@ -341,9 +341,9 @@ export class Sandbox extends ClusterView {
     const { animation } = this;
     if (!animation || this.isStale) return;
     if (this.isPlaying) this.advance(animation, seconds * this.speed);
-    if (this.shown === this.time) return;
+    if (this.drawnTime === this.time) return;
 
-    this.shown = this.time;
+    this.drawnTime = this.time;
     this.furthestTime = Math.max(this.furthestTime, this.time);
     this.drawMoment(animation);
   }

@@ -10,7 +10,7 @@
 // READ NEXT  ClusterView.js
 
 import * as claims from "Claims.js";
-import { link } from "Links.js";
+import { link, maxQuotedLength } from "Links.js";
 import { withLeader } from "Setups.js";
 
 /** @import { Call, Packet, Scene, SceneMember } from "Types/Scene.js" */
@@ -86,7 +86,8 @@ function parseFields(paragraph, allowedNames) {
   for (const line of paragraph.split("\n")) {
     const [, name, value] = /^\s*(\w+):\s*(.*?)\s*$/.exec(line) ?? [];
     if (!allowedNames.includes(name)) {
-      throw new Error(`the line “${line.slice(0, 40)}” must begin with one of “${allowedNames.join(":”, “")}:”`);
+      const excerpt = line.slice(0, maxQuotedLength);
+      throw new Error(`the line “${excerpt}” must begin with one of “${allowedNames.join(":”, “")}:”`);
     }
     values[name] ??= [];
     values[name].push(value);
@@ -154,7 +155,7 @@ function buildClaim([name = "", ...argumentTokens]) {
   if (name === "quiet" || name === "sameLogs") return claims[name];
 
   // `both` takes claims as its arguments, which the text can't express. Teachers write several lines instead.
-  if (name === "both" || !(name in claims)) throw new Error(`there is no claim “${name.slice(0, 40)}”`);
+  if (name === "both" || !(name in claims)) throw new Error(`there is no claim “${name.slice(0, maxQuotedLength)}”`);
 
   /** @type {(...values: (string | number)[]) => Claim} */
   const makeClaim = Reflect.get(claims, name);

@@ -173,7 +173,7 @@ const walAndPowerLoss = [
         "whenever you like.",
       action: "Cut the power",
       within: 450,
-      usual: 230,
+      defaultDelay: 230,
       enter: ["kill n1", 200, "start n1", "timeout n1", 600, "get z"],
     },
     setup: withOpenDisk(),

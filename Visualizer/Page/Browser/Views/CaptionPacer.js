@@ -8,6 +8,7 @@
 
 import { countBefore } from "ChapterFacts.js";
 import { byID } from "Elements.js";
+import { microsecondsPerMillisecond } from "Numbers.js";
 import { showCaption } from "Ring.js";
 
 /** @import { ClusterAnimation } from "ClusterAnimation.js" */
@@ -17,7 +18,6 @@ import { showCaption } from "Ring.js";
 /** The reading time allows a moment to notice the new caption, and then assumes 300 words per minute. */
 const secondsToNotice = 1;
 const secondsPerWord = 0.2;
-const microsecondsPerMillisecond = 1000;
 
 export class CaptionPacer {
   /**

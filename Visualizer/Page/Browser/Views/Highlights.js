@@ -11,6 +11,7 @@
 // READ NEXT  Question.js
 
 import { element, fill, required, svgElement } from "Elements.js";
+import { maxQuotedLength } from "Links.js";
 import { RingWithTable } from "LogTable.js";
 
 /** @import { Children } from "Elements.js" */
@@ -20,11 +21,9 @@ import { RingWithTable } from "LogTable.js";
 const highlightPattern = /\[([^\]|]+)\|([^\]]+)\]/;
 /** Captures a target's members, part and name. Each can be empty. */
 const targetPattern = /^((?:n\d\b ?)*)(\S*) ?(.*)$/;
-/** How many characters of an unknown part to quote in the error message. */
-const maxQuotedLength = 40;
 
 /** How far a highlight extends beyond its element, in SVG units. A circle's padding also grows with its width. */
-const padding = { normal: 6, wide: 10, aboveText: 1.5, circle: 9, circleWidthDivisor: 11 };
+const padding = { normal: 6, wide: 10, textVertical: 1.5, circle: 9, circleWidthDivisor: 11 };
 const cornerRadius = { text: 6, shape: 5, underline: 2 };
 const underlineThickness = 3.5;
 
@@ -240,7 +239,7 @@ export class RingWithHighlights extends RingWithTable {
  */
 function highlightShape(node, width) {
   if (node.matches("text, tspan")) {
-    return { paddingX: padding.normal, paddingY: padding.aboveText, radius: cornerRadius.text };
+    return { paddingX: padding.normal, paddingY: padding.textVertical, radius: cornerRadius.text };
   }
   if (node.matches("circle, .cut-marker")) {
     const margin = padding.circle + width / padding.circleWidthDivisor;

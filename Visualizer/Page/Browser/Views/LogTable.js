@@ -26,6 +26,7 @@ const header = { height: 40, baseline: 26 };
 const columns = { nameX: 6, roleX: 62, firstEntryX: 190, entrySpacing: 98, matchX: 530 };
 const row = { height: 66, baseline: 42, roleBaseline: 28, termBaseline: 54 };
 const cell = { top: 7, width: 86, height: 52, cornerRadius: 8, iconY: 18, labelBaseline: 23, termBaseline: 44 };
+const smallRingSizes = { radius: 32, cardWidth: 200, cellWidth: 50 };
 
 /** The table goes beside the ring if the available space has a larger aspect ratio than this, and otherwise below. */
 const sideBySideAspectRatio = 1.3;
@@ -67,7 +68,7 @@ export class RingWithTable extends RingWithQuorumBar {
       const angle = 2 * Math.PI * index / scene.members.length;
       return { x: x + rx * Math.sin(angle), y: y - ry * Math.cos(angle), cardX: 0, cardY: 0 };
     });
-    return { ...this.arrangement, places, radius: 32, cardWidth: 200, cellWidth: 50 };
+    return { ...this.arrangement, places, ...smallRingSizes };
   }
 
   /**

@@ -47,16 +47,16 @@ function search(viewer, kind, query, direction) {
   /** @type {StepPredicate} */
   const matches = (step, chapter) => matchers[kind](query, step, chapter);
   const wrapAroundStart = direction > 0 ? -1 : pane.reader.lastStep + 1;
-  const found = pane.reader.find(viewer.step, direction, matches) ??
+  const match = pane.reader.find(viewer.step, direction, matches) ??
     pane.reader.find(wrapAroundStart, direction, matches);
-  if (!found) return viewer.showNotice(`No event matches the ${kind} “${query}”.`);
+  if (!match) return viewer.showNotice(`No event matches the ${kind} “${query}”.`);
 
   if (kind === "key") {
-    settings.key = found.key;
+    settings.key = match.key;
     settings.request = noPinnedRequest;
   } else if (kind === "request") {
     settings.key = "";
-    settings.request = found.number;
+    settings.request = match.number;
   }
-  viewer.go(found.number);
+  viewer.go(match.number);
 }

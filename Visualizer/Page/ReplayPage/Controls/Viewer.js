@@ -162,9 +162,9 @@ export class Viewer {
    * @param {StepPredicate} matches
    */
   seek(direction, matches) {
-    const found = this.pane.reader.find(this.step, direction, matches);
-    if (found) this.go(found.number);
-    return Boolean(found);
+    const match = this.pane.reader.find(this.step, direction, matches);
+    if (match) this.go(match.number);
+    return Boolean(match);
   }
 
   /**

@@ -13,7 +13,7 @@
 // READ NEXT  Packets.js
 
 import { countBefore, untracedRanges } from "ChapterFacts.js";
-import { clamp, median } from "Numbers.js";
+import { clamp, median, microsecondsPerMillisecond } from "Numbers.js";
 import { callsOf, packetsOf, typicalLatency } from "Packets.js";
 
 /** @import { ChapterFacts } from "ChapterFacts.js" */
@@ -132,7 +132,7 @@ export class ClusterAnimation {
    */
   timeOf(number) {
     const microseconds = this.step(clamp(number, this.chapter.first, this.chapter.last))?.time ?? 0;
-    return microseconds / 1000;
+    return microseconds / microsecondsPerMillisecond;
   }
 
   /**
@@ -140,7 +140,7 @@ export class ClusterAnimation {
    * @param {number} time
    */
   stepAt(time) {
-    const stepsSoFar = countBefore(this.chapter.steps, (step) => step.time / 1000 > time);
+    const stepsSoFar = countBefore(this.chapter.steps, (step) => step.time / microsecondsPerMillisecond > time);
     return this.chapter.first + Math.max(0, stepsSoFar - 1);
   }
 
@@ -369,7 +369,8 @@ function collectFacts(select) {
  * @param {Replay.RevisionFact[]} allRevisions
  */
 function revisionsFromSnapshots({ stores, logs }, allRevisions) {
-  const ranges = logs[0]?.first > 1 ? untracedRanges(stores[0]) : [];
+  const hasSnapshot = logs[0]?.first > 1;
+  const ranges = hasSnapshot ? untracedRanges(stores[0]) : [];
   const borrowed = allRevisions.filter(({ revision }) =>
     ranges.some(({ first, last }) => first <= revision && revision <= last)
   );
@@ -401,7 +402,10 @@ function isBootstrapEntry({ term, type }) {
  * @returns {EntryState}
  */
 function entryState({ index }, { commit, durable }) {
+  const isDurable = index <= durable;
+  const isDurabilityUnknown = durable < 0;
+
   // A quorum of other members can commit an entry before it reaches this member's disk.
-  if (index <= commit) return index <= durable || durable < 0 ? "committed" : "unsaved";
-  return index <= durable ? "stored" : "fresh";
+  if (index <= commit) return isDurable || isDurabilityUnknown ? "committed" : "unsaved";
+  return isDurable ? "stored" : "fresh";
 }

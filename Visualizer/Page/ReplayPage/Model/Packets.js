@@ -142,7 +142,8 @@ function messagePacket(animation, message, appearance) {
 
   // A paused member receives a message long after it crossed the network, so we cap the transit time.
   let end = arrives ? animation.timeOf(message.arrivalStep) : start + latency + delay;
-  end = Math.min(end, start + (sandbox ? 1 : maxLatencyFactor) * latency + delay);
+  const maxLatency = sandbox ? latency : maxLatencyFactor * latency;
+  end = Math.min(end, start + maxLatency + delay);
   if (isRoutine) end = Math.max(end, start + minDotTransit);
 
   // A trace may just be missing the arrival. The sandbox records everything, so there we treat the message as lost
@@ -284,8 +285,10 @@ function replyLabel({ kind, text, isError }) {
     case "memberRemoved":
     case "snapshotSaved":
       return "OK";
-    case "putEvent":
-      return `${lines[1]}=${lines[2]}`;
+    case "putEvent": {
+      const [_eventType, key, value] = lines;
+      return `${key}=${value}`;
+    }
     default:
       // A key and its value take one line each.
       return lines.length === 2 ? lines.join("=") : lines[0] || "nothing";

@@ -12,6 +12,7 @@ import { countBefore } from "ChapterFacts.js";
 import { ClusterAnimation } from "ClusterAnimation.js";
 import { byID, required } from "Elements.js";
 import { FrameLoop } from "FrameLoop.js";
+import { microsecondsPerMillisecond } from "Numbers.js";
 import { Ring, showCaption } from "Ring.js";
 import { intervalsOf, Timeline } from "Timeline.js";
 
@@ -50,7 +51,10 @@ class Overview {
   /** @param {Viewer} viewer */
   constructor(viewer) {
     this.#viewer = viewer;
-    this.#timeline = new Timeline((time) => viewer.go(viewer.pane.reader.lastStepAt(Math.round(1000 * time))), "any");
+    this.#timeline = new Timeline((time) => {
+      const microseconds = Math.round(time * microsecondsPerMillisecond);
+      viewer.go(viewer.pane.reader.lastStepAt(microseconds));
+    }, "any");
     this.#intervals = viewer.panes.map((pane) => intervalsOf(pane.recording));
   }
 
@@ -76,7 +80,7 @@ class Overview {
     const { headlines, chapter } = animation;
     const currentIndex = countBefore(headlines, (headline) => headline.number > this.#viewer.step) - 1;
     const target = headlines[currentIndex + direction];
-    if (target) this.#viewer.go(animation.stepAt(target.time / 1000));
+    if (target) this.#viewer.go(animation.stepAt(target.time / microsecondsPerMillisecond));
     else this.#viewer.go(direction > 0 ? chapter.last + 1 : chapter.first - 1);
   }
 
@@ -144,9 +148,9 @@ class Overview {
   #drawTimeline() {
     const { pane, step, isQuiz, settings } = this.#viewer;
     const stepTime = pane.reader.stepAt(step)?.time ?? 0;
-    const time = this.#time ?? stepTime / 1000;
+    const time = this.#time ?? stepTime / microsecondsPerMillisecond;
     let intervals = this.#intervals[settings.side];
-    let end = pane.recording.end / 1000;
+    let end = pane.recording.end / microsecondsPerMillisecond;
 
     // While the user is making predictions, we only show past roles, so as not to give away the answers.
     if (isQuiz) {

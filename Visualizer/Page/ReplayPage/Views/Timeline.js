@@ -9,6 +9,7 @@
 // READ NEXT  TimelineLayout.js
 
 import { asInstance, byID, element, reconcileChildren, required, set } from "Elements.js";
+import { microsecondsPerMillisecond } from "Numbers.js";
 import { formatSeconds, TimelineLayout } from "TimelineLayout.js";
 
 /** @import { TimelinePart } from "TimelineLayout.js" */
@@ -51,8 +52,8 @@ export function intervalsOf({ timeline }) {
   };
   return timeline.map((item) => ({
     ...item,
-    start: item.start / 1000,
-    end: isOngoing(item) ? Infinity : item.end / 1000,
+    start: item.start / microsecondsPerMillisecond,
+    end: isOngoing(item) ? Infinity : item.end / microsecondsPerMillisecond,
   }));
 }
 

@@ -66,6 +66,8 @@ const minLabelWidth = 7;
 const badgeShifts = [-0.5, -0.2, -0.8, 0.1, -1.1, 0.55, -1.55];
 /** The width in pixels of a badge that had no room for its number. */
 const collapsedBadgeWidth = 4;
+/** In pixels. Even the shortest interval stays visible. */
+const minBarWidths = { role: 1, other: 2 };
 
 /** @param {number} time In milliseconds. */
 export function formatSeconds(time) {
@@ -146,7 +148,7 @@ export class TimelineLayout {
    */
   #bar({ kind, start, end, member, texts, style, number }) {
     const x = this.x(start);
-    const minWidth = kind === "role" ? 1 : 2;
+    const minWidth = kind === "role" ? minBarWidths.role : minBarWidths.other;
     const width = Math.max(minWidth, this.x(end) - x);
     const labels = clusterBarLabels[kind] ?? texts;
     const text = kind === "fault" ? "" : labels.find((label) => this.#paddedWidth(label) < width);

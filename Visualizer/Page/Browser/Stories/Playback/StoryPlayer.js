@@ -12,7 +12,7 @@
 import { editorLink } from "CustomStory.js";
 import { asInstance, byID, element, fill, required } from "Elements.js";
 import { renderCaption } from "Highlights.js";
-import { link, linkOfRun } from "Links.js";
+import { link, linkOfRun, maxQuotedNumberLength } from "Links.js";
 import { showMenu } from "Menu.js";
 import { actionControls, choiceButtons, feedback } from "Question.js";
 import { stories } from "Stories.js";
@@ -92,7 +92,8 @@ export class StoryPlayer {
   open(story, stepNumber) {
     const count = story.steps.length;
     if (!/^[1-9]\d*$/.test(stepNumber) || Number(stepNumber) > count) {
-      throw new Error(`this story has steps 1 to ${count}, so there's no step “${stepNumber.slice(0, 20)}”`);
+      const excerpt = stepNumber.slice(0, maxQuotedNumberLength);
+      throw new Error(`this story has steps 1 to ${count}, so there's no step “${excerpt}”`);
     }
 
     this.runner = new StoryRunner(story, this.player.simulator);

@@ -113,13 +113,18 @@ export class StoryRunner {
     const step = this.story.steps[index];
     const question = step.ask;
     const hasAction = question?.action !== undefined;
-    const plan = await this.plan(index, hasAction ? [actionDelay ?? question.usual, ...question.enter] : []);
+    const actionScript = hasAction ? [actionDelay ?? question.defaultDelay, ...question.enter] : [];
+    const plan = await this.plan(index, actionScript);
     const { animation, end } = await this.simulate(index, plan);
 
     // Check that the cluster did what the story says.
     const scene = animation.scene(end ?? animation.end);
     const claim = required(step.claim ?? step.until);
-    if (end === null || !claim(scene)) throw stepError(index, step.explain?.(scene, end === null) ?? "this is a bug");
+    const hasTimedOut = end === null;
+    if (hasTimedOut || !claim(scene)) {
+      const reason = step.explain?.(scene, hasTimedOut) ?? "this is a bug";
+      throw stepError(index, reason);
+    }
 
     const inspector = inspectorFor(step, scene);
     if (step.inside !== undefined && !inspector) {
@@ -242,7 +247,7 @@ function inspectorFor({ inside, say }, scene) {
   const packet = scene.packets.findLast(({ label, message, isRoutine }) => message && !isRoutine && label === inside);
   if (packet) return messageInspector(packet, say);
   if (!inside) return null;
-  return leaderInspector(scene, inside, say) || null;
+  return leaderInspector(scene, inside, say);
 }
 
 /**

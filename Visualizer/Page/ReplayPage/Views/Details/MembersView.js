@@ -34,7 +34,10 @@ import { layOutTimeAxis } from "TimeAxis.js";
 
 /** Measurements are in pixels at this root font size. In projector mode, the whole diagram is scaled up. */
 const normalFontSize = 14;
-const header = { height: 74, boxMargin: 3, nameY: 20, roleY: 35, termY: 48, remarksY: 66 };
+const header = { height: 74, nameY: 20, roleY: 35, termY: 48, remarksY: 66 };
+const headerBox = { top: 8, height: 50, sideMargin: 3, cornerRadius: 8 };
+const legendLines = { axisY: 26, messagesY: 42 };
+const markerRadius = { plain: 3, withSymbol: 7.5 };
 const timestampWidth = 66;
 /** The timestamps and columns take `share` of the width, as long as each column stays within its limits. */
 const columns = { share: 0.48, minWidth: 62, maxWidth: 112, rightMargin: 6 };
@@ -137,11 +140,11 @@ function columnHeader({ pane, x, columnWidth }, member) {
   const roleClass = state && state.term >= 0 ? state.role : "absent";
   const box = svgElement("rect", {
     class: `role ${roleClass} ${termColorClass(state?.term)}`,
-    x: x(member) - columnWidth / 2 + header.boxMargin,
-    y: 8,
-    width: columnWidth - 2 * header.boxMargin,
-    height: 50,
-    rx: 8,
+    x: x(member) - columnWidth / 2 + headerBox.sideMargin,
+    y: headerBox.top,
+    width: columnWidth - 2 * headerBox.sideMargin,
+    height: headerBox.height,
+    rx: headerBox.cornerRadius,
   });
 
   const { name, role, term, remarks } = headerTexts(pane, member);
@@ -169,8 +172,8 @@ function legend({ pane, textX }, omittedCount) {
     ? `${omittedCount} messages are not drawn; zoom in`
     : "● in flight   ✕ lost   ? not recorded";
   return [
-    svgElement("text", { class: "small quiet", x: textX, y: 26 }, axisText),
-    svgElement("text", { class: "small quiet", x: textX, y: 42 }, messageText),
+    svgElement("text", { class: "small quiet", x: textX, y: legendLines.axisY }, axisText),
+    svgElement("text", { class: "small quiet", x: textX, y: legendLines.messagesY }, messageText),
   ];
 }
 
@@ -238,9 +241,11 @@ function eventLines(diagram) {
  * @param {number} y
  */
 function eventSymbol(step, x, y) {
-  if (step.hasGenericSymbol) return svgElement("circle", { class: "event-marker", cx: x, cy: y, r: 3 });
+  if (step.hasGenericSymbol) {
+    return svgElement("circle", { class: "event-marker", cx: x, cy: y, r: markerRadius.plain });
+  }
   return [
-    svgElement("circle", { class: "event-marker", cx: x, cy: y, r: 7.5 }),
+    svgElement("circle", { class: "event-marker", cx: x, cy: y, r: markerRadius.withSymbol }),
     svgElement("text", { class: "middle small", x, y }, step.symbol),
   ];
 }

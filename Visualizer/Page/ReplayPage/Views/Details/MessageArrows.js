@@ -21,6 +21,9 @@ const maxArrows = 200;
 const columnGap = 8;
 /** A message that doesn't arrive stops `gap` pixels short of its receiver, and `drop` pixels below its start. */
 const undelivered = { gap: 28, drop: 7 };
+/** An arrowhead that points right, with its tip at the origin. */
+const arrowheadPath = "M-7 -3.2 L0 0 L-7 3.2";
+const dotRadius = 6;
 
 /**
  * Draws the messages in view, or an evenly spaced sample if there are too many.
@@ -79,7 +82,7 @@ function drawArrow({ message, x1, y1, x2, y2 }) {
   const degrees = (Math.atan2(y2 - y1, x2 - x1) * 180) / Math.PI;
   const failureSymbol = message.delivery === "notRecorded" ? "?" : "✕";
   const tip = message.delivery === "received"
-    ? svgElement("path", { d: "M-7 -3.2 L0 0 L-7 3.2", transform: `translate(${x2} ${y2}) rotate(${degrees})` })
+    ? svgElement("path", { d: arrowheadPath, transform: `translate(${x2} ${y2}) rotate(${degrees})` })
     : svgElement("text", { class: "middle name outlined", x: x2, y: y2 }, failureSymbol);
   const classes = `message ${colorClass(message)} ${message.delivery} ${message.isResponse ? "response" : ""}`;
   return svgElement(
@@ -107,7 +110,7 @@ function inFlightDot({ pane, axis: { cursorY } }, { message, x1, y1, x2, y2 }) {
   return svgElement(
     "g",
     { class: `in-flight ${colorClass(message)}` },
-    svgElement("circle", { cx: x1 + (x2 - x1) * fraction, cy: cursorY, r: 6 }),
+    svgElement("circle", { cx: x1 + (x2 - x1) * fraction, cy: cursorY, r: dotRadius }),
     svgElement("title", {}, message.label),
   );
 }

@@ -105,6 +105,7 @@ function scaleByLine({ settings, chapter }, lines) {
     const linesSoFar = countBefore(lines, (line) => line.number > step);
     const stepAbove = lines[linesSoFar - 1]?.number ?? chapter.first - 1;
     const stepBelow = lines[linesSoFar]?.number ?? chapter.last + 1;
-    return height * (linesSoFar + clamp((step - stepAbove) / (stepBelow - stepAbove), 0, 1));
+    const fractionToNextLine = clamp((step - stepAbove) / (stepBelow - stepAbove), 0, 1);
+    return height * (linesSoFar + fractionToNextLine);
   };
 }

@@ -21,6 +21,9 @@ import { conditionLabels, faultLabels, truncate } from "Symbols.js";
 /** @typedef {{ x: number, "text-anchor": string }} Alignment */
 
 const diskIcon = { width: 18, y: 35 };
+const statusY = 14;
+/** The spacing within the status line, and between the keys and their note. */
+const textGaps = { status: 8, noteBeside: 10, noteBelow: 28 };
 /** The data line's baseline for each kind of content. */
 const dataY = { log: 104, vote: 53, keys: 46 };
 /** How far a card without a log moves down to stay level with its badge. */
@@ -35,7 +38,7 @@ export function createCard() {
   return svgElement(
     "g",
     { class: "card" },
-    svgElement("text", { class: "status", y: 14, "aria-hidden": true }),
+    svgElement("text", { class: "status", y: statusY, "aria-hidden": true }),
     svgElement(
       "g",
       { class: "disk" },
@@ -142,8 +145,9 @@ function statusSpans(member, { hiddenParts }, cardWidth) {
   const showsTerm = !hiddenParts.includes("terms") && member.term >= 0 && hasRoomForTerm;
   return [
     !hiddenParts.includes("roles") && svgElement("tspan", { class: "role-label" }, role),
-    showsTerm && svgElement("tspan", { class: "term", dx: 8 }, `term ${member.term}`),
-    remark && svgElement("tspan", { class: faults.length > 0 ? "fault-label" : "annotation", dx: 8 }, remark),
+    showsTerm && svgElement("tspan", { class: "term", dx: textGaps.status }, `term ${member.term}`),
+    remark &&
+    svgElement("tspan", { class: faults.length > 0 ? "fault-label" : "annotation", dx: textGaps.status }, remark),
   ];
 }
 
@@ -174,7 +178,7 @@ function dataSpans(member, display, cardWidth, alignment) {
   if (!note) return [keysSpan];
 
   const noteSpan = svgElement("tspan", { class: "annotation" }, note);
-  if (keys) set(noteSpan, sharesLine ? { dx: 10 } : { x: alignment.x, dy: 28 });
+  if (keys) set(noteSpan, sharesLine ? { dx: textGaps.noteBeside } : { x: alignment.x, dy: textGaps.noteBelow });
   return [keysSpan, noteSpan];
 }
 

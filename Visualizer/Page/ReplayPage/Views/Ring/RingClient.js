@@ -175,6 +175,7 @@ export function summary({ kind, detail, isError }) {
   }
   if (isError) return abbreviateAPIError(lines[0]);
   if (detail === "") return "no such key";
+
   return lines.join(lines.length === 2 ? "=" : " ");
 }
 

@@ -42,6 +42,12 @@ import { clamp } from "Numbers.js";
 
 /** A container that's narrower or shorter than this many pixels may need a phone layout. */
 const phoneLimit = { width: 600, height: 300 };
+/** A container counts as wide from about this ratio of width to height. */
+const wideAspectRatio = 2;
+
+/** A small ring is at most a triangle. Beyond the medium size, the desktop layout shrinks the members' circles. */
+const maxSmallRingSize = 3;
+const maxMediumRingSize = 5;
 
 export const fullCardWidth = 300;
 const compactCardWidth = 195;
@@ -57,15 +63,15 @@ const characterWidth = 10.3;
  * @returns {Layout}
  */
 export function ringLayout(count, { width, height }) {
-  const isLandscapePhone = height < phoneLimit.height && width > 2 * height;
+  const isLandscapePhone = height < phoneLimit.height && width > wideAspectRatio * height;
   if (isLandscapePhone && count > 1) return landscapePhoneLayout(count, width / height);
 
   const isPortrait = width < phoneLimit.width || width < height;
-  if (isPortrait) return count > 3 ? largePortraitLayout(count) : smallPortraitLayout(count);
+  if (isPortrait) return count > maxSmallRingSize ? largePortraitLayout(count) : smallPortraitLayout(count);
   if (count === 1) return singleMemberLayout();
 
   // When width is scarce, narrower cards keep the text larger.
-  const cardWidth = width < 2 * height ? compactCardWidth : fullCardWidth;
+  const cardWidth = width < wideAspectRatio * height ? compactCardWidth : fullCardWidth;
   return desktopLayout(count, cardWidth, width / height);
 }
 
@@ -91,8 +97,9 @@ function singleMemberLayout() {
  */
 function desktopLayout(count, cardWidth, aspectRatio) {
   const { radiusX, radiusY, centerY, height } = desktopEllipse(count, cardWidth, aspectRatio);
-  const radius = count > 5 ? 38 : 46;
-  const cardDistance = radius + 30;
+  const radius = count > maxMediumRingSize ? 38 : 46;
+  const cardGap = 30;
+  const cardDistance = radius + cardGap;
   const sideMargin = 80;
   const centerX = cardWidth + radiusX + sideMargin;
 
@@ -106,14 +113,18 @@ function desktopLayout(count, cardWidth, aspectRatio) {
   );
 
   // In larger rings, the top and bottom cards move outward, away from the links to their neighbors.
-  if (count > 3) places[0].cardY -= count > 5 ? 55 : 40;
-  if (count === 4) places[2].cardY += 14;
+  const topCardLift = count > maxMediumRingSize ? 55 : 40;
+  const bottomCardDrop = 14;
+  if (count > maxSmallRingSize) places[0].cardY -= topCardLift;
+  if (count === 4) places[2].cardY += bottomCardDrop;
 
   // The client and the inset share the top left corner.
-  const clientX = centerX - (cardWidth < fullCardWidth ? 245 : 290);
-  const clientY = count > 3 ? 52 : 90;
-  const client = withTextOnLeft({ x: clientX, y: clientY, textX: clientX - 50, textY: clientY });
-  const inset = count > 3
+  const clientDistance = cardWidth < fullCardWidth ? 245 : 290;
+  const textDistance = 50;
+  const clientX = centerX - clientDistance;
+  const clientY = count > maxSmallRingSize ? 52 : 90;
+  const client = withTextOnLeft({ x: clientX, y: clientY, textX: clientX - textDistance, textY: clientY });
+  const inset = count > maxSmallRingSize
     ? { x: centerX - 490, y: 20, width: 410, height: 150 }
     : { x: centerX - 495, y: 30, width: 340, height: 290 };
   return { width: 2 * centerX, height, radius, cardWidth, cellWidth, places, client, inset };
@@ -126,7 +137,7 @@ function desktopLayout(count, cardWidth, aspectRatio) {
  * @param {number} aspectRatio
  */
 function desktopEllipse(count, cardWidth, aspectRatio) {
-  if (count <= 3) return { radiusX: 225, radiusY: 215, centerY: 305, height: 490 };
+  if (count <= maxSmallRingSize) return { radiusX: 225, radiusY: 215, centerY: 305, height: 490 };
 
   const fullHeight = 590;
   const sideMargin = 85;
@@ -146,7 +157,7 @@ function desktopEllipse(count, cardWidth, aspectRatio) {
  * @returns {Layout}
  */
 function landscapePhoneLayout(count, aspectRatio) {
-  const { rowHeight, fullRadiusX, sideMargin } = count > 3
+  const { rowHeight, fullRadiusX, sideMargin } = count > maxSmallRingSize
     ? { rowHeight: 108, fullRadiusX: 215, sideMargin: 56 }
     : { rowHeight: 150, fullRadiusX: 160, sideMargin: 34 };
   const firstRowY = 54;

@@ -98,5 +98,6 @@ function lossPoint({ from, to }, scene) {
  * @param {number} progress From 0 to 1.
  */
 function ease(progress) {
-  return 0.6 * progress + 0.4 * progress * progress * (3 - 2 * progress);
+  const smoothstep = progress * progress * (3 - 2 * progress);
+  return 0.6 * progress + 0.4 * smoothstep;
 }

@@ -87,7 +87,8 @@ export class RingPaths {
 
     // The curve runs from center to center, but the path only covers the part outside the circles.
     const margin = this.layout.radius + endMargin;
-    const { x, y } = pointOnCurve(start, end, (margin + fraction * (length - 2 * margin)) / length, bend);
+    const distanceFromStart = margin + fraction * (length - 2 * margin);
+    const { x, y } = pointOnCurve(start, end, distanceFromStart / length, bend);
 
     // Packets keep to the right, like traffic, so that they can pass each other and the cross on a cut link.
     const direction = { x: (end.x - start.x) / length, y: (end.y - start.y) / length };
@@ -128,7 +129,10 @@ export class RingPaths {
 function pointOnCurve(start, end, fraction, bend) {
   const dx = end.x - start.x;
   const dy = end.y - start.y;
-  const sideways = (4 * fraction * (1 - fraction) * bend) / (distance(start, end) || 1);
+
+  // The parabola is 0 at both ends and 1 in the middle. It scales (-dy, dx), which is perpendicular to the line.
+  const parabola = 4 * fraction * (1 - fraction);
+  const sideways = (parabola * bend) / (distance(start, end) || 1);
   return { x: start.x + dx * fraction - dy * sideways, y: start.y + dy * fraction + dx * sideways };
 }
 
