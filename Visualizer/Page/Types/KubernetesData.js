@@ -7,7 +7,7 @@
  * @property {string} caption
  * @property {string | null} detail
  * @property {"recorded" | "inferred" | "unknown"} certainty How well we know who wrote it.
- * @property {string} evidence The evidence for that.
+ * @property {string} evidence How we identified the writer.
  * @property {number | null} triggerRevision The revision that the writer reacted to.
  * @property {number | null} triggerStep The index of that revision's step, if the story includes it.
  * @property {string} key

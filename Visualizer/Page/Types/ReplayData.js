@@ -94,7 +94,7 @@
  * @property {MemberFact<{ first: number, last: number }>[]} conflicts Entries that differ from the leader's.
  * @property {TimerFact[]} timers
  * @property {MemberFact<{ candidate: MemberIndex }>[]} votes
- * @property {MemberFact<{ peer: MemberIndex }>[]} cutLinks Cut links.
+ * @property {MemberFact<{ peer: MemberIndex }>[]} cutLinks
  * @property {MemberFact<{ milliseconds: number }>[]} delays Injected network delays.
  * @property {ProgressFact[]} progress
  * @property {HeadlineFact[]} headlines
@@ -140,7 +140,7 @@
  * @property {number} epoch Identifies the trace record, together with `member` and `sequence`.
  * @property {number} sequence
  * @property {string} text The sentence that describes the event.
- * @property {string} symbol Its symbol.
+ * @property {string} symbol What marks it in the sequence diagram and the caption.
  * @property {Flag} hasGenericSymbol Whether this kind of event has no symbol of its own, and just gets a dot.
  * @property {string} colorClass The CSS class for its color.
  * @property {Flag} isMajor Whether it's shown by default.

@@ -82,7 +82,7 @@
  */
 
 /**
- * A member works if it's running, reachable and able to write to its disk.
+ * A member is healthy if it's running, reachable and able to write to its disk.
  * @typedef {{ name: string, isLearner: Flag, isHealthy: Flag }} MemberHealth
  */
 

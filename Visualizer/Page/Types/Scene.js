@@ -75,7 +75,7 @@
  * @property {"dot" | "request" | "response" | "rejection" | "entry" | "call"} kind How it's drawn.
  * @property {string} label Its label, which is also how stories refer to it.
  * @property {string} title Its tooltip.
- * @property {Replay.MessageFact & { snapshotTerm?: number }} [message] Only Raft messages have this and the rest.
+ * @property {Replay.MessageFact & { snapshotTerm?: number }} [message] Client packets omit this and all below.
  * @property {Replay.MessageType} [type]
  * @property {number} [term]
  * @property {boolean} [isLost]
@@ -105,7 +105,7 @@
 /** @typedef {Store & Omit<Sandbox.MachineData, "writes">} Machine */
 
 /**
- * A cluster's members, with the number of voters it has, that work, and that a quorum needs.
+ * A cluster's members, with three counts: all its voters, the healthy ones, and how many a quorum needs.
  * @typedef {Sandbox.ClusterHealthData & { voters: number, working: number, needed: number, hasQuorum: boolean }}
  *   ClusterHealth
  */
@@ -113,7 +113,7 @@
 /** @typedef {{ time: number, machines: Machine[], clusters: ClusterHealth[], backups: Store[] }} Inventory */
 
 /**
- * `overwritten` is the piece that this one overwrote.
+ * `overwritten` is whatever was at the same file offset before this piece was written.
  * @typedef {{ isSynced: boolean, overwritten?: Sandbox.PieceData }} PieceState
  */
 

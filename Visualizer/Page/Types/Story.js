@@ -70,7 +70,7 @@
  * @property {string} action The button's label.
  * @property {(string | number)[]} enter What the button runs.
  * @property {number} within The latest moment that can be chosen.
- * @property {number} usual The moment to use if the question is skipped.
+ * @property {number} defaultDelay The moment to use if the question is skipped.
  */
 
 /**
@@ -105,7 +105,7 @@
  * @property {number} voters
  * @property {number} [longestOutage] The longest that writes may be unavailable at a time. Unlimited by default.
  * @property {Record<string, string>} [values] The values that these keys must end up with.
- * @property {string} [dead] The machine whose original member must never vote again.
+ * @property {string} [dead] The machine whose original member must never come back.
  */
 
 /** @typedef {{ state: "open" | "solved" | "failed", text?: string }} Verdict */

@@ -154,6 +154,7 @@ export class Challenge {
     const { hints } = required(this.task);
     const userActions = required(run).actions.slice(opening.length).filter(([actionTime]) => actionTime <= time);
 
+    // Match the commands against the hints in order. A command still counts if the user left out its endpoint.
     let followed = 0;
     for (const [, command] of userActions) {
       const expected = hints[followed]?.enter;
@@ -216,6 +217,7 @@ export class Challenge {
   }
 
   /**
+   * Whether the last verdict is recent enough to skip grading. While paused, we always grade the exact moment.
    * @param {MachineAnimation} animation
    * @param {number} now
    */

@@ -24,6 +24,7 @@ import { Ring, showCaption } from "Ring.js";
 /** @import { TimelineItem } from "Types/ReplayData.js" */
 
 const pollInterval = 400;
+/** The longest that we back off after a slow poll. */
 const maxPollDelay = 2000;
 /** How far we play behind the cluster. It's longer than the poll interval, so we don't run out of events. */
 const playbackLag = 700;
@@ -199,6 +200,7 @@ class Live extends ClusterView {
   }
 
   /**
+   * Pauses at a time in the past. Dragging to the end of the timeline goes back to following the cluster.
    * @override
    * @param {number} time
    * @param {TimelineItem} [episode]

@@ -143,7 +143,7 @@ export class Sandbox extends ClusterView {
     ring.choose = (selection, node) => this.choose(selection, node);
     ring.isReadOnly = false;
 
-    // The base class's method leaves the URL alone.
+    // Call the base class directly, because our own `play` would rewrite the URL that we've just read.
     super.play(!this.player.prefersReducedMotion || Boolean(task));
     this.reload();
   }
@@ -349,6 +349,7 @@ export class Sandbox extends ClusterView {
   }
 
   /**
+   * Moves the time forward by one frame, and prefetches the next animation when this one is about to run out.
    * @param {MachineAnimation} animation
    * @param {number} seconds
    */
@@ -362,7 +363,10 @@ export class Sandbox extends ClusterView {
     if (this.time > animation.end - prefetchMargin) this.requestAnimation();
   }
 
-  /** @param {MachineAnimation} animation */
+  /**
+   * Redraws the ring, timeline, caption, prompt and challenge panel for the current time.
+   * @param {MachineAnimation} animation
+   */
   drawMoment(animation) {
     const { challenge, time } = this;
     const scene = animation.scene(time);
@@ -408,6 +412,7 @@ function challengeFields({ name, seed }, restoresRule) {
 }
 
 /**
+ * Hides what doesn't apply to this style of cluster, such as election timers that only expire on command.
  * @param {Setup} setup
  * @returns {DisplayOptions}
  */

@@ -96,6 +96,7 @@ function parseFields(paragraph, allowedNames) {
 }
 
 /**
+ * Parses a step. Its "until:" lines decide when it ends, and are then checked again along with its "claim:" lines.
  * @param {string} paragraph
  * @returns {StoryStep}
  */
@@ -145,6 +146,7 @@ function parseClaim(line) {
 }
 
 /**
+ * Looks up the first token among the exports of Claims.js, and passes it the other tokens as arguments.
  * @param {string[]} tokens
  * @returns {Claim}
  */

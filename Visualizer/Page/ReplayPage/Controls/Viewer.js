@@ -139,7 +139,7 @@ export class Viewer {
     this.onDraw.forEach((listener) => listener());
   }
 
-  // Navigation
+  // MARK: - Navigation
 
   /**
    * Moves to a step, or to the first unanswered question on the way there.
@@ -190,7 +190,7 @@ export class Viewer {
     return Math.min(pane.reader.lastStep, Math.max(firstDifference, pane.reader.lastStepAt(time)));
   }
 
-  // Predictions
+  // MARK: - Predictions
 
   /** The unanswered question at the current step, if any. */
   get question() {
@@ -231,7 +231,7 @@ export class Viewer {
     this.draw();
   }
 
-  // Playback
+  // MARK: - Playback
 
   /**
    * Starts or pauses playback in the detailed view. It won't start while a question is waiting for an answer.

@@ -188,6 +188,7 @@ export class ClusterAnimation {
     if (this.#stepState?.step !== step) this.#stepState = this.#stateAt(step);
     const state = this.#stepState;
 
+    // Add what changes between steps: the packets in flight, the countdowns, and the replies received so far.
     const packetCount = countBefore(this.packets, (packet) => packet.createdAt > time);
     const recentPackets = this.packets.slice(Math.max(0, packetCount - maxScenePackets), packetCount);
     const packets = recentPackets.filter((packet) => time < packet.end);

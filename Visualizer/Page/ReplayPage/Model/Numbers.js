@@ -2,7 +2,6 @@
 
 /** Recordings count in microseconds, while animations and the timeline use milliseconds. */
 export const microsecondsPerMillisecond = 1000;
-// Numbers.js: arithmetic that the model and the views share.
 
 /**
  * Limits a value to a range. If the range is empty, the result is `min`.

@@ -129,6 +129,7 @@ function inferSnapshotTerm(animation, message) {
 }
 
 /**
+ * Creates a Raft message's packet, working out when it arrives or whether it's lost.
  * @param {ClusterAnimation} animation
  * @param {MessageFact} message
  * @param {Appearance} appearance

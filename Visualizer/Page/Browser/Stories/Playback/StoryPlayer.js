@@ -24,8 +24,8 @@ import { StoryRunner } from "StoryRunner.js";
 /** @import { ActionQuestion, ChoiceQuestion, Story } from "Types/Story.js" */
 
 /**
- * A step longer than this many simulated milliseconds has its idle periods sped up in proportion, so that no step
- * takes much more than six seconds to watch.
+ * A step longer than this many simulated milliseconds has its idle periods sped up in proportion, so that they
+ * add up to less than six seconds. Messages still move at their usual speed.
  */
 const longestStepAtNormalSpeed = 1200;
 

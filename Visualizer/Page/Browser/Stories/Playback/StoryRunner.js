@@ -105,6 +105,7 @@ export class StoryRunner {
   }
 
   /**
+   * Plans, simulates and checks a step. Throws if the cluster doesn't do what the story says.
    * @param {number} index
    * @param {number} [actionDelay] When to run the question's action, if the user has chosen a moment.
    * @returns {Promise<StepResult>}
@@ -179,6 +180,7 @@ export class StoryRunner {
   }
 
   /**
+   * Looks for a step's end within `lookahead` of its last command. Throws if a command is invalid.
    * @param {number} index
    * @param {StepPlan} plan
    * @param {number} lookahead

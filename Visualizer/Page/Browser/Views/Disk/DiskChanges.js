@@ -29,6 +29,7 @@ const maxListedRecords = 3;
  * @param {string[]} items
  */
 export function formatList(items) {
+  // The British format has no comma before "and".
   return new Intl.ListFormat("en-GB").format(items);
 }
 

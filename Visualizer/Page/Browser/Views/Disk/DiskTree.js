@@ -40,6 +40,7 @@ const maxBounds = 5;
 const maxKeyCharacters = 20;
 
 /**
+ * Draws a box for each page in use, and an edge to each of its children.
  * @param {Disk} disk
  * @param {PieceAttributes} attributesOf
  * @param {DiskPart[]} parts With "lookup", the meta pages are left out. With "copies", there's room for both trees.
@@ -79,7 +80,10 @@ class PageTree {
     this.usedPages = new Map(disk.pages.filter(({ role }) => role !== "free").map((page) => [page.page, page]));
   }
 
-  /** @param {DiskPage} parent */
+  /**
+   * Returns the pages that `parent` points to, skipping links to itself, to a meta page or to a free page.
+   * @param {DiskPage} parent
+   */
   childrenOf(parent) {
     const children = [];
     for (const pageNumber of parent.children) {
@@ -111,6 +115,7 @@ class PageTree {
       if (level.length === 0) return levels;
       for (const page of level) visited.add(page);
 
+      // Put inner pages on the same side as their meta page. Leaves can belong to both trees, so they go by revision.
       const hasInnerPages = level.some(({ type }) => type === "branch" || type === "buckets");
       if (hasInnerPages) level.sort((left, right) => metaPageOf(left, disk) - metaPageOf(right, disk));
       else level.sort(compareLeaves);

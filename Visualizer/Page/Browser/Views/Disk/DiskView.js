@@ -255,6 +255,7 @@ class DiskView {
   // MARK: - The panels
 
   /**
+   * Redraws the panels if anything that they show has changed.
    * @param {Scene} scene
    * @param {Disk} disk
    */
@@ -402,6 +403,7 @@ function locationOf(piece) {
 }
 
 /**
+ * Returns how many WAL sectors fit alongside the other panels.
  * @param {Disk} disk
  * @param {DiskPart[]} parts
  * @param {boolean} showsBytes

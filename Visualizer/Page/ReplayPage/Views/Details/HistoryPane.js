@@ -68,7 +68,7 @@ export class HistoryPane {
     return this.viewer.pane === this;
   }
 
-  // The current step
+  // MARK: - The current step
 
   /** Whether `draw` has shown a step yet. Code outside the views must check this before asking about the step. */
   get hasDrawnStep() {
@@ -111,7 +111,7 @@ export class HistoryPane {
     return clamp(pixels / pixelsPerSecond, minSeconds, maxSeconds);
   }
 
-  // Drawing
+  // MARK: - Drawing
 
   /**
    * Makes a step the current one, and redraws all views.

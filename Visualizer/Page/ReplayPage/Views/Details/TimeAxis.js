@@ -5,7 +5,7 @@
 //     by line      Each step that passes the filters gets a line, with causes above effects. Others fall in between.
 //     true time    The distance between two steps is proportional to the time between them.
 //
-// Either way, the diagram scrolls to keep the current step in its lower half.
+// Either way, the diagram scrolls to keep the current step in its lower half, except near the start of a chapter.
 //
 // READ NEXT  LogsView.js
 

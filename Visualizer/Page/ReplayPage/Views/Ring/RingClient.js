@@ -176,6 +176,7 @@ export function summary({ kind, detail, isError }) {
   if (isError) return abbreviateAPIError(lines[0]);
   if (detail === "") return "no such key";
 
+  // etcdctl prints a key and its value on one line each.
   return lines.join(lines.length === 2 ? "=" : " ");
 }
 

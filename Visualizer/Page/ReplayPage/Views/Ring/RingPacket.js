@@ -18,7 +18,7 @@ const labelText = { maxLength: 13, characterWidth: 8.6, baseline: 5.5 };
 
 /** The part of a path that a packet's center travels along. */
 const traveledPart = { start: 0.06, length: 0.88 };
-/** How far a lost packet gets if its receiver is down, and if there's no visible cause. */
+/** Where a lost packet stops, as a fraction of its path: just short of a receiver that's down, or else mid-network. */
 const lossPoints = { receiverDown: 0.9, inNetwork: 0.6 };
 /** The longest that a lost packet takes to fade, as a fraction of its transit time. */
 const maxFadeDuration = 0.4;
