@@ -321,6 +321,13 @@ def test_each_chapter_of_the_guide_has_its_parts_and_names_only_what_its_files_h
         )
 
 
+@pytest.mark.parametrize("chapter", ["reads.md", "server.md"])
+def test_the_step_numbers_in_the_pseudocode_match_the_headings(chapter):
+    text = (TUTORIALS / "internals" / chapter).read_text()
+    assert (steps := set(re.findall(r"(?m)^    .* \((\d)\)$", text)))
+    assert steps == set(re.findall(r"(?m)^### (\d)\. ", text))
+
+
 @pytest.mark.browser
 def test_the_site_can_be_read_from_the_disk(site):
     """Checks excerpts, copy buttons, the link to the next chapter, the dark theme and the layout on a phone."""
