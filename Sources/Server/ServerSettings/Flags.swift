@@ -182,7 +182,7 @@ enum FlagTable {
             "The maximum size of a client request in bytes."),
         Flag(
             "max-client-memory-bytes", .unsigned(\.maxClientMemoryBytes), "1073741824",
-            "The memory limit for all clients' requests, responses and events combined."),
+            "The memory limit for all clients' requests, responses and events combined. (Not in etcd.)"),
         Flag(
             "max-concurrent-streams", .unsigned(\.maxConcurrentStreams), "4294967295",
             "The maximum number of concurrent calls on a client connection."),
