@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from machines import RECIPES
 
-NOT_RECIPES = {"README", "production", "troubleshooting", "tuning"}
+NOT_RECIPES = {"README", "faq", "production", "troubleshooting", "tuning"}
 
 
 @pytest.mark.parametrize(

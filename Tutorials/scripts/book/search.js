@@ -73,7 +73,7 @@
    */
   const URL_WEIGHTS = [
     { pattern: /#(exercises|questions)$/, weight: 0.6 },
-    { pattern: /^how-to\/(troubleshooting|tuning)/, weight: 1.2 }, // Each section is a self-contained answer.
+    { pattern: /^how-to\/(troubleshooting|faq|tuning)/, weight: 1.2 }, // Each section is a self-contained answer.
     { pattern: /^(tutorials|how-to)\/|etcdctl/, weight: 1 },
     { pattern: /^(concepts|visualizer|reference)\//, weight: 0.85 },
     { pattern: /^(internals|teaching|project)\//, weight: 0.7 },
@@ -364,7 +364,7 @@
     const counts = {};
     return results.filter(({ url }) => {
       const page = pageOf(url);
-      const limit = /troubleshooting|error-messages/.test(page) ? 3 : 2;
+      const limit = /troubleshooting|faq|error-messages/.test(page) ? 3 : 2;
       counts[page] = (counts[page] ?? 0) + 1;
       return counts[page] <= limit;
     });
