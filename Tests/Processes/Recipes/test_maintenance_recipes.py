@@ -116,3 +116,8 @@ def test_a_member_moves_from_a_dynamic_user_to_our_unit_and_can_load_its_key_as_
 systemctl restart etcd""",
     )
     cluster.check_data()
+
+    # production.md warns that the server only sees a changed key file after a restart.
+    is_current = "cmp $PKI/member.key /proc/$(systemctl show -P MainPID etcd)/root/run/credentials/*/server.key"
+    cluster.run("n2", f"echo >> $PKI/member.key; ! {is_current}")
+    cluster.run("n2", f"systemctl restart etcd; {is_current}")
