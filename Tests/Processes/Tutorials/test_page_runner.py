@@ -85,6 +85,9 @@ SMALL_PAGES = {
         "```output\n3\n```",
         None,
     ),
+    "a retry": ("```sh run retry\necho $((++tries))\n```\n```output\n3\n```", None),
+    "a sample": ("```sh run\necho n1 stalled\n```\n```output sample=stalled\nn2 stalled\n```", None),
+    "a sample without its word": ("```sh run\necho n1 ran\n```\n```output sample=stalled\nn2 stalled\n```", "+n1 ran"),
     "no waiting": ("```sh run\n(sleep 60; echo a >f) &\ncat f\n```\n```output\na\n```", "No such file"),
     "a job that has ended": ("```sh run\ntrue &\nsleep 0.1; wait\n```\n```sh run\nwait %1\n```", "no such job"),
     "commands of several lines": (
