@@ -253,12 +253,17 @@ private struct LostQuorum {
         output.line("     \(start) --force-new-cluster")
         let others = newest.cluster.peers.filter { $0.id != newest.cluster.ownID }
         guard !others.isEmpty else { return }
+
+        // A second voter would count toward quorum at once, so a typo in its URL would take the cluster down again.
         output.line(
-            "3. Add the others again, one by one. Start each with an empty directory and the flags that this prints:")
+            "3. Add one of the others as a learner. Start it with an empty directory and the flags that this prints:")
         for other in others {
             // A member without a name has never been started.
             let name = other.name.isEmpty ? "NAME" : other.name
-            output.line("     etcdctl member add \(name) --peer-urls=\(other.peerURLs.joined(separator: ","))")
+            let urls = other.peerURLs.joined(separator: ",")
+            output.line("     etcdctl member add \(name) --peer-urls=\(urls) --learner")
         }
+        output.line("4. Promote it once it has caught up, and only then add the next one:")
+        output.line("     etcdctl member promote ID")
     }
 }

@@ -252,7 +252,7 @@ struct SalvageReport {
         let additions = findings.members.filter { $0.peerURLs != restored.urls }.map { peer in
             let name = peer.name.isEmpty ? "NAME" : peer.name.exact.printable
             let urls = peer.peerURLs.joined(separator: ",").exact.printable
-            return commandLine(["etcdctl", "member", "add", name, "--peer-urls=\(urls)"])
+            return commandLine(["etcdctl", "member", "add", name, "--peer-urls=\(urls)", "--learner"])
         }
         return """
             The result is for the machine of \(restored.settings.name.exact.printable). For another member, salvage again with its --name.
@@ -261,6 +261,7 @@ struct SalvageReport {
                 mv -T /var/lib/etcd/member /var/lib/etcd.old-member
             Then add it, and start it with the --initial-cluster and --initial-cluster-state that this prints:
                 \(additions.joined(separator: "\n    "))
+            Once it has caught up, make it a voter with `etcdctl member promote ID`.
             The cluster accepts the next member when all have been connected for five seconds.
 
             """

@@ -134,8 +134,8 @@ package final class Shutdown {
         log.warn("server error") { $0.text("error", "the member has been permanently removed from the cluster") }
         log.warn("data-dir used by this member must be removed") { $0.text("data-dir", settings.directory) }
         log.warn(
-            "to join the cluster again, remove the data directory, run `etcdctl member add`, and start this server with "
-                + "--initial-cluster-state=existing")
+            "to join the cluster again, remove the data directory, run `etcdctl member add` with --learner, start "
+                + "this server with --initial-cluster-state=existing, and promote it")
 
         // A removed member that's restarted never becomes ready. If it exited without reporting readiness, systemd
         // would count that as a failure and, with `Restart=on-failure`, restart it forever.

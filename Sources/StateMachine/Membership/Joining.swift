@@ -68,7 +68,7 @@ package struct RunningCluster: Sendable {
         return
             "the other members in --initial-cluster already run the cluster \(id), and this member would start another "
             + "one, \(bootstrap.membership.clusterID). To join the running cluster, "
-            + (known == nil ? "add this member first (\(addCommand(for: own))), then " : "")
+            + (known == nil ? "add this member first: \(addCommand(for: own)), then " : "")
             + "start it with --initial-cluster-state=existing and --initial-cluster=\(list(with: own)). If it should be "
             + "one of the first members, start all of them with the same --initial-cluster and --initial-cluster-token."
     }
@@ -96,19 +96,13 @@ package struct RunningCluster: Sendable {
         // The new member can't derive its own ID, because the cluster chose one during `member add`. It has to find
         // itself in the list by its peer URLs.
         guard let member = members.first(where: { isSame($0.peerURLs, own.peerURLs) }) else {
-            // An unstarted member that isn't in `listed` may be this one, added with a mistyped URL. Suggest correcting
-            // it, because a second `member add` would leave behind a voter that raises the cluster size but never
-            // starts.
-            let added = members.first { peer in
+            // An unstarted member that isn't in `listed` may be this one, added with a mistyped URL.
+            let mistyped = members.first { peer in
                 !peer.hasStarted && !listed.contains { isSame($0.peerURLs, peer.peerURLs) }
-            }
-            let correction = added.map {
-                "If it was added as \($0.peerURLs.joined(separator: ",")), correct that: etcdctl member update \($0.id) "
-                    + "--peer-urls=\(own.peerURLs.joined(separator: ",")). Otherwise, add it first: "
             }
             throw JoiningError(
                 "error validating peerURLs: no member of the cluster \(id) has the peer URLs of \(own.name). "
-                    + (correction ?? "Add it first: ") + addCommand(for: own))
+                    + advice(forUnknown: own, possiblyAddedAs: mistyped))
         }
 
         // If that ID has run before, taking it over with an empty log would forget its votes and acknowledgments.
@@ -148,28 +142,57 @@ package struct RunningCluster: Sendable {
 
     // MARK: Advice for the operator
 
+    private var voters: [ClusterPeer] { members.filter { !$0.isLearner } }
+    private var quorum: Int { voters.count / 2 + 1 }
+
+    /// Tells the operator how to register a member whose peer URLs the cluster doesn't know.
+    private func advice(forUnknown own: Bootstrap.InitialMember, possiblyAddedAs mistyped: ClusterPeer?) -> String {
+        // Updating or adding a member takes a committed entry. A one-member cluster that has added a voter can't commit
+        // anything until that voter starts, so either command would time out.
+        if voters.count(where: { $0.hasStarted }) < quorum, let missing = voters.first(where: { !$0.hasStarted }) {
+            return "The cluster has no quorum, so its membership cannot change until the voter that was added as "
+                + "\(missing.peerURLs.joined(separator: ",")) starts. If that URL is right, start a member there. If "
+                + "it is wrong, restart one running member once with --force-new-cluster, which removes all other "
+                + "members, then \(addLearnerCommand(for: own))"
+        }
+
+        // Prefer correcting the URL, because a second `member add` would leave behind a member that never starts.
+        guard let mistyped else { return "Add it first: \(addCommand(for: own))" }
+        return "If it was added as \(mistyped.peerURLs.joined(separator: ",")), correct that: etcdctl member update "
+            + "\(mistyped.id) --peer-urls=\(own.peerURLs.joined(separator: ",")). Otherwise, add it first: "
+            + addCommand(for: own)
+    }
+
     /// Builds the error message for a member that has lost its data, including the steps to replace it.
     private func dataLossMessage(_ member: MemberID, _ own: Bootstrap.InitialMember) -> String {
-        let voters = members.filter { !$0.isLearner }
-        let quorum = voters.count / 2 + 1
         let problem = "member \(member) has already been bootstrapped, but its data directory is empty."
-        let join = "then \(addCommand(for: own)), then start it with --initial-cluster-state=existing"
+        let start = "then start it with --initial-cluster-state=existing"
 
         // Removing the member takes a committed entry, so the other voters have to form a quorum without it. If they
         // can't, as in a two-member cluster, the operator has to force a new cluster.
         guard voters.count(where: { $0.id != member && $0.hasStarted }) >= quorum else {
             return "\(problem) The others have no quorum without it, so they cannot remove it. If its data is lost, "
-                + "restart one of them once with --force-new-cluster, which removes all other members, \(join)"
+                + "restart one of them once with --force-new-cluster, which removes all other members, then "
+                + "\(addLearnerCommand(for: own)), \(start)"
         }
 
         // There are enough voters on paper, but the member list doesn't show whether they've lost their data too. So
         // tell the operator how many must still be able to run.
         return "\(problem) If its data is lost, and \(quorum) of the other voters can still run, replace the member: "
-            + "etcdctl member remove \(member), \(join). Fewer cannot remove it: stop them, and give their data "
-            + "directories to `etcdutl recover`"
+            + "etcdctl member remove \(member), then \(addCommand(for: own)), \(start). Fewer cannot remove it: "
+            + "stop them, and give their data directories to `etcdutl recover`"
     }
 
+    /// A single voter must grow with a learner, because adding a second voter loses quorum until that one starts.
     private func addCommand(for own: Bootstrap.InitialMember) -> String {
+        voters.count == 1 ? addLearnerCommand(for: own) : addVoterCommand(for: own)
+    }
+
+    private func addLearnerCommand(for own: Bootstrap.InitialMember) -> String {
+        "\(addVoterCommand(for: own)) --learner (promote it once it is running)"
+    }
+
+    private func addVoterCommand(for own: Bootstrap.InitialMember) -> String {
         "etcdctl member add \(own.name) --peer-urls=\(own.peerURLs.joined(separator: ","))"
     }
 

@@ -69,7 +69,7 @@ extension Membership {
                 "\(problem)It cannot join, because \(only.peerURLs.joined(separator: ",")), the peer URL of "
                 + "\(only.name), works only on the same machine. Restart \(only.name) once with --force-new-cluster "
                 + "and --listen-peer-urls=http://ADDRESS:2380, where ADDRESS is its network address. Then run `etcdctl "
-                + "member update \(only.id) --peer-urls=http://ADDRESS:2380`, and add the new member again"
+                + "member update \(only.id) --peer-urls=http://ADDRESS:2380`, and add the new member again with --learner"
         }
         return
             "\(problem)Start it now, on the machine with the address \(missing.peerURLs.joined(separator: ",")): etcd "

@@ -79,6 +79,7 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
     assert f"--backup-dir {survivor.directory}.backup\n" in text
     for member in cluster.members:
         assert (f"--name {member.name} " if member is survivor else f"etcdctl member add {member.name} ") in text
+    assert text.count(" --learner\n") == 2 and "etcdctl member promote" in text
     check_start(PrintedCommandServer(text), state)
 
 

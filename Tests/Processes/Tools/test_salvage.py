@@ -546,7 +546,9 @@ def test_the_result_is_a_new_cluster_and_the_steps_add_the_other_members():
     assert etcdutl("snapshot", "restore", saved, "--data-dir=back.etcd", "--until-revision=2", *own).returncode == 0
     for directory in salvaged.directory, str(Path(work_directory(), "back.etcd")):
         assert ask(Server("ours", directory).start(), "Range", key=b"a").header.cluster_id != old_cluster_id
-    assert re.findall("member add (.*)", salvaged.report) == [f"{second.name} --peer-urls={second.peer_url}"], salvaged
+    assert re.findall("member add (.*)", salvaged.report) == [
+        f"{second.name} --peer-urls={second.peer_url} --learner"
+    ], salvaged
     assert "has used this token" in Salvaged(source, flags=["--initial-cluster-token=etcd-cluster"]).errors
     assert (
         "needs --initial-cluster-token" in Salvaged(source, flags=[own[0], f"{own[1]},other={second.peer_url}"]).errors

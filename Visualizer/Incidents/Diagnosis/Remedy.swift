@@ -192,8 +192,8 @@ extension Diagnosis {
                     + "every remaining data directory."),
             .command("cp -a DATA-DIR DATA-DIR.backup").fillingPlaceholders { _ in directory },
             .text(
-                "Then start \(member) alone, using this flag only once, and add new members one at a time. Never start "
-                    + "the old ones again."),
+                "Then start \(member) alone, using this flag only once. Add new members one at a time as learners, "
+                    + "and promote each once it has caught up. Never start the old ones again."),
             .command("etcd --name \(member.shellQuoted) --force-new-cluster ..."),
         ]
     }

@@ -168,7 +168,7 @@ struct InitialClusterTests {
         // Each argument is one running member's view of the joiner: its entry in that member's list, if it has one.
         func joinError(_ entries: String...) throws -> String {
             let replies = try entries.map { entry in
-                let body = ByteSlice(utf8: #"[{"id":1,"peerURLs":["http://127.0.0.1:2380"]}\#(entry)]"#)
+                let body = ByteSlice(utf8: #"[{"id":1,"peerURLs":["http://127.0.0.1:2380"],"name":"first"}\#(entry)]"#)
                 return try #require(RunningCluster(members: body.view, clusterID: "c1"))
             }
             let flags = [

@@ -69,7 +69,7 @@ struct JoiningTests {
         let twoMembers = try running(cluster(started: [0, 1]).members.filter { $0.name != "m3" }, 7)
         let text = try #require(try twoMembers.objection(toStarting: bootstrap(1), as: Self.initialMembers[1]))
         #expect(!text.contains("member remove") && text.contains("once with --force-new-cluster"))
-        #expect(text.contains("then etcdctl member add m2 --peer-urls=http://10.0.0.2:2380"))
+        #expect(text.contains("then etcdctl member add m2 --peer-urls=http://10.0.0.2:2380 --learner"))
     }
 
     @Test("the error for a member that would start a second cluster says how to join the first")
@@ -112,6 +112,22 @@ struct JoiningTests {
         do throws(JoiningError) {
             return "\(try cluster.joining(as: own, listed: listed, isSame: ==).membership.ownID)"
         } catch { return error.description }
+    }
+
+    @Test("a one-member cluster is told to grow with a learner, and to correct a typo only if it still has quorum")
+    func adviceAfterMistypedPeerURL() throws {
+        let first = try cluster(started: [0]).members.filter { $0.name == "m1" }
+        let listed = Array(Self.initialMembers.prefix(2))
+        let addLearner = "etcdctl member add m2 --peer-urls=http://10.0.0.2:2380 --learner"
+        #expect(try join(running(first, 7), "m2", listed).contains(addLearner))
+
+        for isLearner in [false, true] {
+            let mistyped = ClusterPeer(id: 0xabc, peerURLs: ["http://10.0.0.22:2380"], isLearner: isLearner)
+            let text = try join(running(first + [mistyped], 7), "m2", listed)
+            #expect(text.contains("member update") == isLearner)
+            #expect(text.contains("--force-new-cluster") != isLearner)
+            #expect(text.contains(addLearner))
+        }
     }
 
     @Test("an added member can only join with the right --initial-cluster, and errors say how to fix it")
