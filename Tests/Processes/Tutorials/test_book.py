@@ -247,6 +247,14 @@ def test_each_tutorial_starts_with_what_it_needs_and_ends_with_its_labs_and_the_
         )
 
 
+def test_the_first_pages_show_etcd_rather_than_test_plumbing():
+    assert "\netcdctl put " in NUMBERED[0].read_text().partition("# Helper commands")[0]
+    for tutorial in NUMBERED[:7]:
+        commands = "".join(re.findall(r"(?ms)^```sh.*?^```$", tutorial.read_text()))
+        assert not re.search(r"until |while ", commands), f"{tutorial.name} shows a polling loop; use `sh run retry`"
+    assert "![" in (TUTORIALS / "concepts/learn-raft.md").read_text(), "stories don't play on GitHub, so show diagrams"
+
+
 def test_each_tutorial_after_the_installation_has_a_diagram_and_each_drawing_is_used():
     shown = set()
     for page in TUTORIALS.glob("*/*.md"):
