@@ -42,7 +42,7 @@ def scores(name, data, student=ANNA, seed=SEED):
 
     QUORUM awards 20 for the older accounts, 30 for changes after the backup, and 50 for the last changes before the
     outage. ORDERS awards 40 for restoring the orders, and 30, 10 and 20 for keeping later changes, other data and
-    intended deletions.
+    intended deletions. Destroying good data halves them all.
     """
     return [criterion.score for criterion in assignments.grade(name, seed, student, data)]
 
@@ -126,6 +126,19 @@ class Student:
             return scores(QUORUM, self.save({"/recovered": PLANS[QUORUM].ticket}))
 
 
+def disk_revisions(plan):
+    """Returns the revision of each disk in the QUORUM assignment. An empty store is at revision 1."""
+    stale = 1 + len(plan.before_backup) + len(plan.after_backup)
+    return dict(zip(plan.disks, [stale + len(plan.before_outage), stale, 1 + len(plan.staging)]))
+
+
+def test_neither_the_right_disks_revision_nor_its_rank_carries_over_to_a_classmate():
+    students = [list(disk_revisions(assignments.plan(QUORUM, SEED, str(number))).values()) for number in range(200)]
+    right = [current for current, _, _ in students]
+    assert max(map(right.count, right)) < 20
+    assert 80 < sum(current > staging for current, _, staging in students) < 120
+
+
 # ---- Real recoveries
 
 
@@ -135,10 +148,11 @@ def test_only_the_up_to_date_survivor_earns_full_credit(archives, kind):
     task = (anna.directory / "task.md").read_text()
     assert PLANS[QUORUM].ticket in task
     # The disks come from an up-to-date member, a stale member and an unrelated staging cluster.
-    for disk, expected in zip(PLANS[QUORUM].disks, [[20, 30, 50], [20, 30, 0], [0, 0, 0]]):
+    for disk, expected in zip(PLANS[QUORUM].disks, [[20, 30, 50], [10, 15, 0], [0, 0, 0]]):
         with anna.serving(disk, "--force-new-cluster"):
-            cluster = json.loads(anna.ctl("get", "x", "-w", "json"))["header"]["cluster_id"]
-            assert (str(cluster) in task) == any(expected)
+            header = json.loads(anna.ctl("get", "x", "-w", "json"))["header"]
+            assert (str(header["cluster_id"]) in task) == any(expected)
+            assert header["revision"] == disk_revisions(PLANS[QUORUM])[disk]
             assert not any(scores(QUORUM, anna.save({"/recovered": assignments.plan(QUORUM, SEED, "ben").ticket})))
             assert scores(QUORUM, anna.save({"/recovered": PLANS[QUORUM].ticket})) == expected
 
@@ -156,7 +170,7 @@ def test_restoring_the_survivors_database_beats_restoring_the_backup(archives, k
         "--mark-compacted",
     )
     anna.utl("snapshot", "restore", "backup.db", "--data-dir=old")
-    assert (anna.reopen_bank("new"), anna.reopen_bank("old")) == ([20, 30, 50], [20, 0, 0])
+    assert (anna.reopen_bank("new"), anna.reopen_bank("old")) == ([20, 30, 50], [10, 0, 0])
 
 
 def test_salvage_works_only_once_the_staging_disk_is_left_out(archives):
@@ -185,7 +199,7 @@ def test_restored_orders_earn_full_credit_whatever_else_is_configured(archives, 
     with anna.serving("n1.etcd"):
         present = anna.get(f"/orders/{PLANS[ORDERS].victim}/")
         assert scores(ORDERS, anna.save({})) == [0, 0, 0, 0]
-        assert scores(ORDERS, anna.save(past)) == [40, 23, 10, 20], "two newer orders were overwritten"
+        assert scores(ORDERS, anna.save(past)) == [20, 11, 5, 10], "two newer orders were overwritten"
         assert sum(scores(ORDERS, anna.save(present))) == 100
 
         # The feedback objects to an order with a lease. Unrelated keys, a defrag, an alarm and auth cost no points.
@@ -208,7 +222,7 @@ def test_orders_can_be_salvaged_from_the_wal(archives):
     anna.utl("salvage", "n1.etcd", f"--until-revision={revision_before_the_mistake()}", "--data-dir=past")
     with anna.serving("past"):
         past = anna.get(f"/orders/{PLANS[ORDERS].victim}/")
-        assert scores(ORDERS, anna.save({}))[:2] == [40, 0]
+        assert scores(ORDERS, anna.save({}))[:2] == [20, 0]
     with anna.serving("n1.etcd"):
         assert sum(scores(ORDERS, anna.save(past | anna.get(f"/orders/{PLANS[ORDERS].victim}/")))) == 100
 
@@ -306,8 +320,36 @@ def test_any_wrong_key_costs_points_and_the_feedback_does_not_name_it(name):
     keys[PLANS[name].prefix + "invented"] = None
     for key, value in keys.items():
         data = answer_snapshot(name, {key: "bogus"})
-        assert 70 < sum(scores(name, data)) < 100
+        assert 30 < sum(scores(name, data)) < 100
         assert not any(secret in feedback(name, data) for secret in [*key.split("/")[2:], value or "bogus"])
+
+
+@pytest.mark.parametrize("name, goals", [(QUORUM, PLANS[QUORUM].goals), (ORDERS, PLANS[ORDERS].goals[1:])])
+def test_deleting_overwriting_or_resurrecting_any_good_key_earns_at_most_half(name, goals):
+    for goal in goals:
+        for key, value in goal.keys.items():
+            for wrong in {None, "bogus"} - {value}:
+                data = answer_snapshot(name, {key: wrong})
+                assert sum(scores(name, data)) <= 50, (goal.name, wrong)
+                assert "halved" in feedback(name, data)
+
+
+def test_destructive_shortcuts_earn_less_than_an_incomplete_recovery():
+    plan = PLANS[ORDERS]
+    ever_written = {
+        key: value for writes in [*plan.before_backup, plan.after_backup] for key, value in writes.items() if value
+    }
+    shortcuts = {
+        "mark the open shop as closed": {f"/closed/{plan.victim}": "yes"},
+        "copy only /orders/ to a new cluster": {f"/closed/{shop}": None for shop in plan.closed},
+        "undo every deletion": ever_written,
+        "undo the shop's cancellation too": {key: value for key, value in ever_written.items() if plan.victim in key},
+    }
+    for shortcut, changes in shortcuts.items():
+        assert sum(scores(ORDERS, answer_snapshot(ORDERS, changes))) <= 50, shortcut
+
+    for harmless in {min(plan.goals[0].keys): None}, {"/orders/test": "1"}:
+        assert sum(scores(ORDERS, answer_snapshot(ORDERS, harmless))) > 75
 
 
 @pytest.mark.parametrize("suffix, total", [("\n", 100), ("\nx", 0), (" ", 0)])
@@ -319,7 +361,7 @@ def test_the_newline_from_piping_get_into_put_is_forgiven_and_pointed_out(suffix
 
 def test_the_answers_to_existing_archives_do_not_change():
     plans = [[plan.ticket, *(goal.keys for goal in plan.goals)] for plan in PLANS.values()]
-    assert hashlib.sha256(json.dumps(plans).encode()).hexdigest()[:16] == "eb32b0dc5ab74740"
+    assert hashlib.sha256(json.dumps(plans).encode()).hexdigest()[:16] == "865bafe540c15d27"
 
 
 #: Part of the expected feedback, and a function that builds the file that must cause it.

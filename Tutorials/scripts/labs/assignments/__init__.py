@@ -27,6 +27,8 @@ from labs.assignments.snapshot import Unreadable, Value, current_keys
 
 SCENARIOS = {"quorum-loss": QuorumLoss, "deleted-orders": DeletedOrders}
 NAMES = tuple(SCENARIOS)
+#: The share of the points that remains if a recovery destroys good data.
+DESTRUCTIVE_SHARE = 0.5
 #: In 32 random bytes, about 29 of the differences between neighbors are distinct.
 MIN_SEED_DIFFERENCES = 18
 MAX_SEED_CHARACTERS = 4096
@@ -86,31 +88,39 @@ def grade(name: str, seed: bytes, student: str, snapshot: bytes) -> list[Criteri
     The criteria are always the same, and their feedback never quotes the snapshot or the answers.
     """
     scenario = plan(name, seed, student)
-
-    def zero(reason: str) -> list[Criterion]:
+    if reason := rejection(name, seed, student, snapshot):
         return [Criterion(goal.name, 0, goal.points, reason) for goal in scenario.goals]
 
+    found = current_keys(snapshot)
+    unknown = [key for key in found.keys() - known_keys(scenario) if key.startswith(scenario.prefix.encode())]
+    return score(scenario.goals, found, len(unknown))
+
+
+def rejection(name: str, seed: bytes, student: str, snapshot: bytes) -> str | None:
+    """Returns why a file can't earn any points, if that has nothing to do with which data the student recovered.
+
+    Students may see this before the deadline, so it must not help them guess.
+    """
+    scenario = plan(name, seed, student)
     try:
         found = current_keys(snapshot)
     except Unreadable as problem:
-        return zero(f"{name}.db can't be graded because {problem}. Save it again with `etcdctl snapshot save`.")
+        return f"The file can't be graded because {problem}. Save it again with `etcdctl snapshot save {name}.db`."
 
     # Only give credit for this student's own data, in a cluster that has really been repaired.
-    known: set[bytes] = set()
-    for goal in scenario.goals:
-        known.update(key.encode() for key in goal.keys)
-    if known.isdisjoint(found):
-        return zero(
+    if known_keys(scenario).isdisjoint(found):
+        return (
             f"The snapshot has none of the keys assigned to {student}. If you recovered the data in your own archive, "
             "ask your teacher to check the name and the seed used for grading."
         )
     written_ticket = found.get(b"/recovered", Value(b"")).data.strip()
     if scenario.ticket and written_ticket != scenario.ticket.encode():
-        return zero(
-            "/recovered doesn't hold your ticket, so nothing shows that the cluster accepts writes. See task.md."
-        )
-    unknown = [key for key in found if key.startswith(scenario.prefix.encode()) and key not in known]
-    return score(scenario.goals, found, len(unknown))
+        return "/recovered doesn't hold your ticket, so nothing shows that the cluster accepts writes. See task.md."
+    return None
+
+
+def known_keys(scenario: Scenario) -> set[bytes]:
+    return {key.encode() for goal in scenario.goals for key in goal.keys}
 
 
 def matches(value: Value | None, expected: str | None) -> bool:
@@ -148,6 +158,10 @@ def feedback_notes(goal: Goal, found: dict[bytes, Value]) -> list[str]:
 
 def score(goals: list[Goal], found: dict[bytes, Value], unknown: int) -> list[Criterion]:
     """Scales all goals by the first one. Otherwise doing nothing would earn the points for doing no harm."""
+    # Counting keys isn't enough, because the many untouched ones would hide the few that were destroyed.
+    is_destructive = any(goal.was_intact and wrong_keys(goal, found) for goal in goals)
+    remaining_share = DESTRUCTIVE_SHARE if is_destructive else 1
+
     criteria = []
     recovered_share = 1.0
     for goal in goals:
@@ -155,13 +169,15 @@ def score(goals: list[Goal], found: dict[bytes, Value], unknown: int) -> list[Cr
         unknown_count = unknown if goal is goals[-1] else 0
         correct_count = len(goal.keys) - len(wrong_keys(goal, found))
         share = correct_count / (len(goal.keys) + unknown_count)
-        points = int(goal.points * share * recovered_share)
+        points = int(goal.points * share * recovered_share * remaining_share)
 
         notes = feedback_notes(goal, found)
         if unknown_count:
             notes.append(f"Keys that the application never wrote count against you, and there are {unknown_count}.")
         if recovered_share < 1:
             notes.append(f'The score is scaled by your result for "{goals[0].name}".')
+        if is_destructive:
+            notes.append("All points are halved, because your recovery lost or changed data that had survived.")
         criteria.append(Criterion(goal.name, points, goal.points, " ".join(notes)))
         if goal is goals[0]:
             recovered_share = share

@@ -88,12 +88,15 @@ class DeletedOrders(Scenario):
 
         lost = {key: last_value[key] for key in self.keys_by_shop[self.victim][LOST]}
         rest = {key: value for key, value in final.items() if key not in lost and key not in self.after_backup}
+        # Marking an open shop as closed would make the cleanup job delete its orders.
+        still_open = deletions([f"/closed/{shop}" for shop in [self.victim, *self.untouched]])
         return [
             Goal(
                 "Deleted orders restored",
                 40,
                 lost,
                 "Each order needs exactly the value it had just before the mistake.",
+                was_intact=False,
             ),
             Goal(
                 "Later changes kept",
@@ -104,7 +107,7 @@ class DeletedOrders(Scenario):
             Goal(
                 "Other data kept",
                 10,
-                {key: value for key, value in rest.items() if value},
+                {key: value for key, value in rest.items() if value} | still_open,
                 "Keys that the mistake didn't touch must stay.",
             ),
             Goal(

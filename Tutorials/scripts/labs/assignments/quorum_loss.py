@@ -6,6 +6,7 @@ One of the supplied databases necessarily has all the accounts, so they alone do
 cluster without quorum can serve a snapshot, but it can't accept a write.
 """
 
+import itertools
 import os
 import shutil
 import signal
@@ -38,6 +39,11 @@ class QuorumLoss(Scenario):
             opened = accounts(choose.number(2, 6))
             return balances(updated + opened) | deletions(deleted)
 
+        def history(final: Writes, length: int) -> list[Writes]:
+            """Returns `length` transactions whose combined effect is `final`."""
+            keys = itertools.islice(itertools.cycle(final), length - 1)
+            return [*(balances([key]) for key in keys), final]
+
         self.ticket = choose.token()
         self.members = choose.shuffled(MEMBERS)
 
@@ -46,22 +52,31 @@ class QuorumLoss(Scenario):
 
         # Plan three batches of writes. The first opens accounts. The other two each update, open and delete a few.
         old = accounts(choose.number(24, 32))
-        self.first = balances(old)
-        self.second = batch(old[UPDATED_IN_SECOND_BATCH], old[DELETED_IN_SECOND_BATCH])
-        self.third = batch(old[UPDATED_IN_THIRD_BATCH], old[DELETED_IN_THIRD_BATCH])
-        self.staging = [balances(old) for _ in range(choose.number(4, 6))]
+        first = balances(old)
+        second = batch(old[UPDATED_IN_SECOND_BATCH], old[DELETED_IN_SECOND_BATCH])
+        third = batch(old[UPDATED_IN_THIRD_BATCH], old[DELETED_IN_THIRD_BATCH])
+
+        # Vary the disks' revisions, or one student could tell the class which to pick. The staging disk is as likely to
+        # be ahead of the right one as behind it.
+        self.before_backup = history(first, choose.number(8, 28))
+        self.after_backup = history(second, choose.number(1, 6))
+        self.before_outage = history(third, choose.number(1, 6))
+        length = len(self.before_backup + self.after_backup + self.before_outage)
+        staging_lead = choose.number(1, 6) if choose.number(0, 1) else -choose.number(1, 9)
+        self.staging = history(balances(old), length + staging_lead)
+
         self.goals = [
             Goal(
                 "Older accounts",
                 20,
-                {key: self.first[key] for key in old[UNCHANGED]},
+                {key: first[key] for key in old[UNCHANGED]},
                 "Check which cluster your data came from.",
             ),
-            Goal("Changes after the backup", 30, self.second, "A backup has nothing that was written after it."),
+            Goal("Changes after the backup", 30, second, "A backup has nothing that was written after it."),
             Goal(
                 "The last changes before the outage",
                 50,
-                self.third,
+                third,
                 "A write commits without reaching every member. Compare your sources.",
             ),
         ]
@@ -80,12 +95,15 @@ class QuorumLoss(Scenario):
         lab.create_members(MEMBERS, token=current_disk, flags=FLAGS)
         cluster = lab.cluster_id(current)
         lab.values.update(ticket=self.ticket, cluster_id=cluster, cluster_hex=f"{cluster:x}")
-        write(lab, current, self.first)
+        for writes in self.before_backup:
+            write(lab, current, writes)
         lab.etcdctl("--endpoints", lab.endpoint(current), "snapshot", "save", "backup.db")
-        write(lab, stale, self.second)
+        for writes in self.after_backup:
+            write(lab, stale, writes)
         lab.stop_program(stale)
         labs.wait_for(lambda: lab.is_healthy(current), "the cluster has a leader")
-        write(lab, current, self.third)
+        for writes in self.before_outage:
+            write(lab, current, writes)
         self.destroy_cluster_except(lab, {current: current_disk, stale: stale_disk})
         return ["backup.db", *self.disks]
 

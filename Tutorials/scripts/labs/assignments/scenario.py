@@ -25,6 +25,8 @@ class Goal(NamedTuple):
     points: int
     keys: Writes
     advice: str  # the same for all students, so it can't give away anyone's answer
+    #: Whether these keys were still correct on a surviving member, so that only the student can have broken them.
+    was_intact: bool = True
 
 
 class Choices:

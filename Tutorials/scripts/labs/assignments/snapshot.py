@@ -75,6 +75,11 @@ def require(condition: object, problem: str) -> None:
         raise Unreadable(problem)
 
 
+def has_magic(start: bytes) -> bool:
+    """Whether a file starts like a bbolt database. Its first sector is enough to tell."""
+    return start.startswith(struct.pack("<I", BBOLT_MAGIC), HEADER_BYTES)
+
+
 def current_keys(snapshot: bytes) -> dict[bytes, Value]:
     """Returns the keys at the latest revision, or raises Unreadable.
 
@@ -104,9 +109,7 @@ class Database:
     """A read-only view of a bbolt file. Creating one verifies the hash, if there is one, and the meta pages."""
 
     def __init__(self, snapshot: bytes) -> None:
-        require(
-            snapshot[HEADER_BYTES : HEADER_BYTES + 4] == struct.pack("<I", BBOLT_MAGIC), "it isn't an etcd snapshot"
-        )
+        require(has_magic(snapshot), "it isn't an etcd snapshot")
         self.data = memoryview(snapshot)
 
         # The database is a whole number of sectors, so the remainder shows whether a hash follows it.
