@@ -302,12 +302,13 @@ def metadata(*emails):
     return path
 
 
-def recovered_snapshot(name):
-    """Returns a snapshot with this student's correct answer to the quorum-loss assignment."""
+def recovered_snapshot(name, changes=()):
+    """Returns a snapshot with this student's correct answer to quorum-loss, overridden by the keys in `changes`."""
     scenario = assignments.plan("quorum-loss", SEED, name)
     path = Path(work_directory(), "recovered.db")
     keys = {key: value for goal in scenario.goals for key, value in goal.keys.items() if value}
     keys["/recovered"] = scenario.ticket
+    keys.update(changes)
     server = Server("ours").start()
     for key, value in keys.items():
         put(server, value, key)
@@ -361,11 +362,41 @@ def test_a_snapshot_earns_points_only_for_the_student_it_was_assigned_to():
     assert scores(rows, "anna@example.edu") == [100]
     rows = grade(*options, what=unzipped(".one/anna@example.edu", {"quorum-loss.db": snapshot}))
     assert scores(rows, "anna@example.edu") == [100]
-    grade(*options, "--gradescope", metadata("anna@example.edu"), what=copy)
+    assert scores(grade(*options, "--gradescope", metadata("ben@example.edu"), what=copy), "ben@example.edu") == [0]
+
+
+def upload(files, student="anna"):
+    """Grades a recovery as Gradescope would. Returns the hidden score, and the one test that the student can see."""
+    directory = unzipped("upload", files)
+    grade(*recovery_options(), "--gradescope", metadata(student), what=directory)
+    shutil.rmtree(directory)
     results = json.loads(Path(work_directory(), "grades/results.json").read_text())
-    assert (results["score"], results["visibility"]) == (100, "after_published")
-    grade(*options, "--gradescope", metadata("ben@example.edu"), what=copy)
-    assert json.loads(Path(work_directory(), "grades/results.json").read_text())["output"] == results["output"]
+    assert results["visibility"] == "after_published"
+    (receipt,) = [test for test in results["tests"] if test.get("visibility") == "visible"]
+    assert receipt["output"] == results["output"]
+    return results["score"], receipt
+
+
+def test_a_student_sees_that_a_snapshot_was_received_under_any_name_but_not_its_score():
+    right = recovered_snapshot("anna")
+    for name, others in ("hw/answer", {"notes.db": b"hello"}), ("quorum-loss.db", {"backup.db": right}):
+        score, receipt = upload({name: right} | others)
+        assert (score, receipt["status"]) == (100, "passed") and f"Received {name}" in receipt["output"]
+
+    staging = dict.fromkeys(assignments.plan("quorum-loss", SEED, "anna").goals[0].keys, "1-EUR")
+    assert upload({"quorum-loss.db": recovered_snapshot("anna", staging)}) == (0, receipt)
+
+
+def test_a_student_sees_why_an_upload_cannot_be_graded():
+    right = recovered_snapshot("anna")
+    for reason, (score, receipt) in {
+        "no quorum-loss.db": upload({"deleted-orders.db": right}),
+        "more than one": upload({"a.db": right, "b.db": right}),
+        "truncated": upload({"a.db": right[:-1]}),
+        "none of the keys": upload({"a.db": right}, "ben"),
+        "your ticket": upload({"a.db": recovered_snapshot("anna", {"/recovered": "yes"})}),
+    }.items():
+        assert (score, receipt["status"]) == (0, "failed") and reason in receipt["output"]
 
 
 def test_a_mistake_in_the_setup_grades_nothing():

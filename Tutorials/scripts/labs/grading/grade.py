@@ -100,11 +100,12 @@ class Grader:
         criteria = assignments.grade(name, self.seed, student, work.snapshots.get(name, b""))
         criteria = [criterion._replace(name=f"{name}: {criterion.name}") for criterion in criteria]
         if name not in work.snapshots:
-            problem = f"missing: no {name}.db was found, or it is empty"
+            problem = f"missing: no {name}.db was found"
             return Result([criterion._replace(feedback=problem) for criterion in criteria], problem, is_missing=True)
         # A zero can be the teacher's mistake, such as the wrong seed or a file name that isn't on the roster.
         if not any(criterion.score for criterion in criteria):
-            return Result(criteria, f"no points: {criteria[0].feedback}", problem_reveals_score=True)
+            is_rejected = assignments.rejection(name, self.seed, student, work.snapshots[name]) is not None
+            return Result(criteria, f"no points: {criteria[0].feedback}", problem_reveals_score=not is_rejected)
         return Result(criteria)
 
 

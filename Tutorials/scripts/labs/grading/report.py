@@ -124,9 +124,18 @@ def write_gradescope(row: Row, versions: str, out: Path, visibility: str) -> Non
         }
         for criterion in row.criteria
     ]
-    # `visibility` only promises to hide the tests, so the overview mustn't reveal anything about the scores.
+    # Students see the overview right away, so it mustn't help them guess the answer.
     hidden = {result.problem for result in row.results if result.problem_reveals_score}
     row = dataclasses.replace(row, problems=[problem for problem in row.problems if problem not in hidden])
+    if visibility != "visible":
+        # A test can override the visibility, which lets the student fix a bad upload before the deadline.
+        receipt: dict[str, object] = {
+            "name": "Submission check (not your grade)",
+            "status": "failed" if row.problems else "passed",
+            "output": row.overview(versions),
+            "visibility": "visible",
+        }
+        tests.insert(0, receipt)
     results = {
         "score": row.cells()["score"],
         "output": row.overview(versions),

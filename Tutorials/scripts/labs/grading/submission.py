@@ -5,7 +5,7 @@ Each of these can be at any depth, and everything else is ignored:
     run-raft           its directory is the student's Raft. We keep only text files, so the grade always comes
                        from source code
     challenges.txt     the URLs of solved browser challenges, one per line
-    ASSIGNMENT.db      the snapshot for a recovery assignment
+    ASSIGNMENT.db      the snapshot for a recovery assignment. If only one is being graded, any name will do
     submission.json    written by `labs submit`: the result of each lab's last check, which is only the student's claim
 
 READ NEXT  files.py
@@ -27,6 +27,7 @@ from typing import NamedTuple, Optional
 import labs
 from labs import assignments
 from labs.assignments.snapshot import MAX_BYTES as MAX_SNAPSHOT_BYTES
+from labs.assignments.snapshot import SECTOR_BYTES, has_magic
 from labs.definition import SOLVED
 from labs.grading import files
 from labs.grading.files import Listing, Unreadable
@@ -61,7 +62,7 @@ class Submission:
     urls: list[str] = dataclasses.field(default_factory=list)
     snapshots: dict[str, bytes] = dataclasses.field(default_factory=dict)
     solved_labs: list[str] = dataclasses.field(default_factory=list)
-    #: Which directory was taken as the Raft, and what was left out of it.
+    #: Which files were taken as the work, and what was left out.
     notes: list[str] = dataclasses.field(default_factory=list)
     #: Why a part couldn't be read. The other parts are still graded.
     problems: list[str] = dataclasses.field(default_factory=list)
@@ -103,11 +104,12 @@ def find_work(listing: Listing, wanted: Sequence[str]) -> Submission:
             if name == "raft":
                 raft = find_raft(listing)
                 work.raft = raft.text_files
-                work.notes = raft.notes
+                work.notes += raft.notes
             elif name == "challenges":
                 work.urls = find_urls(listing)
-            elif snapshot := find_file(listing, f"{name}.db", MAX_SNAPSHOT_BYTES):
-                work.snapshots[name] = snapshot
+            elif path := find_snapshot(listing, name, wanted):
+                work.snapshots[name] = must_read(listing, path, MAX_SNAPSHOT_BYTES)
+                work.notes.append(f"Received {path} as your snapshot for {name}.")
         except Unreadable as error:
             work.problems.append(f"unreadable: {error}")
     return work
@@ -144,9 +146,24 @@ def find_file(listing: Listing, name: str, limit: int) -> bytes:
     paths = [path for path in listing if path.name == name]
     if not paths:
         return b""
-    content = read_within_limit(listing, only(paths, name), limit)
+    return must_read(listing, only(paths, name), limit)
+
+
+def find_snapshot(listing: Listing, assignment: str, wanted: Sequence[str]) -> Optional[PurePosixPath]:
+    """Looks for ASSIGNMENT.db, and then for a snapshot with any name, unless it could be for another assignment."""
+    paths = [path for path in listing if path.name == f"{assignment}.db"]
+    others = set(assignments.NAMES) - {assignment}
+    if not paths and others.isdisjoint(wanted):
+        for path, reader in listing.items():
+            if reader and path.stem not in others and has_magic(reader(SECTOR_BYTES)):
+                paths.append(path)
+    return only(paths, "snapshot") if paths else None
+
+
+def must_read(listing: Listing, path: PurePosixPath, limit: int) -> bytes:
+    content = read_within_limit(listing, path, limit)
     if content is None:
-        raise Unreadable(f"{name} must be a regular file of at most {limit:,} bytes")
+        raise Unreadable(f"{path.name} must be a regular file of at most {limit:,} bytes")
     return content
 
 
