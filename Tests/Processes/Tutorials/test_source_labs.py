@@ -20,14 +20,17 @@ LABS = TUTORIALS / "labs/labs"
 CUT_ALL_CASES = """import pathlib, sys
 sys.path[0] = str(pathlib.Path(sys.argv[1]).parents[1] / "scripts")
 from labs import Lab, catalog
-versions = [str(case.files) for case in catalog.find(Lab(".").name).cases()]
+lab = catalog.find(Lab(".").name)
+cases = list(lab.cases())
+assert not any(lab.stray_edit(case.files) for case in cases), "a case edits code outside the task"
+versions = [str(case.files) for case in cases]
 assert len(set(versions)) == len(versions), "two cases have the same source"
 print(len(versions))"""
 #: Prints the first edit outside the task that the lab finds in the current directory.
 STRAY_EDIT = """import sys
 sys.path[0] = sys.argv[1]
 from labs.source import exercise, package
-print(exercise.Exercise("bug-lost-write").stray_edit(package.read(".", "Sources")))"""
+print(exercise.Exercise(sys.argv[2]).stray_edit(package.read(".", "Sources")))"""
 
 
 @pytest.fixture(scope="module")
@@ -98,8 +101,24 @@ def edit(lab, name, old, new):
 def test_outside_the_task_a_print_is_allowed_but_commenting_out_code_is_not(replacement, is_stray):
     lab = start_lab("bug-lost-write")
     edit(lab, "Proposals.swift", "(guard !entries.isEmpty else {) return }", replacement)
-    stray_edit = output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "scripts", folder=lab)
+    stray_edit = output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "scripts", lab.name, folder=lab)
     assert ("Proposals.swift" in stray_edit) == is_stray
+
+
+@pytest.mark.parametrize(
+    "name, file, call_site, function",
+    [
+        ("bug-old-value", "Requests.swift", r"guard request.serializable \|\|", "canSkipReadIndex"),
+        ("bug-early-progress", "WatchProgress.swift", "guard notified < store.revision", "sendProgress"),
+    ],
+)
+def test_a_bug_lab_rejects_a_guard_added_to_one_caller_and_says_where_to_edit(name, file, call_site, function):
+    lab = start_lab(name)
+    edit(lab, file, call_site, r"guard isSafe else { return }\n\g<0>")
+    assert file in output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "scripts", name, folder=lab)
+    assert "not in its callers" in (lab / "task.md").read_text()
+    hints = [output(LABS, "hint", folder=lab) for _ in range(3)]
+    assert function in hints[-1]
 
 
 @pytest.mark.prerelease

@@ -20,6 +20,10 @@ class Bug:
     correct: str
     wrong: str
 
+    @property
+    def where_to_edit(self) -> str:
+        return f"Make your fix inside `{self.function}` in {self.path}."
+
 
 @dataclass
 class Edit:

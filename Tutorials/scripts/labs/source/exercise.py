@@ -53,6 +53,9 @@ PLAYER_DEPENDENCIES: dict[str, list[str | pathlib.Path]] = {
         package.CHECKOUT / "Tests/Modules/StateMachine/MVCCTests/Model.swift",
     ]
 }
+WHERE_TO_FIX = """
+Make your fix inside the one function or property that has the bug, not in its callers. The last hint names it.
+"""
 COMMANDS = """
 ## Commands
 
@@ -139,6 +142,16 @@ def first_missing_line(original: str, edited: str) -> str | None:
     return None
 
 
+def differs_outside(function: str | None, original: str, edited: str) -> bool:
+    """Whether the code before or after the function differs. Without a function, it compares the whole file."""
+    ours = code_lines(original)
+    theirs = "".join(code_lines(edited))
+    if not function:
+        return theirs != "".join(ours)
+    first, last = excerpts.extent(original.split("\n"), function)
+    return not (theirs.startswith("".join(ours[:first])) and theirs.endswith("".join(ours[last + 1 :])))
+
+
 class Exercise(Definition):
     """A source lab. It has either functions to write or a bug to find."""
 
@@ -150,6 +163,8 @@ class Exercise(Definition):
         self.functions: dict[str, Stub] = getattr(self.definition, "FUNCTIONS", {})
         self.bug: Bug | None = getattr(self.definition, "BUG", None)
         self.mistakes: dict[str, Edit] = getattr(self.definition, "MISTAKES", {})
+        if self.bug:
+            self.hints = [*self.hints, self.bug.where_to_edit]
 
         player: str = self.definition.PLAYER
         files = [CHECKS / file for file in ("Checks.swift", player, *PLAYER_DEPENDENCIES.get(player, []))]
@@ -214,7 +229,7 @@ class Exercise(Definition):
         return package.built(files, product, lab.path("../.labs-build"))
 
     def stray_edit(self, files: package.Files) -> str | None:
-        """Describes the first line outside the task that the student has changed or deleted.
+        """Says where the student has changed or deleted code outside the task, or in a bug lab, added any.
 
         The scripts only test the task's functions thoroughly, so they can't vouch for such a change."""
         for path, original in sorted(self.without_spoilers().items()):
@@ -223,7 +238,13 @@ class Exercise(Definition):
                 continue
             outside_task = without_functions(original.decode(), self.editable_functions(path))
             if line := first_missing_line(outside_task, edited.decode(errors="replace")):
-                return f"`{line}` in {path}"
+                return f"at or just before `{line}` in {path}"
+
+            # The scripts don't reach the bug through every caller, so a guard added to just one could pass them.
+            if self.bug:
+                function = self.bug.function if path == self.bug.path else None
+                if differs_outside(function, original.decode(), edited.decode(errors="replace")):
+                    return f"in {path}"
         return None
 
     def editable_functions(self, path: str) -> list[str]:
@@ -262,7 +283,7 @@ class Exercise(Definition):
 
     def task(self, lab: labs.Lab) -> str:
         functions = "".join(f"- `{name}` in {stub.path}\n" for name, stub in self.functions.items())
-        where = f"\nReplace what follows `// Write this function.` in:\n\n{functions}" if functions else ""
+        where = f"\nReplace what follows `// Write this function.` in:\n\n{functions}" if functions else WHERE_TO_FIX
         return f"{self.definition.__doc__}{where}{COMMANDS.format(chapter=self.definition.CHAPTER)}"
 
     def check(self, lab: labs.Lab) -> str:
@@ -271,10 +292,10 @@ class Exercise(Definition):
                 shortest_run = scripts.shrink(binary, failure.run)
                 raise labs.Mistake(failure.title, failure.promise, report.report_failure(lab, binary, shortest_run))
         if edit := self.stray_edit(package.read(lab.directory, "Sources")):
+            advice = self.bug.where_to_edit if self.bug else "The lab can be solved without it."
             raise labs.Mistake(
                 "a change outside the task",
-                f"""The scripts pass, but they don't cover your change at or just before {edit}.
-                The lab can be solved without it, so please undo it.""",
+                f"The scripts pass, but they don't cover your change {edit}, so please undo it. {advice}",
                 "",
             )
         ending = (
