@@ -166,7 +166,7 @@ def check_api_server(cp1):
         raise Mistake(
             "identity comes first",
             """Writes use the first provider in the list, and `identity` means no encryption. Move it to the end and run
-            `crictl stop kube-apiserver`.""",
+            `crictl stop $(crictl ps -q --name kube-apiserver)`.""",
             draw_progress(Location.CURRENT_VALUE),
         )
 

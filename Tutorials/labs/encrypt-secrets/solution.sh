@@ -11,7 +11,7 @@ sed -i "s/^password:.*/password: $password/" answers.txt
 sed "s|KEY|$(head -c 32 /dev/urandom | base64)|" /opt/encryption.yaml >/etc/kubernetes/pki/encryption.yaml
 old=$(crictl ps -aq --name kube-apiserver)
 sed -i '/--encryption-provider-config/d; /- kube-apiserver$/a\    - --encryption-provider-config=/etc/kubernetes/pki/encryption.yaml' $manifest
-until crictl ps --name kube-apiserver | grep -v "$old" | grep yes; do sleep 0.5; done
+until crictl ps -q --name kube-apiserver | grep -v "$old" && kubectl get --raw /readyz; do sleep 0.5; done
 
 # 3. Rewrite every secret so that it gets encrypted.
 kubectl get secrets -A -o json | kubectl replace -f -

@@ -9,8 +9,8 @@ import re
 from labs import Mistake, node
 
 HINTS = [
-    "`kubectl` talks to the API server. Does `crictl ps -a` show it as ready? Which address appears in `crictl logs "
-    "kube-apiserver`?",
+    "`kubectl` talks to the API server. Find its container's ID with `crictl ps -a`. Which address appears in "
+    "`crictl logs ID`?",
     "Compare --etcd-servers in kube-apiserver.yaml with --listen-client-urls in etcd.yaml.",
 ]
 #: The order in which `labs test` plays the scripts in mistakes/ and the numbered steps of solution.sh.
@@ -102,7 +102,7 @@ def check_address(lab, servers, etcd):
         raise Mistake(
             "still using the old address",
             f"""The API server is looking for etcd at {servers}, the old machine's address. You can see the connection
-            errors in `crictl logs kube-apiserver`.""",
+            errors in `crictl logs $(crictl ps -a -q --name kube-apiserver | head -1)`.""",
             diagram,
         )
     if servers.startswith("http:"):

@@ -12,7 +12,7 @@ HINTS = [
     "Restore with `etcdutl snapshot restore /opt/backup/previous.db --data-dir /var/lib/etcd-restored`.",
     "In /etc/kubernetes/manifests/etcd.yaml, change the etcd-data volume's hostPath to /var/lib/etcd-restored. Leave "
     "everything else alone.",
-    "Once etcd is back up, run `crictl stop kube-apiserver`. The kubelet will restart it.",
+    "Once etcd is back up, run `crictl stop $(crictl ps -q --name kube-apiserver)`. The kubelet will restart it.",
 ]
 #: The order in which `labs test` plays the scripts in mistakes/ and the numbered steps of solution.sh.
 TOUR = [
@@ -76,9 +76,9 @@ def check_api_server(lab, cp1):
         raise Mistake(
             "API server not restarted",
             """etcd has the restored deployments, but `kubectl get deployments` doesn't show them, because the API
-            server is answering from a cache that it filled before the restore. Restart it with `crictl stop
-            kube-apiserver`. In a full cluster, you'd also restart the scheduler, the controller manager and the
-            kubelets.""",
+            server is answering from a cache that it filled before the restore. Restart it with
+            `crictl stop $(crictl ps -q --name kube-apiserver)`. In a full cluster, you'd also restart the scheduler,
+            the controller manager and the kubelets.""",
             f"etcd has:        {' '.join(lab.secrets['previous'])}\nkubectl shows:   {' '.join(shown.split())[:60]}",
         )
 
@@ -124,7 +124,7 @@ def check_etcd(lab, cp1):
         raise Mistake(
             "etcd not restarted",
             """The restored data is in the right place, but etcd still has the old files open. Its manifest didn't
-            change, so the kubelet had no reason to restart it. Run `crictl stop etcd`.""",
+            change, so the kubelet had no reason to restart it. Run `crictl stop $(crictl ps -q --name etcd)`.""",
             steps,
         )
     if served == lab.secrets["today"]:

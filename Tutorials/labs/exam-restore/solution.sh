@@ -14,8 +14,8 @@ sed -i 's|^      path: /var/lib/etcd.*|      path: /var/lib/etcd-restored|; s|--
 until ctl get --keys-only "/registry/deployments/default/$LOST" | grep .; do sleep 0.5; done
 
 # 4. Restart the API server, which is still listing deployments from its cache.
-crictl stop kube-apiserver
-until crictl ps --name kube-apiserver | grep -q yes && kubectl get deployments | grep "$LOST"; do sleep 1; done
+crictl stop $(crictl ps -q --name kube-apiserver)
+until kubectl get --raw /readyz && kubectl get deployments | grep "$LOST"; do sleep 1; done
 
 # Think further: a restored directory includes the cluster's member list. Without these flags the list has a single member, which is
 # all this cluster needs. If you restored three members that way, you'd get three separate clusters.

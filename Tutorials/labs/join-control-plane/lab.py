@@ -69,7 +69,7 @@ def break_a_node(lab):
     for segment in wal_segments(victim):
         with open(segment, "r+b") as file:
             file.write(GARBAGE * (BLOCK_BYTES // len(GARBAGE)))
-    victim.must_run("crictl", "stop", "etcd")
+    victim.must_run("crictl", "stop", victim.pods()["etcd"]["id"])
     lab.secrets.update(broken=listed[victim.name]["ID"])
     lab.save()
     print("A disk has failed on one of the nodes.")

@@ -216,6 +216,7 @@ def require_ready(node: Node, name: str) -> None:
     """Waits for a pod to be ready. Earlier failures are ignored, since the student may have fixed them."""
     manifest_of(node, name)
     since = time.time()
+    show_logs = f"crictl logs $(crictl ps -a -q --name {name} | head -1)"
 
     def is_ready() -> bool:
         pod = node.pods().get(name)
@@ -228,9 +229,9 @@ def require_ready(node: Node, name: str) -> None:
             is_misspelled = any(error in pod["problem"] for error in UNKNOWN_FLAG_ERRORS)
             raise Mistake(
                 "a misspelled flag" if is_misspelled else f"{name} does not run",
-                f"The kubelet on {node.name} says: {pod['problem'].rstrip('.')}. `crictl logs {name}` shows more.",
+                f"The kubelet on {node.name} says: {pod['problem'].rstrip('.')}. `{show_logs}` shows more.",
                 [f"{node.name}/var/log/kubelet.log: {name} (has ended|cannot start|was stopped)"],
             )
         return pod["ready"]
 
-    wait_for(is_ready, f"{name} on {node.name} is ready. `crictl logs {name}` may say why")
+    wait_for(is_ready, f"{name} on {node.name} is ready. `{show_logs}` may say why")

@@ -1,9 +1,11 @@
 """crictl.py: the commands an administrator uses to inspect a node when kubectl doesn't work.
 
     crictl ps [-a] [-q] [--name NAME]    lists running containers; with -a, also those that have exited
-    crictl logs [--tail N] [-p] ID       prints a container's output; with -p, the previous one's. A name works as an ID
+    crictl logs [--tail N] [-p] ID       prints a container's output; with -p, the previous one's
     crictl stop ID...                    stops containers, which the kubelet then restarts
     journalctl -u kubelet [-n N]         what the kubelet has done, and why
+
+Students take these commands to real nodes, so we offer no shortcuts or columns that the real crictl lacks.
 
 READ NEXT  Tutorials/tutorials/21-kubernetes.md
 """
@@ -25,12 +27,12 @@ def crictl_parser():
     parser = argparse.ArgumentParser(prog="crictl", description="This crictl has only three commands.")
     commands = parser.add_subparsers(dest="command", required=True)
 
-    listing = commands.add_parser("ps")
+    listing = commands.add_parser("ps", allow_abbrev=False)
     listing.add_argument("-a", "--all", action="store_true")
     listing.add_argument("-q", "--quiet", action="store_true")
     listing.add_argument("--name", default="")
 
-    logs = commands.add_parser("logs")
+    logs = commands.add_parser("logs", allow_abbrev=False)
     logs.add_argument("--tail", type=int, default=0)
     logs.add_argument("-p", "--previous", action="store_true")
     logs.add_argument("id")
@@ -50,32 +52,30 @@ def crictl(node, arguments):
             log = f"{os.path.dirname(log)}/previous.log"
         print_tail(node.read(log), options.tail)
     else:
-        # Look them all up first, so that a typo in one name stops nothing.
-        pods = [find(node, name) for name in options.ids]
+        # Look them all up first, so that a typo in one ID stops nothing.
+        pods = [find(node, prefix) for prefix in options.ids]
         for pod in pods:
             stop(pod)
 
 
 def list_containers(node, options):
     if not options.quiet:
-        print(f"{'CONTAINER':15}{'STATE':9}{'READY':7}{'ATTEMPT':9}NAME")
+        print(f"{'CONTAINER':15}{'STATE':9}{'NAME':25}ATTEMPT")
     for name, pod in sorted(node.pods().items()):
         if (pod["process"] or options.all) and re.search(options.name, name):
             state = "Running" if pod["process"] else "Exited"
-            ready = "yes" if pod["ready"] else "no"
-            columns = f"{state:9}{ready:7}{pod['starts'] - 1:<9}{name}"
+            columns = f"{state:9}{name:24} {pod['starts'] - 1}"
             print(pod["id"] if options.quiet else f"{pod['id']:15}{columns}")
 
 
-def find(node, name_or_id):
-    """Returns the status of the pod with this name or unique container ID prefix."""
-    pods = node.pods()
-    if name_or_id in pods:
-        return pods[name_or_id]
-    found = [pod for pod in pods.values() if name_or_id and pod["id"].startswith(name_or_id)]
+def find(node, prefix):
+    """Returns the status of the one pod whose container ID starts with this prefix."""
+    found = [pod for pod in node.pods().values() if prefix and pod["id"].startswith(prefix)]
     if len(found) != 1:
+        # Recent runtimes ignore a request to stop an unknown container, but an error teaches more.
         raise Problem(
-            f"There is no container {name_or_id}. An ID changes with each start, so try a name: {', '.join(pods)}."
+            f"{prefix} doesn't identify a container. crictl takes an ID, not a name, and the ID changes with each "
+            "start. Look it up with `crictl ps -a`, or use `$(crictl ps -a -q --name NAME | head -1)`."
         )
     return found[0]
 
