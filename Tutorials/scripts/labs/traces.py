@@ -71,7 +71,7 @@ class Traces:
         for member in self.members:
             with open(member.path, encoding="utf-8") as file:
                 if wall_time := WALL_TIME.search(file.readline()):
-                    times.append(datetime.datetime.fromisoformat(wall_time[1] + "+00:00").timestamp())
+                    times.append(datetime.datetime.strptime(wall_time[1] + "Z", "%Y-%m-%dT%H:%M:%S.%f%z").timestamp())
         return min(times, default=0)
 
 
