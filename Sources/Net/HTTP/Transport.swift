@@ -311,9 +311,8 @@ package final class Transport {
     /// only for TLS, explains that in a plain HTTP response, because most clients would report a TLS alert only as a
     /// malformed response.
     private func handleIfPlainHTTP(_ bytes: ByteView) -> Bool {
-        guard isServer, handshakeInput.isEmpty, !isStepping, control.isEmpty else { return false }
         let startsWithLetter = bytes[0] >= UInt8(ascii: "A") && bytes[0] <= UInt8(ascii: "Z")
-        guard startsWithLetter, session?.state == .handshaking else { return false }
+        guard startsWithLetter else { return false }
         if acceptsPlain {
             session = nil
             stage = .open
@@ -405,6 +404,7 @@ extension Transport: SocketHandler {
     }
 
     package func socket(_ socket: Socket, received bytes: ByteView) {
+        let isFirstRead = !hasReceived
         hasReceived = true
         guard let session else {
             handler?.transport(self, received: bytes)
@@ -413,7 +413,8 @@ extension Transport: SocketHandler {
         switch stage {
         case .open: decrypt(bytes, with: session)
         case .handshaking:
-            if handleIfPlainHTTP(bytes) { return }
+            // A later read can begin in the middle of a TLS record, with any byte.
+            if isServer, isFirstRead, handleIfPlainHTTP(bytes) { return }
             handshakeInput.append(bytes)
             continueHandshake()
         case .connecting, .checkingNames, .closed: break

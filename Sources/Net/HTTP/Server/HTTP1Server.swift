@@ -257,7 +257,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
             append(name: field.name, value: field.value)
         }
         if isSwitched {
-            // The service has added a `connection` field with the name of the protocol.
+            // The service has added its own `connection` field, and an `upgrade` field that names the protocol.
             closesAfterResponse = true
             output.append(literal: "\r\n")
             return owner.wantsFlush()
