@@ -722,6 +722,9 @@ for name in hasShell ? ["EtcdClient", "Raft"] : ["Raft"] {
     package.products.append(.library(name: name, targets: modules.filter { !libraries.contains($0) }))
 }
 
+// MARK: Transitive dependencies
+// The source labs insert their own target above this marker (Tutorials/scripts/labs/source/package.py).
+
 // SwiftPM compiles a module again only if a direct dependency has changed. But compiled code also embeds the sizes of
 // structs from transitive dependencies, and would go stale when those change. So we make every transitive dependency a
 // direct one. The module still isn't allowed to import it.

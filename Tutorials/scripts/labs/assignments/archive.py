@@ -19,9 +19,9 @@ BLOCK_BYTES = 1 << 16
 
 
 def require_our_etcd() -> None:
-    """Go etcd has no --cluster-version flag, so its members would exit and leave us waiting for a timeout."""
+    """Raises unless `etcd` has --cluster-version. Go etcd would exit and leave us waiting for a timeout."""
     etcd = labs.program("etcd")
-    if b"Swift" not in subprocess.check_output([etcd, "--version"]):
+    if b"--cluster-version" not in subprocess.run([etcd, "--help"], capture_output=True).stdout:
         raise ValueError(
             f"creating archives needs this project's etcd, but found {etcd}. "
             "Set ETCD_PROGRAMS to the directory with our binaries."

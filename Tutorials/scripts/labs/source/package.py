@@ -60,6 +60,9 @@ USES_OF_FLAWS = [
     r"(?m)^\n *if isFlawed \{\n.*\n *\}\n",
 ]
 
+#: A marker in Package.swift. The code below it adds dependencies and settings to every target, including ours.
+TARGETS_ARE_FINAL = "// MARK: Transitive dependencies"
+
 COMMENT_PARAGRAPH = re.compile(r"(?m)(^ *///? .+\n)+")
 IMPORT = re.compile(r"(?m)^(?:@testable )?import (\w+)")
 #: Captures the name, dependencies and directory of a target in Package.swift.
@@ -160,14 +163,14 @@ def manifest(modules: Iterable[str], imports: Iterable[str]) -> str:
     text = (CHECKOUT / "Package.swift").read_text()
     return replace(
         text,
-        "// SwiftPM compiles a module again",
+        TARGETS_ARE_FINAL,
         f"""// Only what this exercise needs.
 let modulesOfExercise: Set<String> = [{strings(modules)}]
 package.products = []
 package.targets.removeAll {{ !modulesOfExercise.contains($0.name) }}
 package.targets.append(.executableTarget(name: "checks", dependencies: [{strings(imports)}], path: "Checks"))
 
-// SwiftPM compiles a module again""",
+{TARGETS_ARE_FINAL}""",
     )
 
 
