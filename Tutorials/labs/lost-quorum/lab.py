@@ -11,9 +11,10 @@ HINTS = [
     "makes it the only member.",
     "Stop the survivor and back up its data directory, since it's the only copy left. Add a --force-new-cluster line "
     "to its .flags file and start it. Remove that line as soon as the member is healthy.",
-    "Add the others one at a time. `etcdctl --endpoints $SURVIVOR_URL member add NAME --peer-urls=URL` prints the "
-    "--initial-cluster and --initial-cluster-state to start the new member with. Wait until it's healthy before "
-    "adding the next. If you get `unhealthy cluster`, try again in 5 seconds.",
+    "Add the others one at a time, as learners. A learner doesn't vote, so a typo can't cost you quorum again. "
+    "`etcdctl --endpoints $SURVIVOR_URL member add NAME --learner --peer-urls=URL` prints the --initial-cluster and "
+    "--initial-cluster-state to start it with. Once it's running, make it a voter with `etcdctl --endpoints "
+    "$SURVIVOR_URL member promote ID`. If either command is rejected, try again in 5 seconds.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
 ACCOUNT_COUNT = 8
@@ -83,7 +84,7 @@ def check_no_pending_member(lab, survivor):
         "added but not started",
         f"""A two-member cluster needs both members for quorum, so {survivor} can't accept writes until the one
         you added is running. Copy the --initial-cluster and --initial-cluster-state that `member add` printed
-        into the new member's .flags file, and start it.""",
+        into the new member's .flags file, and start it. Next time, add it with --learner, which keeps quorum.""",
         [r"\$ etcdctl .*member add", events.reconfigured().with_remark("both are needed for quorum")],
     )
 
@@ -141,8 +142,32 @@ def check_data_kept(lab, survivor):
         )
 
 
+def check_learner_started(lab, members):
+    """If there's a learner, it must have the right peer URL and be running."""
+    name_by_peer_url = {lab.values[f"{name}_peer"]: name for name in MEMBERS}
+    for member in members:
+        if not member.is_learner:
+            continue
+
+        # A member has no name until it first starts, so identify it by its peer URL.
+        name = name_by_peer_url.get(member.peer_urls[0])
+        if name:
+            lab.check_running(name)
+        elif not member.name:
+            raise Mistake(
+                "added with the wrong URL",
+                f"""You added a learner at {member.peer_urls[0]}, which isn't $N1_PEER, $N2_PEER or $N3_PEER. The
+                cluster still has quorum, so run `etcdctl member remove {member.hex_id}` and add it again.""",
+                [r"\$ etcdctl .*member add <- not a peer URL"],
+            )
+
+
 def check_membership(lab, survivor, members):
     """All three members must be voters in the same cluster."""
+    # A cluster allows only one learner by default, so the student has to promote it before adding the next.
+    check_learner_started(lab, members)
+    labs.check_no_learners(members)
+
     count = len(members)
     if count < len(MEMBERS):
         if count == 1:
@@ -155,7 +180,7 @@ def check_membership(lab, survivor, members):
         raise Mistake(
             "fewer than three members",
             f"""The cluster is working again, but it only has {count} of its 3 members, so it can't survive another
-            failure. Add the rest with `etcdctl member add`, one at a time.""",
+            failure. Add the rest with `etcdctl member add --learner`, one at a time, and promote each.""",
             diagram,
         )
 
@@ -165,7 +190,6 @@ def check_membership(lab, survivor, members):
             "two clusters",
             "The members belong to different clusters. Start the added ones with --initial-cluster-state=existing.",
         )
-    labs.check_no_learners(members)
 
 
 LAB = labs.LocalLab(HINTS, start, check)

@@ -11,14 +11,17 @@ member start "$SURVIVOR"
 until_healthy "$SURVIVOR_URL"
 sed -i '/--force-new-cluster/d' "$SURVIVOR.flags"
 
-# The others join with empty disks, one at a time.
-# etcd responds with `unhealthy cluster` until the members have been connected for 5 seconds, so we retry.
+# The others join with empty disks, one at a time. Each starts as a learner, which doesn't count toward quorum, so the cluster keeps
+# working even if it fails to start. We retry because etcd can reject a change until the members have been connected for 5 seconds,
+# and rejects a promotion until the learner has caught up.
 cluster=$SURVIVOR=$(peer "$SURVIVOR")
 for name in "$LOST1" "$LOST2"; do
-    until etcdctl --endpoints "$SURVIVOR_URL" member add "$name" --peer-urls="$(peer "$name")"; do sleep 0.5; done
+    until etcdctl --endpoints "$SURVIVOR_URL" member add "$name" --learner --peer-urls="$(peer "$name")"; do sleep 0.5; done
     cluster=$cluster,$name=$(peer "$name")
     sed -i "s|--initial-cluster=.*|--initial-cluster=$cluster|; s/--initial-cluster-state=.*/--initial-cluster-state=existing/" "$name.flags"
     member start "$name"
+    id=$(etcdctl --endpoints "$SURVIVOR_URL" member list | grep -F ", $(peer "$name")," | cut -d, -f1)
+    until etcdctl --endpoints "$SURVIVOR_URL" member promote "$id"; do sleep 0.5; done
     until_healthy "$(eval echo "\$${name^^}")"
 done
 

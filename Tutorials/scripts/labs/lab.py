@@ -245,7 +245,8 @@ def check_no_learners(members: list[ListedMember]) -> None:
         if member.is_learner:
             raise Mistake(
                 "a learner was not promoted",
-                f"""{member.name} is a learner: it receives all writes, but doesn't vote, so the cluster
-                has only two voters and needs both. Promote it with `etcdctl member promote {member.hex_id}`.""",
+                f"""{member.name or member.hex_id} is a learner: it receives all writes, but doesn't vote, so the
+                cluster still can't survive losing a voter. Promote it with `etcdctl member promote
+                {member.hex_id}`.""",
                 [events.reconfigured_with_learners().with_remark("a learner has no vote")],
             )
