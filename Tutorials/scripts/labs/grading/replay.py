@@ -39,12 +39,11 @@ def verdict(browser: Browser, url: str) -> dict[str, object]:
     browser.load(f"{PAGE}#{urllib.parse.urlencode(fields)}", IS_READY)
     if browser.evaluate("document.body.dataset.state") == "failed":
         return {"challenge": "", "solved": False, "text": browser.text("#problem")}
-    text = browser.text("#goal")
     is_solved = browser.evaluate("site.sandbox.challenge.verdict?.state") == "solved"
     return {
         "challenge": browser.evaluate("site.sandbox.challenge.task.name"),
         "solved": is_solved,
-        "text": text.removeprefix("Solved. "),
+        "text": browser.text("#goal"),
     }
 
 
