@@ -312,6 +312,9 @@ def main(options: argparse.Namespace) -> int:
         reports = list(lab_reports(options.directory))
         if work.problems:
             raise Unreadable("; ".join(work.problems))
+        for name, snapshot in work.snapshots.items():
+            if not snapshot:
+                raise Unreadable(f"{name}.db is empty. Save it again with `etcdctl snapshot save`")
         if not (work.raft or work.urls or work.snapshots or reports):
             raise Unreadable(f"{options.directory.resolve()} has no lab, run-raft, snapshot or challenge URL")
         pack(work, reports, Path(f"{options.name}.zip"))
