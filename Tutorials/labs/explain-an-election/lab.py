@@ -24,8 +24,6 @@ HINTS = [
     "pre-votes, which don't elect anyone.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
-#: A transfer-changed event has this target when the transfer has failed.
-NO_MEMBER = "0"
 
 
 class Ending(Enum):
@@ -100,7 +98,7 @@ class ElectionHistory:
             self.leader_by_term[event["term"]] = member
             self.last_term_led[run] = event["term"]
         elif kind == "transfer-changed":
-            if event["target"] == NO_MEMBER:
+            if event["target"] == events.NO_MEMBER:  # The transfer has failed.
                 self.ending_by_term.pop(event["term"], None)
             else:
                 self.ending_by_term[event["term"]] = Ending.TRANSFER

@@ -137,7 +137,7 @@ def member_columns(lab: Lab, traces: Traces, event: Event, moment: float) -> str
     columns = list(event.lanes)
     for position, member in enumerate(traces.members):
         offset = position * len(columns) // len(traces.members)
-        if columns[offset] in STATES and moment > member.last_event_time and not lab.process(member.name):
+        if columns[offset] in STATES and moment > member.last_event_time and not lab.is_running(member.name):
             columns[offset] = NOT_RUNNING
     return "".join(columns)
 

@@ -36,7 +36,7 @@ from random import Random
 from book import excerpts
 
 import labs
-from labs.definition import CaseResults, Definition
+from labs.definition import SOLVED, CaseResults, Definition
 from labs.source import package, report, scripts
 from labs.source.edits import Bug, Edit, Stub
 
@@ -92,7 +92,6 @@ A method can use its type's properties without `self.`, and can leave out `retur
 SWIFT_COMMENT = re.compile(r"//.*|/\*[\s\S]*?\*/")
 #: A call to `print`, whose arguments may have strings and one level of parentheses.
 PRINT_CALL = re.compile(r'\bprint\((?:"[^"]*"|\([^()]*\)|[^()"])*\)')
-SOLVED = "solved"
 
 
 @dataclass
@@ -143,7 +142,10 @@ def first_missing_line(original: str, edited: str) -> str | None:
 
 
 def differs_outside(function: str | None, original: str, edited: str) -> bool:
-    """Whether the code before or after the function differs. Without a function, it compares the whole file."""
+    """Whether the code before or after the function differs. Without a function, it compares the whole file.
+
+    A new declaration directly next to the function counts as part of it.
+    """
     ours = code_lines(original)
     theirs = "".join(code_lines(edited))
     if not function:
@@ -267,7 +269,7 @@ class Exercise(Definition):
                 "See Tutorials/tutorials/01-install.md."
             )
 
-    def start(self, lab: labs.Lab, choose: Random) -> None:
+    def start(self, lab: labs.Lab, rng: Random) -> None:
         package.write(package.without_checks(self.untouched()), lab.directory)
         lab.write("promises.txt", self.definition.PROMISES.lstrip())
         lab.write("commands.txt", self.command_reference())
