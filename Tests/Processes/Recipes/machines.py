@@ -18,7 +18,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from harness.servers import BUILT, CHECKOUT, at_end, work_directory
+from harness.servers import BUILT, CHECKOUT, REFERENCE, at_end, work_directory
 
 SCRIPTS = Path(CHECKOUT, "Tutorials/scripts")
 RECIPES = Path(CHECKOUT, "Tutorials/how-to")
@@ -53,13 +53,28 @@ class Variant:
     tls: bool = True
     crash: bool = False  # Members are killed instead of stopped.
     twice: bool = False  # Every block is pasted twice.
+    dns: bool = False  # URLs have names such as host11.example instead of 10.0.0.11.
+    package: bool = False  # etcd runs from Debian's unit, and is configured in /etc/default/etcd.
 
 
 VARIANTS = {
     "as_written": Variant(),
-    "custom": Variant(shift=1, custom=True, auth=True, crash=True, twice=True),
+    "custom": Variant(shift=1, custom=True, auth=True, crash=True, twice=True, dns=True),
     "no_tls": Variant(shift=2, tls=False, crash=True, twice=True),
 }
+#: What an operator adds to the /etc/default/etcd of Debian's package. The unit sets the name and the data directory.
+PACKAGE_SETTINGS = """cat >> /etc/default/etcd <<END
+ETCD_INITIAL_CLUSTER="$CLUSTER"
+ETCD_INITIAL_ADVERTISE_PEER_URLS="$PEER_URL"
+ETCD_LISTEN_PEER_URLS=$SCHEME://$LISTEN:2380
+ETCD_ADVERTISE_CLIENT_URLS=$SCHEME://$HOST:2379
+ETCD_LISTEN_CLIENT_URLS=$SCHEME://0.0.0.0:2379
+ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381
+END
+[ $SCHEME = http ] || for side in client peer; do configure_tls $side $PKI/member.{crt,key} $PKI/ca.crt; done"""
+#: Turns those variables into flags, which the recipes can't edit.
+USE_FLAGS = r"""flags=$(settings | grep -vE '^(name|data-dir):' | sed 's/^/--/; s/: /=/' | xargs)
+echo "DAEMON_ARGS=$flags" > $CONFIG"""
 CUSTOM_NAMES = {"n1": "etcd-1", "n2": "etcd-10", "n3": "kv.b"}
 CUSTOM_PATHS = {
     "/etc/etcd/etcd.conf.yml": "/etc/kv/server.yaml",
@@ -106,6 +121,8 @@ class Machines:
         names = CUSTOM_NAMES if self.variant.custom else {name: name for name in CUSTOM_NAMES}
         # Rotate the addresses along with the names. Member nX is at 10.0.0.1X, or at 10.0.0.2X after it has moved.
         text = re.sub(r"(?<=10\.0\.0\.[12])[123]", lambda digit: self.machine(f"n{digit[0]}")[1], text)
+        if self.variant.dns:
+            text = re.sub(r"10\.0\.0\.(1[123])", r"host\1.example", text)
         return re.sub(r"\bn[123]\b", lambda role: names[self.machine(role[0])], text)
 
     def terminal(self, role):
@@ -156,6 +173,17 @@ class Machines:
                     succeeded, output = self.paste(role, text)
                     assert succeeded or "STOP:" in output, f"{page} failed on {role} when pasted again:\n{output}"
 
+    def follow_plain(self, page, index, on=None, edits={}, retry=False):
+        """Runs a block of a recipe's plain commands in a shell without the helpers, and returns its last output."""
+        block = blocks_of(page, ["The plain commands"])[index]
+        for role in on.split(",") if on else block.machines:
+            (connect,) = blocks_of("README", ["Connect etcdctl"])
+            lines = connect.lines + block.lines if role in connect.machines else block.lines
+            script = shlex.quote(self.edited("\n".join(lines), edits))
+            command = f"(unset ${{!ETCDCTL_@}}; ETCDCTL_DIAL_TIMEOUT=30s bash -ec {script})"
+            output = self.run(role, f"until {command}; do sleep 1; done" if retry else command)
+        return output
+
     def compare(self, block, actual, edits):
         """Checks a block's output against the output that the page shows."""
         expected = [
@@ -170,6 +198,7 @@ class Machines:
         block = blocks_of(page, [section])[index]
         succeeded, output = self.paste(on or block.machines[0], self.edited("\n".join(block.lines), edits))
         assert not succeeded and saying in output, output
+        return output
 
 
 def blocks_of(page, sections):
@@ -197,10 +226,7 @@ class SystemdCluster(Machines):
         variant = self.variant
         twice = self.variant.twice
         variant.twice = False  # The test of new-cluster.md covers that.
-        self.edits = CUSTOM_PATHS if variant.custom else {}
-        self.follow(
-            "README", "Set up your shell", blocks=slice(2), edits={} if variant.tls else {"SCHEME=https": "SCHEME=http"}
-        )
+        self.set_up_shell()
         if variant.custom:
             # Only the configuration file knows these values, so the recipes have to find them there.
             for role in MEMBERS.split(","):
@@ -210,7 +236,9 @@ class SystemdCluster(Machines):
                     printf '%s\\n' "name: '{role}' # ours" 'data-dir: "/srv/kv/"' 'wal-dir: /mnt/fast/wal' > $CONFIG; \
 source ~/etcd-env""",
                 )
-        self.follow("README", "Set up your shell", blocks=2)
+        if variant.package:
+            self.run(MEMBERS, PACKAGE_SETTINGS)
+        self.follow("README", "Set up your shell", blocks=1)
         if variant.tls:
             self.follow("certificates")
         self.start_new_cluster(**settings)
@@ -224,8 +252,38 @@ source ~/etcd-env""",
         self.check_data()
         return self
 
+    def set_up_shell(self):
+        self.edits = CUSTOM_PATHS if self.variant.custom else {}
+        if self.variant.dns:
+            self.add_dns_records(EVERY_MACHINE)
+        if self.variant.package:
+            self.install_package()
+            self.edits = {"/etc/etcd/etcd.conf.yml": "/etc/default/etcd"}
+        scheme = {} if self.variant.tls else {"SCHEME=https": "SCHEME=http"}
+        self.follow("README", "Set up your shell", blocks=0, edits=scheme)
+
+    def add_dns_records(self, roles):
+        self.run(roles, "for i in 11 12 13; do echo 10.0.0.$i host$i.example; done >> /etc/hosts")
+
+    def install_package(self):
+        """Installs the unit and /etc/default/etcd of Debian's etcd-server package, with the binaries under test."""
+        unit, defaults = (
+            shlex.quote((Path(REFERENCE).parents[1] / path).read_text())
+            for path in ("usr/lib/systemd/system/etcd.service", "etc/default/etcd")
+        )
+        # The machines share a read-only /usr, so we lay the package's files over it.
+        self.run(
+            MEMBERS,
+            f"""mkdir /opt/units; echo {unit} > /opt/units/etcd.service; echo {defaults} > /etc/default/etcd
+            mount -t overlay -o lowerdir=/opt/units:/usr/lib/systemd/system overlay /usr/lib/systemd/system
+            mount -t overlay -o lowerdir=/opt/etcd/bin:/usr/bin overlay /usr/bin
+            rm /usr/local/bin/etcd*; useradd --system etcd; install -d -o etcd -m 700 /var/lib/etcd
+            systemctl daemon-reload""",
+        )
+
     def start_new_cluster(self, **settings):
-        self.follow("new-cluster", blocks=slice(2))
+        if not self.variant.package:
+            self.follow("new-cluster", blocks=slice(2))
         # Other tests keep the host busy, so avoid needless elections and password hashing.
         for name, value in ({"election_timeout": 3000, "bcrypt_cost": 4} | settings).items():
             self.run(MEMBERS, f"configure {name.replace('_', '-')} {value}")
@@ -252,6 +310,13 @@ source ~/etcd-env""",
         for role in roles.split(","):
             self.run(role, f"{after}; {'pkill -9 -x etcd; ' * self.variant.crash}systemctl stop etcd")
             after = "true"
+
+    def lose_dns_records(self, roles, page, index, edits={}):
+        """Makes n1 forget these members' names. The block must refuse, and we run the command that it suggests."""
+        for role in roles.split(","):
+            self.run("n1", f"sed -i /${{ADDRESS[{role}]}}/d /etc/hosts; unset GONE")
+        refusal = self.refuses(page, index, edits=edits, saying="Can't resolve")
+        self.run("n1", re.search(r"GONE\+='.*?'", refusal)[0])
 
     def stop_client(self, forget=False):
         """The next `check_data` restarts the client. With `forget`, the writes so far may be lost."""

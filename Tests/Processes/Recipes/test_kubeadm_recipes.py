@@ -1,7 +1,7 @@
 """test_kubeadm_recipes.py: the Kubernetes recipes, with the real kubeadm and API server and a stand-in kubelet."""
 
 import pytest
-from machines import Machines, Variant
+from machines import RECIPES, Machines, Variant
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.kubernetes, pytest.mark.slow]
 
@@ -19,7 +19,21 @@ until kubeadm certs check-expiration | grep 'etcd-server.*invalid'; do sleep 1; 
 
 @pytest.fixture
 def node():
-    return Machines("api-server", Variant(twice=True))
+    node = Machines("api-server", Variant(twice=True))
+    script = (RECIPES.parent / "deploy/etcd-recipes/kubeadm.sh").read_text()
+    node.run("cp1", f"mkdir ~/etcd-recipes; cat > ~/etcd-recipes/kubeadm.sh <<'END'\n{script}END")
+    return node
+
+
+@pytest.mark.prerelease
+def test_the_plain_commands_restore_a_kubeadm_node(node):
+    node.run("cp1", f"kubectl create configmap lost; {KUBECTL_EXEC}")
+    node.follow("kubeadm-etcdctl")
+    node.run("cp1", "kubectl delete configmap lost")
+    node.follow_plain("kubeadm-restore", 0)
+    node.run("cp1", 'while [ "$(crictl ps -q)" ]; do sleep 0.5; done')
+    node.follow_plain("kubeadm-restore", 1)
+    node.run("cp1", "ls /var/lib/etcd/member.~1~/snap/db; until kubectl get configmap lost; do sleep 1; done")
 
 
 def test_kubeadm_etcdctl_and_restore(node):
@@ -42,6 +56,7 @@ def test_kubeadm_etcdctl_and_restore(node):
     # A node that once joined others must not be restored as a cluster of its own.
     node.run("cp1", "sed -i '/--initial-cluster=/ s/$/,cp2=x/' /etc/kubernetes/stopped/etcd.yaml")
     node.refuses("kubeadm-restore", 2, saying="STOP: CLUSTER")
+    node.run("cp1", "ONLY_NODE=yes check_manifest")
     node.run("cp1", "sed -i s/,cp2=x// /etc/kubernetes/stopped/etcd.yaml")
 
     # The restored data would be ignored, or belong to another member.

@@ -1,7 +1,9 @@
 """test_membership_recipes.py: starting a cluster, and replacing or moving its members, under real systemd."""
 
 import pytest
-from machines import EVERY_MACHINE, MEMBERS
+from machines import EVERY_MACHINE, MEMBERS, SystemdCluster, Variant
+
+from harness.servers import BUILT
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.slow]
 
@@ -16,7 +18,7 @@ def test_new_cluster_and_diagnostics(cluster):
     # The recipes refuse to overwrite or remove a running cluster, and notice a wrong data directory.
     cluster.refuses("new-cluster", 0)
     cluster.refuses("new-cluster", 0, "Roll back")
-    cluster.refuses("README", 2, "Set up your shell", edits={"(set -eu": "(set -eu; DATA=/wrong"})
+    cluster.refuses("README", 1, "Set up your shell", edits={"(set -eu": "(set -eu; DATA=/wrong"})
     cluster.check_data()
 
     # Once it's stopped, we can remove the cluster and create an empty one.
@@ -43,11 +45,18 @@ def test_replace_and_add_member(cluster):
         cluster.stop("n3")
         cluster.run("n3", "truncate -s 5000 $DATA/member/snap/db")
         cluster.run("n1,n2", "wait_healthy")
+        if is_reinstalled and cluster.variant.dns:
+            cluster.lose_dns_records("n3", "replace-member", 1)
         cluster.follow("replace-member", "Steps")
-        if is_reinstalled:
+        cluster.add_dns_records("n1")
+        if is_reinstalled and cluster.variant.package:
+            # A freshly installed package has already started a cluster of its own.
+            cluster.run("n3", "rm -r $DATA; mv $CONFIG ~/saved; systemctl start etcd; systemctl stop etcd")
+            cluster.run("n3", "mv ~/saved $CONFIG")
+        elif is_reinstalled:
             cluster.run("n3", "rm -rf $DATA/* /mnt/fast $PKI $CONFIG /etc/systemd/system/etcd.service; install -d $PKI")
             if cluster.variant.tls:
-                cluster.run("admin", "bash ~/etcd-ca/deploy n3")
+                cluster.run("admin", "bash ~/etcd-recipes/deploy.sh n3")
             cluster.follow("new-cluster", blocks=slice(2), on="n3")
             cluster.run("n3", "configure election-timeout 3000")
         cluster.follow("add-member")
@@ -81,7 +90,9 @@ def move(cluster, roles, old, new):
 MOVES = [("10.0.0.1", "10.0.0.2"), ("10.0.0.2", "10.0.0.1")]
 
 
-def test_changed_address(cluster):
+def test_changed_address(machines):
+    machines.variant.dns = False
+    cluster = machines.install()
     for old, new in MOVES:
         cluster.stop("n3")
         move(cluster, "n3", old, new)
@@ -92,7 +103,19 @@ def test_changed_address(cluster):
         cluster.check_data()
 
 
-def test_all_addresses(cluster):
+@pytest.mark.prerelease
+def test_a_member_with_a_dns_name_only_needs_its_record_updated():
+    cluster = SystemdCluster(Variant(dns=True), BUILT).install()
+    cluster.stop("n3")
+    cluster.run("n3", "ip address flush dev eth0; ip address add 10.0.0.23/24 dev eth0")
+    cluster.run(EVERY_MACHINE, "sed -i '/host13/ s/13/23/' /etc/hosts")
+    cluster.run("n3", "systemctl start etcd")
+    cluster.check_data()
+
+
+def test_all_addresses(machines):
+    machines.variant.dns = False
+    cluster = machines.install()
     cluster.run("n2", "configure listen-peer-urls $SCHEME://0.0.0.0:2380")
     # The price starts at 10. Each round writes a new one, so we can tell that the last write survived.
     for price, (old, new) in enumerate(MOVES, 11):

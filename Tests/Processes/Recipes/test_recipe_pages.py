@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 import pytest
-from machines import RECIPES
+from machines import RECIPES, blocks_of
 
 NOT_RECIPES = {"README", "faq", "production", "troubleshooting", "tuning"}
 
@@ -24,5 +24,8 @@ def test_a_recipe_is_complete_listed_and_tested(page):
 
     tests = "".join(file.read_text() for file in Path(__file__).parent.glob("test_*.py"))
     assert f'follow("{page.stem}"' in tests
+    if "\n## The plain commands" in text:
+        for index in range(len(blocks_of(page.stem, ["The plain commands"]))):
+            assert f'follow_plain("{page.stem}", {index}' in tests
     if "```sh run" in text.partition("\n## Roll back")[2]:
         assert f'follow("{page.stem}", "Roll back"' in tests

@@ -45,7 +45,7 @@ def test_http_to_https(machines):
 
 def test_renew_certificates(machines):
     def served_serial():
-        return cluster.run("n1", "openssl s_client -connect $IP:2379 < /dev/null 2>&1 | openssl x509 -noout -serial")
+        return cluster.run("n1", "openssl s_client -connect $HOST:2379 < /dev/null 2>&1 | openssl x509 -noout -serial")
 
     machines.variant.tls = True
     cluster = machines.install()

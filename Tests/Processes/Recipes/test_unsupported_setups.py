@@ -1,17 +1,16 @@
 """test_unsupported_setups.py: the recipes refuse a configuration that they don't understand, and leave it as it was."""
 
 import shlex
-from pathlib import Path
 
 import pytest
-from machines import EVERY_MACHINE, MEMBERS, RECIPES, RUNNER, SystemdCluster, Variant
+from machines import MEMBERS, PACKAGE_SETTINGS, RECIPES, RUNNER, USE_FLAGS, SystemdCluster, Variant
 
 from harness.servers import REFERENCE
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.slow, pytest.mark.etcd]
 
-#: The blocks that don't depend on how etcd is configured, counted from 0 and ignoring "Check". All others must refuse,
-#: even in a new recipe.
+#: The blocks that don't depend on how etcd is configured, counted from 0 and ignoring "Check" and the plain commands.
+#: All others must refuse, even in a new recipe.
 WORK_ANYWHERE = {
     "all-addresses": [0],
     "backup": [0, 1, 2, 3],
@@ -23,14 +22,15 @@ WORK_ANYWHERE = {
     "slow-disk": [1],
     "upgrade": [0],
 }
-#: Configures a member the way Debian's package expects, with environment variables.
-ENVIRONMENT = """cat >> /etc/default/etcd <<END
-ETCD_INITIAL_CLUSTER=$CLUSTER
-ETCD_INITIAL_ADVERTISE_PEER_URLS=$PEER_URL
-ETCD_LISTEN_PEER_URLS=$PEER_URL
-ETCD_ADVERTISE_CLIENT_URLS=http://$IP:2379
-ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379
-END"""
+#: The section of the README that a refusal points to.
+ADVICE = "Adapt the recipes to your cluster"
+#: Follows that section's advice for flags.
+FLAGS_TO_VARIABLES = """flags=$(cut -d= -f2- $CONFIG); : > $CONFIG
+for flag in $flags; do flag=${flag#--}; configure ${flag%%=*} ${flag#*=}; done"""
+#: Switches a member from environment variables to a YAML file.
+USE_YAML = r"""settings > /etc/etcd/etcd.yml; sed -i s#=/etc/default/etcd#=/etc/etcd/etcd.yml# ~/etcd-env
+printf '[Service]\nExecStart=\nExecStart=/usr/bin/etcd --config-file=/etc/etcd/etcd.yml\n' | systemctl edit --stdin etcd
+source ~/etcd-env; systemctl restart etcd"""
 #: Everything that a recipe could change on a member, except for the files that a running server writes.
 STATE = """systemctl show -p MainPID -p UnitFileState etcd; ls -R ~ /usr/local/bin; \
 find /var/lib/etcd -type d -printf '%i %p\\n'
@@ -51,31 +51,28 @@ BAD_EDITS = {
     "s/:2380/:7001/": "peer URL",
     "s/:2379/:4001/g": "listen-client-urls",
 }
+#: The same for /etc/default/etcd.
+BAD_VARIABLES = {
+    "$a ETCD_DATA_DIR=/var/lib/etcd/other": "/var/lib/etcd/default/member",
+    "$a ETCD_CONFIG_FILE=/etc/etcd.yml": ADVICE,
+    "$a ETCD_FORCE_NEW_CLUSTER=true": "ETCD_FORCE_NEW_CLUSTER",
+    "$a export ETCD_WAL_DIR=/mnt/wal": "NAME=value",
+    "/LISTEN_PEER/d": "ETCD_LISTEN_PEER_URLS",
+}
 
 
 @pytest.fixture
 def debian():
-    """A cluster that runs Debian's etcd-server package: its binary, its unit and its /etc/default/etcd."""
-    cluster = SystemdCluster(Variant(tls=False), REFERENCE)
-    package = Path(REFERENCE).parents[1]
-    cluster.follow("README", "Set up your shell", blocks=slice(2), edits={"SCHEME=https": "SCHEME=http"})
+    """Machines with Debian's etcd-server package, which hasn't been configured yet."""
+    cluster = SystemdCluster(Variant(tls=False, package=True), REFERENCE)
+    cluster.set_up_shell()
     cluster.follow("certificates", blocks=slice(2))
-    unit, defaults = (
-        shlex.quote((package / path).read_text())
-        for path in ("usr/lib/systemd/system/etcd.service", "etc/default/etcd")
-    )
-    # The machines share a read-only /usr, so we lay the package's files over it.
-    cluster.run(
-        MEMBERS,
-        f"""mkdir /opt/units; echo {unit} > /opt/units/etcd.service; echo {defaults} > /etc/default/etcd
-        mount -t overlay -o lowerdir=/opt/units:/usr/lib/systemd/system overlay /usr/lib/systemd/system
-        mount -t overlay -o lowerdir=/opt/etcd/bin:/usr/bin overlay /usr/bin
-        rm /usr/local/bin/etcd*; install -d -o etcd -m 700 /var/lib/etcd
-        {ENVIRONMENT}
-        systemctl enable --now --no-block etcd""",
-    )
-    cluster.run("n1", "until etcdctl put /shop/price 10; do sleep 0.5; done")
     return cluster
+
+
+def start_with_flags(cluster):
+    cluster.run(MEMBERS, f"{PACKAGE_SETTINGS}\n{USE_FLAGS}; systemctl enable --now --no-block etcd")
+    cluster.run(MEMBERS, "until etcdctl put /shop/price 10; do sleep 0.5; done")
 
 
 def check_that_every_recipe_refuses(cluster, member):
@@ -83,57 +80,51 @@ def check_that_every_recipe_refuses(cluster, member):
     cluster.follow("all-addresses", blocks=0)
     before = cluster.run(member, STATE)
     for page in sorted(set(RECIPES.glob("*.md")) - {RECIPES / "README.md", *RECIPES.glob("kubeadm-*")}):
-        text = "\n## ".join(section for section in page.read_text().split("\n## ") if not section.startswith("Check"))
+        text = "\n## ".join(
+            section for section in page.read_text().split("\n## ") if not section.startswith(("Check", "The plain"))
+        )
         for index, block in enumerate(block for block in RUNNER["blocks"](text) if block.runs and block.machines):
             if index not in WORK_ANYWHERE.get(page.stem, []):
                 succeeded, output = cluster.paste(
                     "admin" if "admin" in block.machines else member, "\n".join(block.lines)
                 )
                 assert cluster.run(member, STATE) == before, f"block {index} of {page.name} changed {member}"
-                assert not succeeded and "Switch to a configuration file" in output, (
-                    f"block {index} of {page.name}: {output}"
-                )
+                assert not succeeded and ADVICE in output, f"block {index} of {page.name}: {output}"
 
 
-def write_configuration(cluster, roles):
-    """Writes the README's example configuration on these members, each with its own name and address."""
-    example = (RECIPES / "README.md").read_text().split("```yaml\n")[1].partition("```")[0]
-    for role in roles.split(","):
-        text = example.replace("n1", role).replace("10.0.0.11", f"10.0.0.1{role[1]}")
-        cluster.run(role, f"echo {shlex.quote(text)} > $CONFIG; source ~/etcd-env")
+def check_that_edits_are_refused(cluster, edits):
+    """Breaks n1's working configuration in one way at a time. Each must be refused, with the reason."""
+    cluster.run("n1", "check_setup; cp $CONFIG good")
+    before = cluster.run("n1", STATE)
+    for edit, problem in edits.items():
+        cluster.run("n1", f"sed {shlex.quote(edit)} good > $CONFIG; source ~/etcd-env")
+        cluster.refuses("replace-member", 0, on="n1", saying=problem)
+    cluster.run("n1", "cp good $CONFIG; source ~/etcd-env")
+    assert cluster.run("n1", STATE) == before
 
 
-def switch_to_configuration_file(cluster, roles):
-    write_configuration(cluster, roles)
-    cluster.follow("README", "Switch to a configuration file", on=roles)
-
-
-def test_debians_package_is_refused_until_it_reads_a_configuration_file(debian):
-    # With the right DATA, a recipe could rename the data and only then miss the file. Two such members would form an
-    # empty cluster.
-    debian.run(EVERY_MACHINE, "sed -i s#/var/lib/etcd/data#/var/lib/etcd/default# ~/etcd-env; source ~/etcd-env")
+def test_debians_package_is_refused_until_its_flags_become_variables(debian):
+    # A recipe could rename the data and only then fail to configure the member. Two such members would form an empty
+    # cluster.
+    start_with_flags(debian)
     debian.stop("n3")
-    debian.refuses("quorum-loss", 0, on="n3", saying="")
-    debian.run("n3", "ls $DATA; test -d $DATA/member")
     check_that_every_recipe_refuses(debian, "n3")
 
     # A file that the unit doesn't read is no better.
-    write_configuration(debian, "n3")
-    debian.refuses("quorum-loss", 0, on="n3", saying="Switch to a configuration file")
+    unread = {
+        "(set -eu": "(set -eu; settings > /tmp/etcd.yml; CONFIG=/tmp/etcd.yml; source ~/etcd-recipes/functions.sh"
+    }
+    debian.refuses("quorum-loss", 0, on="n3", edits=unread, saying="/etc/default/etcd")
 
-    switch_to_configuration_file(debian, "n1,n3")
+    debian.run("n1,n3", FLAGS_TO_VARIABLES)
     debian.follow("replace-member", "Roll back")
-
-    # Break a working configuration in one way at a time. Each must be refused, with the reason.
-    debian.run("n1", "systemctl start etcd; cp $CONFIG good.yml")
-    debian.follow("README", "Set up your shell", blocks=2, on="n1,n3")
-    before = debian.run("n1", STATE)
-    for edit, problem in BAD_EDITS.items():
-        debian.run("n1", f"sed {shlex.quote(edit)} good.yml > $CONFIG; source ~/etcd-env")
-        debian.refuses("replace-member", 0, on="n1", saying=problem)
-    debian.run("n1", "cp good.yml $CONFIG; source ~/etcd-env")
+    debian.refuses("new-cluster", 0, saying="already installed")
+    check_that_edits_are_refused(debian, BAD_VARIABLES)
+    debian.run("n1", USE_YAML)
+    check_that_edits_are_refused(debian, BAD_EDITS)
 
     # Some blocks need more than the shared check, or depend on an earlier block that may have refused.
+    before = debian.run("n1", STATE)
     debian.refuses("upgrade", 1, saying="/usr/bin/etcd")
     debian.refuses("http-to-https", 2, saying="steps 1 and 2")
     debian.refuses("renew-certificates", 0)
@@ -143,19 +134,32 @@ def test_debians_package_is_refused_until_it_reads_a_configuration_file(debian):
 
     debian.run("n3", "set_aside lost")
     debian.refuses("replace-member", 0, "Roll back", saying="no data")
-    debian.run("n3", "echo 'peer-transport-security: {cert-file: /etc/ssl/peer.crt}' >> $CONFIG")
+    debian.run("n3", "echo ETCD_PEER_CERT_FILE=/etc/ssl/peer.crt >> $CONFIG")
     debian.refuses("changed-address", 0, saying="/etc/ssl/peer.crt")
 
 
 @pytest.mark.prerelease
-def test_debians_package_can_switch_to_a_configuration_file_after_losing_quorum(debian):
-    check_that_every_recipe_refuses(debian, "n1")
-    write_configuration(debian, MEMBERS)
+def test_debians_package_can_be_restored_with_its_default_urls(debian):
+    debian.run("n1", "systemctl start etcd; etcdctl put a old; etcdctl snapshot save backup.db; etcdctl put a new")
+    debian.refuses("README", 1, "Set up your shell", saying="ETCD_LISTEN_PEER_URLS")
+    debian.run(
+        "n1",
+        r"""printf 'ETCD_%s_PEER_URLS=http://localhost:2380\n' LISTEN INITIAL_ADVERTISE >> $CONFIG
+        printf 'ETCD_%s_CLIENT_URLS=http://localhost:2379\n' LISTEN ADVERTISE >> $CONFIG
+        sed -i 's/ADDRESS=.*/ADDRESS=([n1]=localhost)/' ~/etcd-env; source ~/etcd-env""",
+    )
+    debian.follow("restore", blocks=slice(-1), on="n1")
+    assert debian.run("n1", "etcdctl get a --print-value-only") == "old"
+
+
+@pytest.mark.prerelease
+def test_flags_can_become_variables_after_losing_quorum(debian):
+    start_with_flags(debian)
     check_that_every_recipe_refuses(debian, "n1")
     debian.follow("backup")
 
     debian.stop(MEMBERS)
-    switch_to_configuration_file(debian, MEMBERS)
+    debian.run(MEMBERS, FLAGS_TO_VARIABLES)
     debian.follow("quorum-loss", "Steps", edits={"ALLOW_LOSS=no": "ALLOW_LOSS=yes"})
     for role in "n2", "n3":
         debian.follow("add-member", "Steps", on=role)

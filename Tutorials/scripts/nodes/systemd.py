@@ -7,8 +7,8 @@ takes root, unlike the Kubernetes nodes, but the host doesn't have to run system
     DIR/n1              everything else on n1's disk
     /opt/etcd/bin       on a machine: the etcd binaries, which /usr/local/bin links to
 
-root can log in from every machine to every other one, and finds our unit file in its home directory. The recipes do the
-rest.
+root can log in from every machine to every other one, and finds our unit file and the recipes' scripts in its home
+directory. The recipes do the rest.
 
 READ NEXT  Tutorials/how-to/README.md
 """
@@ -71,6 +71,7 @@ def create_disk(node):
     node.path("/etc/hosts").write_text(f"127.0.0.1 localhost\n{hosts}")
     node.path("/etc/resolv.conf").write_text("")
     shutil.copy(HERE.parents[1] / "deploy/etcd.service", node.disk / "root")
+    shutil.copytree(HERE.parents[1] / "deploy/etcd-recipes", node.disk / "root/etcd-recipes")
 
     (node.disk / "local/bin").mkdir(parents=True)  # This becomes /usr/local.
     install_binaries(node, os.path.dirname(node.cluster.settings["programs"]["etcd"]), "etcd")

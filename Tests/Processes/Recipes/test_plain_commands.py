@@ -1,0 +1,102 @@
+"""test_plain_commands.py: the commands that open the recovery recipes work without helpers or a configuration file."""
+
+import re
+
+import pytest
+from machines import EVERY_MACHINE, MEMBERS, USE_FLAGS, SystemdCluster, Variant
+
+from harness.servers import BUILT, REFERENCE
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.slow, pytest.mark.etcd, pytest.mark.prerelease]
+
+#: Plays the reader who presses Ctrl-C when the server is ready.
+INTERRUPT_WHEN_READY = {
+    "runuser": "{ set -m; runuser",
+    "--force-new-cluster": """--force-new-cluster &> log &
+        until grep 'ready to serve client requests' log; do jobs -r | grep -q . || ! cat log || exit; sleep 0.2; done
+        kill -INT -$!; wait; }""",
+}
+
+
+@pytest.fixture(params=[BUILT, REFERENCE], ids=["ours", "real"])
+def flagged(request):
+    """A cluster that is configured with flags, which the numbered steps refuse."""
+    cluster = request.node.machines = SystemdCluster(Variant(package=True), request.param)
+    cluster.install(quota_backend_bytes=2_000_000)
+    cluster.run(MEMBERS, f"{USE_FLAGS}; systemctl restart etcd; wait_healthy; ! check_setup")
+    cluster.edits = {"/var/lib/etcd/data": "/var/lib/etcd/default"}
+    return cluster
+
+
+def id_of(cluster, role):
+    return {"MEMBER_ID": cluster.run("n1", f"etcdctl member list | member_id https://${{ADDRESS[{role}]}}:2380")}
+
+
+def add_member(cluster, role):
+    printed = cluster.follow_plain("add-member", 0, edits={"n3": role, ".13": f".1{role[1]}"}, retry=True)
+    cluster.run("n1", "etcdctl put still-has-quorum yes")
+    members, state = re.findall(r'ETCD_INITIAL_CLUSTER(?:_STATE)?="(.*)"', printed)
+    cluster.run(role, f"sed -i 's#$# --initial-cluster={members} --initial-cluster-state={state}#' $CONFIG")
+    cluster.follow_plain("add-member", 1, on=role)
+    cluster.follow_plain("add-member", 2, edits=id_of(cluster, role), retry=True)
+    cluster.run(role, "ls ~/before-joining-*/snap/db")
+
+
+def test_recovering_members(flagged):
+    # Lose quorum.
+    flagged.stop_client()
+    flagged.run("n1", "etcdctl put /shop/price 11")
+    flagged.follow_plain("quorum-loss", 0)
+    flagged.follow_plain("quorum-loss", 1, edits=INTERRUPT_WHEN_READY)
+    flagged.follow_plain("quorum-loss", 2)
+    flagged.run("n1", "ls ~/before-force-*/snap/db")
+    add_member(flagged, "n2")
+    add_member(flagged, "n3")
+    flagged.follow("quorum-loss", "Check")
+
+    # Corrupt one member.
+    flagged.run("n3", "systemctl stop etcd; truncate -s 5000 $DATA/member/snap/db")
+    flagged.follow_plain("replace-member", 0)
+    flagged.follow_plain("replace-member", 1, edits=id_of(flagged, "n3"), retry=True)
+    add_member(flagged, "n3")
+    flagged.check_data(price=11)
+
+    # Move it to another address.
+    flagged.run("n3", "systemctl stop etcd; ip address flush dev eth0; ip address add 10.0.0.23/24 dev eth0")
+    flagged.follow_plain("changed-address", 0, edits=id_of(flagged, "n3"))
+    flagged.run(EVERY_MACHINE, "sed -i s/10.0.0.13/10.0.0.23/ ~/etcd-env; source ~/etcd-env")
+    flagged.run("admin", "bash ~/etcd-recipes/issue.sh n3 10.0.0.23; scp ~/etcd-ca/n3/* 10.0.0.23:$PKI")
+    flagged.run("n3", "sed -i s/10.0.0.13/10.0.0.23/g $CONFIG; systemctl start etcd")
+    flagged.check_data(price=11)
+    flagged.follow("changed-address", "Check")
+
+
+def test_recovering_data_and_access(flagged):
+    # Restore a snapshot, after one member has also lost its disk.
+    flagged.stop_client(forget=True)
+    flagged.run("n1", "etcdctl snapshot save backup.db; scp backup.db n2:; scp backup.db n3:; etcdctl del /shop/price")
+    seen = flagged.revision()
+    flagged.run("n3", "systemctl stop etcd; rm -r $DATA")
+    for role in MEMBERS.split(","):
+        own = {"--name n1": f"--name {role}", "urls https://10.0.0.11": f"urls https://10.0.0.1{role[1]}"}
+        flagged.follow_plain("restore", 0, on=role, edits=own)
+    flagged.follow_plain("restore", 1)
+    flagged.follow_plain("restore", 2)
+    flagged.check_data()
+    assert flagged.revision() > seen
+    flagged.run("n1,n2", "ls $DATA.~1~/member/snap/db")
+
+    # Exceed the quota. As the page says, a member that was still compacting needs another defragmentation.
+    flagged.run("n1", "until etcdctl alarm list | grep NOSPACE; do printf %300000s | etcdctl put big || true; done")
+    revision = re.search(r'"Revision" : (\d+)', flagged.follow_plain("full-database", 0))[1]
+    flagged.follow_plain("full-database", 1, edits={"REVISION": revision})
+    flagged.run(
+        "n2,n3",
+        "until [ $(stat -c %s $DATA/member/snap/db) -lt 1500000 ]; do etcdctl defrag; etcdctl alarm disarm; done",
+    )
+    flagged.check_data()
+
+    # Forget the root password.
+    flagged.enable_auth()
+    flagged.follow_plain("root-password", 0, edits={"passwd root": "passwd root --interactive=false <<< new"})
+    flagged.run("n1", "ETCDCTL_USER=root:new etcdctl user list")
