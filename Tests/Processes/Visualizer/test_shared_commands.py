@@ -151,7 +151,7 @@ def test_a_simulated_write_waits_for_two_delayed_followers_but_not_for_one(sandb
 
 def test_tab_completes_commands_keys_and_flags_in_the_sandbox(sandbox):
     sandbox.visit("sandbox&do=0:timeout n1&do=1500:put color red&do=1600:put colt 1&at=3000")
-    sandbox.click("#line")
+    sandbox.click("#command-input")
     for typed, completed in (
         ("ge", "get "),
         ("c", " col"),
@@ -161,7 +161,7 @@ def test_tab_completes_commands_keys_and_flags_in_the_sandbox(sandbox):
     ):
         sandbox.type(typed)
         sandbox.press("Tab")
-        sandbox.wait_for(f"document.getElementById('line').value.endsWith('{completed}')")
+        sandbox.wait_for(f"document.getElementById('command-input').value.endsWith('{completed}')")
     sandbox.press("Enter")
     sandbox.settle()
     sandbox.wait(1000)
