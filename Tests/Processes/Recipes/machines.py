@@ -173,14 +173,19 @@ class Machines:
                     succeeded, output = self.paste(role, text)
                     assert succeeded or "STOP:" in output, f"{page} failed on {role} when pasted again:\n{output}"
 
-    def follow_plain(self, page, index, on=None, edits={}, retry=False):
-        """Runs a block of a recipe's plain commands in a shell without the helpers, and returns its last output."""
+    def follow_plain(self, page, index, on=None, edits={}, retry=False, fails=False):
+        """Runs a block of a recipe's plain commands in a shell without the helpers, and returns its last output.
+
+        Like a reader's shell, this one keeps going after an error. With `fails`, the block must end in a failure.
+        """
         block = blocks_of(page, ["The plain commands"])[index]
         for role in on.split(",") if on else block.machines:
             (connect,) = blocks_of("README", ["Connect etcdctl"])
             lines = connect.lines + block.lines if role in connect.machines else block.lines
             script = shlex.quote(self.edited("\n".join(lines), edits))
-            command = f"(unset ${{!ETCDCTL_@}}; ETCDCTL_DIAL_TIMEOUT=30s bash -ec {script})"
+            command = f"(unset ${{!ETCDCTL_@}}; ETCDCTL_DIAL_TIMEOUT=30s bash -c {script})"
+            if fails:
+                command = f"if {command}; then false; fi"
             output = self.run(role, f"until {command}; do sleep 1; done" if retry else command)
         return output
 

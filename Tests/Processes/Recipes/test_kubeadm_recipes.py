@@ -45,6 +45,12 @@ def test_kubeadm_etcdctl_and_restore(node):
     node.follow("kubeadm-etcdctl")
     node.run("cp1", "kubectl delete configmap lost")
 
+    # The first of several nodes has the same manifest as this one, and must not become a cluster of its own.
+    node.follow("kubeadm-restore", blocks=slice(2))
+    node.refuses("kubeadm-restore", 2, saying="STOP: CLUSTER")
+    node.run("cp1", "CLUSTER=$CLUSTER,cp2=https://10.0.0.12:2380 check_manifest")
+    node.edits = {"ONLY_NODE=no": "ONLY_NODE=yes"}
+
     # If crictl fails, either at once or while we wait, the data must stay where it is.
     node.follow("kubeadm-restore", blocks=slice(3))
     before = node.run("cp1", "stat -c %i /var/lib/etcd/member")
@@ -52,12 +58,6 @@ def test_kubeadm_etcdctl_and_restore(node):
         node.run("cp1", f"crictl() {{ {crictl}; }}")
         node.refuses("kubeadm-restore", 3)
         assert node.run("cp1", "unset -f crictl; stat -c %i /var/lib/etcd/member") == before
-
-    # A node that once joined others must not be restored as a cluster of its own.
-    node.run("cp1", "sed -i '/--initial-cluster=/ s/$/,cp2=x/' /etc/kubernetes/stopped/etcd.yaml")
-    node.refuses("kubeadm-restore", 2, saying="STOP: CLUSTER")
-    node.run("cp1", "ONLY_NODE=yes check_manifest")
-    node.run("cp1", "sed -i s/,cp2=x// /etc/kubernetes/stopped/etcd.yaml")
 
     # The restored data would be ignored, or belong to another member.
     node.run("cp1", "cp /etc/kubernetes/stopped/etcd.yaml ~")

@@ -14,8 +14,13 @@ INTERRUPT_WHEN_READY = {
     "runuser": "{ set -m; runuser",
     "--force-new-cluster": """--force-new-cluster &> log &
         until grep 'ready to serve client requests' log; do jobs -r | grep -q . || ! cat log || exit; sleep 0.2; done
+        curl -s 127.0.0.1:2379/version && echo Clients can connect
         kill -INT -$!; wait; }""",
 }
+#: A data directory that doesn't exist, and one that exists but isn't etcd's.
+WRONG_PATHS = [{"/var/lib/etcd/data": path} for path in ("/var/lib/etcd/typo", "/var/lib/etcd")]
+#: What the pages say to run on a new or wiped disk.
+PREPARE_DISK = "install -d -o etcd -m 700 /var/lib/etcd/data{,/member}"
 
 
 @pytest.fixture(params=[BUILT, REFERENCE], ids=["ours", "real"])
@@ -32,14 +37,24 @@ def id_of(cluster, role):
     return {"MEMBER_ID": cluster.run("n1", f"etcdctl member list | member_id https://${{ADDRESS[{role}]}}:2380")}
 
 
+def check_that_it_fails_harmlessly(cluster, page, index, role, edits):
+    state = "systemctl show -p MainPID etcd; stat -c %i $DATA/member"
+    before = cluster.run(role, state)
+    cluster.follow_plain(page, index, on=role, edits=edits, fails=True)
+    assert cluster.run(role, state) == before
+
+
 def add_member(cluster, role):
     printed = cluster.follow_plain("add-member", 0, edits={"n3": role, ".13": f".1{role[1]}"}, retry=True)
     cluster.run("n1", "etcdctl put still-has-quorum yes")
     members, state = re.findall(r'ETCD_INITIAL_CLUSTER(?:_STATE)?="(.*)"', printed)
     cluster.run(role, f"sed -i 's#$# --initial-cluster={members} --initial-cluster-state={state}#' $CONFIG")
-    cluster.follow_plain("add-member", 1, on=role)
-    cluster.follow_plain("add-member", 2, edits=id_of(cluster, role), retry=True)
-    cluster.run(role, "ls ~/before-joining-*/snap/db")
+    member_id = id_of(cluster, role)
+    for path in WRONG_PATHS:
+        check_that_it_fails_harmlessly(cluster, "add-member", 1, role, member_id | path)
+    cluster.follow_plain("add-member", 1, on=role, edits=member_id)
+    cluster.follow_plain("add-member", 2, edits=member_id, retry=True)
+    check_that_it_fails_harmlessly(cluster, "add-member", 1, role, member_id)
 
 
 def test_recovering_members(flagged):
@@ -47,10 +62,12 @@ def test_recovering_members(flagged):
     flagged.stop_client()
     flagged.run("n1", "etcdctl put /shop/price 11")
     flagged.follow_plain("quorum-loss", 0)
-    flagged.follow_plain("quorum-loss", 1, edits=INTERRUPT_WHEN_READY)
+    assert "Clients can connect" not in flagged.follow_plain("quorum-loss", 1, edits=INTERRUPT_WHEN_READY)
     flagged.follow_plain("quorum-loss", 2)
     flagged.run("n1", "ls ~/before-force-*/snap/db")
     add_member(flagged, "n2")
+    flagged.run("n2", "ls $DATA/before-joining-*/member/snap/db")
+    flagged.run("n3", f"rm -r $DATA; {PREPARE_DISK}")
     add_member(flagged, "n3")
     flagged.follow("quorum-loss", "Check")
 
@@ -72,19 +89,23 @@ def test_recovering_members(flagged):
 
 
 def test_recovering_data_and_access(flagged):
-    # Restore a snapshot, after one member has also lost its disk.
+    # Restore a snapshot, after one member has also lost its disk. Its new data directory is a mount point.
     flagged.stop_client(forget=True)
     flagged.run("n1", "etcdctl snapshot save backup.db; scp backup.db n2:; scp backup.db n3:; etcdctl del /shop/price")
     seen = flagged.revision()
-    flagged.run("n3", "systemctl stop etcd; rm -r $DATA")
+    flagged.run("n3", f"systemctl disable --now etcd; rm -r $DATA; {PREPARE_DISK}; mount --bind $DATA $DATA")
     for role in MEMBERS.split(","):
         own = {"--name n1": f"--name {role}", "urls https://10.0.0.11": f"urls https://10.0.0.1{role[1]}"}
         flagged.follow_plain("restore", 0, on=role, edits=own)
+    for path in WRONG_PATHS:
+        for index in 0, 1:
+            check_that_it_fails_harmlessly(flagged, "restore", index, "n1", path)
     flagged.follow_plain("restore", 1)
     flagged.follow_plain("restore", 2)
     flagged.check_data()
     assert flagged.revision() > seen
-    flagged.run("n1,n2", "ls $DATA.~1~/member/snap/db")
+    flagged.run("n1,n2", "ls $DATA/member.~1~/snap/db")
+    check_that_it_fails_harmlessly(flagged, "restore", 1, "n1", {})
 
     # Exceed the quota. As the page says, a member that was still compacting needs another defragmentation.
     flagged.run("n1", "until etcdctl alarm list | grep NOSPACE; do printf %300000s | etcdctl put big || true; done")

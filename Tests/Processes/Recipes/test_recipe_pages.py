@@ -29,3 +29,14 @@ def test_a_recipe_is_complete_listed_and_tested(page):
             assert f'follow_plain("{page.stem}", {index}' in tests
     if "```sh run" in text.partition("\n## Roll back")[2]:
         assert f'follow("{page.stem}", "Roll back"' in tests
+
+
+@pytest.mark.parametrize(
+    "page", sorted(page.stem for page in RECIPES.glob("*.md") if "\n## The plain commands" in page.read_text())
+)
+def test_plain_commands_stop_at_an_error_and_work_after_the_shell_setup(page):
+    for block in blocks_of(page, ["The plain commands"]):
+        for line in block.lines[:-1]:
+            assert line.partition(" #")[0].rstrip().endswith(("&&", "\\")), "the next line would run after a failure"
+        # ~/etcd-env exports these, and Go's etcdctl rejects a flag that's also set in the environment.
+        assert not re.search(r"--(endpoints|cacert|cert|key|user|(command|dial)-timeout)\b", "\n".join(block.lines))

@@ -63,8 +63,11 @@ def test_restore(cluster):
     cluster.follow("restore", blocks=slice(2))
     cluster.follow("restore", blocks=2, on="n1")
     cluster.refuses("restore", 0)
-    cluster.refuses("restore", 0, "Roll back", on="n2")
-    cluster.follow("restore", "Roll back", on="n1")
+    cluster.refuses("restore", 1, "Roll back", saying="still be running")
+    cluster.follow("restore", "Roll back", blocks=0)
+    cluster.refuses("restore", 1, "Roll back", on="n2", saying="doesn't exist")
+    cluster.follow("restore", "Roll back", blocks=1, on="n1")
+    cluster.follow("restore", "Roll back", blocks=2)
     cluster.check_data(price=77)
     cluster.refuses("restore", 0, "Check")
 

@@ -22,8 +22,9 @@ check_manifest() (set -eu
     for flag in name=$NAME initial-advertise-peer-urls=$PEER_URL; do
         grep -qe "--$flag$" $manifest || fail "etcd's manifest doesn't have --$flag. Correct step 2."
     done
-    [[ $CLUSTER = *,* || ${ONLY_NODE-} = yes ]] || ! grep 'initial-cluster=.*,' $manifest ||
-        fail "CLUSTER lacks the other nodes. If they're gone, set ONLY_NODE=yes."
+    # The first node's manifest lists only that node, however many joined later, so we have to ask.
+    [[ $CLUSTER = *,* || ${ONLY_NODE-} = yes ]] ||
+        fail "CLUSTER lists only one node. Add the others in step 2, or set ONLY_NODE=yes if there are none or they're powered off."
 )
 
 # Moves the static pods' manifests to /etc/kubernetes/stopped, and waits for the kubelet to stop their containers.
