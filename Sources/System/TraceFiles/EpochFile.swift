@@ -9,7 +9,7 @@
 //     DIR/8e9e05c52164694d.epoch                    "3\n"
 //     DIR/8e9e05c52164694d-000003-000001.ndjson     the first file of the third start
 //
-// If the epoch file is lost or unreadable, the last epoch is taken from the names of the trace files.
+// If the epoch file is missing or holds no number, the last epoch is taken from the names of the trace files.
 //
 // READ NEXT TraceRing.swift.
 
