@@ -21,8 +21,6 @@ from harness.ui.browser import Browser
 from harness.ui.playground import PlaygroundCLI
 from harness.ui.visualizer import visualizer
 
-pytestmark = pytest.mark.prerelease
-
 FILES = pathlib.Path(CHECKOUT, "Tutorials/visualizer/kubernetes")
 TRACE = str(FILES / "conflict.ndjson")
 #: For each lane, the suffix of the user name that its component has in the audit log.
@@ -62,6 +60,7 @@ def etcdctl(server, *words):
     ).stdout
 
 
+@pytest.mark.prerelease
 def test_each_revision_is_shown_or_counted_in_text_picture_and_replay(recording):
     text = render(recording)
     replay_steps = steps(recording)
@@ -81,6 +80,7 @@ def test_each_revision_is_shown_or_counted_in_text_picture_and_replay(recording)
     ), "a resourceVersion is not the revision"
 
 
+@pytest.mark.prerelease
 def test_a_conflict_is_shown_only_if_it_was_recorded_or_as_a_supposition(recording):
     refused = [step for step in steps(recording, "--traces", TRACE) if step["revision"] is None]
     assert len(refused) == 1 and refused[0]["certainty"] == "inferred", f"the trace has one conflict: {refused}"
@@ -94,6 +94,7 @@ def test_a_conflict_is_shown_only_if_it_was_recorded_or_as_a_supposition(recordi
 
 @pytest.mark.etcd
 @pytest.mark.parametrize("kind", ["real", "ours"])
+@pytest.mark.prerelease
 def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recording, kind):
     kubectl_revisions = [step["revision"] for step in steps(recording) if step["caption"].startswith("kubectl")]
     revisions_flag = f"--revisions={kubectl_revisions[1]}-"
@@ -140,6 +141,7 @@ def test_keys_and_clicks_move_through_the_revisions(recording):
 
 
 @pytest.mark.browser
+@pytest.mark.prerelease
 def test_the_playground_draws_the_last_command_and_its_replay_has_the_story():
     page = pathlib.Path(work_directory(), "run.html")
 
@@ -195,6 +197,7 @@ def run_workload(plane):
 
 
 @pytest.mark.kubernetes
+@pytest.mark.prerelease
 def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
     policy = pathlib.Path(work_directory(), "policy.json")
     log = pathlib.Path(work_directory(), "audit.log")
