@@ -1,4 +1,4 @@
-// Gzip.swift: gzip compression with a limit on the decompressed size.
+// GzipCoding.swift: gzip compression with a limit on the decompressed size.
 //
 // gRPC clients can compress their messages (`grpc-encoding: gzip`), which we support by wrapping zlib. gzip shrinks a
 // run of zeros to a thousandth of its size, so a malicious client could exhaust the server's memory with a small
