@@ -173,7 +173,9 @@ def free_ports(count):
     holders = []
     while len(holders) < count:
         port = random.SystemRandom().randrange(10_000, 32_768)
-        if port in TUTORIAL_PORTS:
+        # A playground knows nothing of our reservations. Its members count up from each multiple of 50 (Ports.swift).
+        may_be_playgrounds = port % 50 < 15
+        if port in TUTORIAL_PORTS or may_be_playgrounds:
             continue
         holder = socket.socket()
         reservation = socket.socket(type=socket.SOCK_DGRAM)
