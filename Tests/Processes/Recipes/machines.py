@@ -75,6 +75,13 @@ END
 #: Turns those variables into flags, which the recipes can't edit.
 USE_FLAGS = r"""flags=$(settings | grep -vE '^(name|data-dir):' | sed 's/^/--/; s/: /=/' | xargs)
 echo "DAEMON_ARGS=$flags" > $CONFIG"""
+#: Gives every member a certificate that expired in 2021.
+EXPIRE = """(set -e; cd ~/etcd-ca
+for name in ${!ADDRESS[@]}; do
+    openssl x509 -in $name/member.crt -CA ca.crt \
+-CAkey ca.key -not_before 20200101000000Z -not_after 20210101000000Z -out member.crt
+    scp member.crt ${ADDRESS[$name]}:$PKI/
+done)"""
 CUSTOM_NAMES = {"n1": "etcd-1", "n2": "etcd-10", "n3": "kv.b"}
 CUSTOM_PATHS = {
     "/etc/etcd/etcd.conf.yml": "/etc/kv/server.yaml",
@@ -315,6 +322,12 @@ source ~/etcd-env""",
         for role in roles.split(","):
             self.run(role, f"{after}; {'pkill -9 -x etcd; ' * self.variant.crash}systemctl stop etcd")
             after = "true"
+
+    def move(self, roles, old, new):
+        """Changes the address of nX from `old`X to `new`X, and edits ~/etcd-env as the recipes say."""
+        for role in roles.split(","):
+            self.run(role, f"ip address flush dev eth0; ip address add {new}{role[1]}/24 dev eth0")
+            self.run(EVERY_MACHINE, f"sed -i s/{old}{role[1]}/{new}{role[1]}/ ~/etcd-env; source ~/etcd-env")
 
     def lose_dns_records(self, roles, page, index, edits={}):
         """Makes n1 forget these members' names. The block must refuse, and we run the command that it suggests."""

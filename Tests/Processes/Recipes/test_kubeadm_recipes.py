@@ -36,6 +36,22 @@ def test_the_plain_commands_restore_a_kubeadm_node(node):
     node.run("cp1", "ls /var/lib/etcd/member.~1~/snap/db; until kubectl get configmap lost; do sleep 1; done")
 
 
+@pytest.mark.prerelease
+def test_the_plain_commands_renew_kubeadm_certificates(node):
+    # With an external CA, kubeadm has no key to sign with, so the control plane must keep running.
+    node.run("cp1", "mv /etc/kubernetes/pki/ca.key ~")
+    node.follow_plain("kubeadm-certificates", 0, fails=True)
+    node.run("cp1", "mv ~/ca.key /etc/kubernetes/pki/; ls /etc/kubernetes/manifests/etcd.yaml")
+
+    node.run("cp1", EXPIRE)
+    expired = node.run("cp1", "cat /etc/kubernetes/pki/etcd/server.crt")
+    node.follow_plain("kubeadm-certificates", 0)
+    assert node.run("cp1", "cat ~/before-renewal-*/pki/etcd/server.crt") == expired
+    node.run("cp1", 'while [ "$(crictl ps -q)" ]; do sleep 0.5; done')
+    node.follow_plain("kubeadm-certificates", 1)
+    node.run("cp1", "until kubectl get namespace default; do sleep 1; done")
+
+
 def test_kubeadm_etcdctl_and_restore(node):
     def create(name):
         return int(node.run("cp1", f"kubectl create configmap {name} -o jsonpath={{.metadata.resourceVersion}}"))

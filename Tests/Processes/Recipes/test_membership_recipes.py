@@ -79,13 +79,6 @@ def test_replace_and_add_member(cluster):
     cluster.check_data()
 
 
-def move(cluster, roles, old, new):
-    """Changes the address of nX from `old`X to `new`X, and edits ~/etcd-env as the recipes say."""
-    for role in roles.split(","):
-        cluster.run(role, f"ip address flush dev eth0; ip address add {new}{role[1]}/24 dev eth0")
-        cluster.run(EVERY_MACHINE, f"sed -i s/{old}{role[1]}/{new}{role[1]}/ ~/etcd-env; source ~/etcd-env")
-
-
 #: Move to the new addresses and back again, which is also how these two recipes roll back.
 MOVES = [("10.0.0.1", "10.0.0.2"), ("10.0.0.2", "10.0.0.1")]
 
@@ -95,7 +88,7 @@ def test_changed_address(machines):
     cluster = machines.install()
     for old, new in MOVES:
         cluster.stop("n3")
-        move(cluster, "n3", old, new)
+        cluster.move("n3", old, new)
         cluster.run("n1,n2", "wait_healthy")
         edits = {"=10.0.0.1": f"={old}", "//10.0.0.2": f"//{new}"}
         # Without TLS, skip the first block, which is about certificates.
@@ -122,7 +115,7 @@ def test_all_addresses(machines):
         # n1 misses the last write, and the others die before they have flushed it to their databases.
         cluster.stop("n1")
         cluster.stop("n2,n3", after=f"until etcdctl put /shop/price {price}; do :; done")
-        move(cluster, MEMBERS, old, new)
+        cluster.move(MEMBERS, old, new)
         edits = {"=10.0.0.1": f"={old}", "//10.0.0.2": f"//{new}"}
         cluster.follow("all-addresses", blocks=slice(2 if cluster.variant.tls else 1), edits=edits)
         cluster.follow("all-addresses", blocks=2)

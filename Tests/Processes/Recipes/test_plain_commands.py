@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from machines import EVERY_MACHINE, MEMBERS, USE_FLAGS, SystemdCluster, Variant
+from machines import EVERY_MACHINE, EXPIRE, MEMBERS, USE_FLAGS, SystemdCluster, Variant
 
 from harness.servers import BUILT, REFERENCE
 
@@ -45,7 +45,8 @@ def check_that_it_fails_harmlessly(cluster, page, index, role, edits):
 
 
 def add_member(cluster, role):
-    printed = cluster.follow_plain("add-member", 0, edits={"n3": role, ".13": f".1{role[1]}"}, retry=True)
+    address = cluster.run(role, "echo $HOST")
+    printed = cluster.follow_plain("add-member", 0, edits={"n3": role, "10.0.0.13": address}, retry=True)
     cluster.run("n1", "etcdctl put still-has-quorum yes")
     members, state = re.findall(r'ETCD_INITIAL_CLUSTER(?:_STATE)?="(.*)"', printed)
     cluster.run(role, f"sed -i 's#$# --initial-cluster={members} --initial-cluster-state={state}#' $CONFIG")
@@ -86,6 +87,52 @@ def test_recovering_members(flagged):
     flagged.run("n3", "sed -i s/10.0.0.13/10.0.0.23/g $CONFIG; systemctl start etcd")
     flagged.check_data(price=11)
     flagged.follow("changed-address", "Check")
+
+
+def test_moving_every_member(flagged):
+    # The shortcut only keeps the writes that n1 has, so make sure it has them all.
+    flagged.stop_client()
+    flagged.run("n1", "etcdctl put /shop/price 11")
+    member_id = id_of(flagged, "n1")
+    flagged.stop(MEMBERS)
+    flagged.move(MEMBERS, "10.0.0.1", "10.0.0.2")
+
+    flagged.run(MEMBERS, "sed -i s#//10.0.0.1#//10.0.0.2#g $CONFIG")
+    for role in MEMBERS.split(","):
+        address = f"10.0.0.2{role[1]}"
+        flagged.run("admin", f"bash ~/etcd-recipes/issue.sh {role} {address}; scp ~/etcd-ca/{role}/* {address}:$PKI")
+    flagged.follow_plain("quorum-loss", 0)
+    flagged.follow_plain("quorum-loss", 1, edits=INTERRUPT_WHEN_READY)
+    flagged.follow_plain("quorum-loss", 2)
+
+    # Like any single-node cluster that has moved, n1 now works but still lists its old peer URL.
+    flagged.run("n1", "etcdctl member list | grep 10.0.0.11:2380")
+    flagged.follow_plain("all-addresses", 0, edits=member_id)
+    add_member(flagged, "n2")
+    add_member(flagged, "n3")
+    flagged.check_data(price=11)
+    flagged.follow("all-addresses", "Check")
+
+
+def test_renewing_expired_certificates(flagged):
+    flagged.run("admin", EXPIRE)
+    expired = flagged.run("n1", "cat $PKI/member.crt")
+
+    # A certificate from the wrong CA isn't installed, and an unhealthy cluster isn't restarted.
+    flagged.follow("certificates", blocks=1, edits={"etcd-ca": "wrong-ca"})
+    flagged.follow_plain("renew-certificates", 0, edits={"etcd-ca": "wrong-ca"})
+    for index in 1, 2:
+        check_that_it_fails_harmlessly(flagged, "renew-certificates", index, "n1", {})
+
+    # The server must be able to read the new certificate whatever root's umask is.
+    flagged.run("admin", "umask 077")
+    for address in "10.0.0.11", "10.0.0.12", "10.0.0.13":
+        flagged.follow_plain("renew-certificates", 0, edits={"10.0.0.11": address})
+    flagged.follow_plain("renew-certificates", 1)
+    assert flagged.run("n1", "cat $PKI/member.crt.~*~") == expired
+    flagged.follow_plain("renew-certificates", 2, retry=True)
+    flagged.follow("renew-certificates", "Check")
+    flagged.check_data()
 
 
 def test_recovering_data_and_access(flagged):

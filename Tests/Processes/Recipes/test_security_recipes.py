@@ -1,7 +1,7 @@
 """test_security_recipes.py: TLS, certificates and passwords, under real systemd."""
 
 import pytest
-from machines import EVERY_MACHINE, MEMBERS
+from machines import EVERY_MACHINE, EXPIRE, MEMBERS
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.slow]
 
@@ -11,13 +11,6 @@ post() { curl -sS --fail-with-body --cacert ca.crt --cert my-app/member.crt \
 --key my-app/member.key https://10.0.0.11:2379/v3/"$@"; }
 post auth/authenticate -d '{"name": "root", "password": "se$cr:et"}' | tee login
 post kv/range -H "Authorization: $(grep -oP '"token": ?"\\K[^"]+' login)" -d '{"key": "L3Nob3AvcHJpY2U="}')"""
-#: Gives every member a certificate that expired in 2021.
-EXPIRE = """(set -e; cd ~/etcd-ca
-for name in ${!ADDRESS[@]}; do
-    openssl x509 -in $name/member.crt -CA ca.crt \
--CAkey ca.key -not_before 20200101000000Z -not_after 20210101000000Z -out member.crt
-    scp member.crt ${ADDRESS[$name]}:$PKI/
-done)"""
 
 
 def test_http_to_https(machines):
