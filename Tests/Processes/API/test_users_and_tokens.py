@@ -404,3 +404,45 @@ def test_a_signed_token_is_invalid_in_the_second_in_which_it_expires(keys, kind)
     succeed(server, *READ, token(600))
     with server.channel() as channel:
         assert send(channel, *READ, token(0)) == INVALID
+
+
+@pytest.mark.etcd
+@pytest.mark.parametrize("kind", ["real", "ours"])
+def test_a_signed_root_token_from_before_a_password_change_can_still_manage_users_and_take_a_snapshot(keys, kind):
+    """Tutorial 13 warns about this."""
+    server = create(kind, FAST_LOGINS, f"--auth-token=jwt,sign-method=HS256,priv-key={keys}/HS.key,ttl=1h")
+    old_token = log_in(server, "root", "r")
+    succeed(server, "UserChangePassword", pb.AuthUserChangePasswordRequest(name="root", password="new"), old_token)
+    put = ("Put", pb.PutRequest(key=b"a", value=b"a later secret"))
+    succeed(server, *put, log_in(server, "root", "new"))
+
+    for request in (READ, put):
+        assert call(server, *request, old_token) == "etcdserver: revision of auth store is old"
+
+    succeed(server, *NEW_PASSWORD, old_token)
+    with grpc.insecure_channel(server.address) as channel:
+        snapshot = channel.unary_stream(METHODS["Snapshot"].path, response_deserializer=pb.SnapshotResponse.FromString)
+        chunks = snapshot(b"", timeout=PATIENCE, metadata=[("token", old_token)])
+        assert b"a later secret" in b"".join(chunk.blob for chunk in chunks)
+
+
+@pytest.mark.etcd
+@pytest.mark.parametrize("kind", ["real", "ours"])
+def test_revoking_a_role_denies_new_watches_but_does_not_cancel_open_ones(kind):
+    """Tutorial 13 warns about this."""
+    server = create(kind, FAST_LOGINS)
+    root = log_in(server, "root", "r")
+    alice = log_in(server, "alice", "new")
+    request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"a")).SerializeToString()
+
+    with grpc.insecure_channel(server.address) as channel:
+        watch = channel.stream_stream(METHODS["Watch"].path, response_deserializer=pb.WatchResponse.FromString)
+        earlier = watch(iter([request]), timeout=PATIENCE, metadata=[("token", alice)])
+        assert not next(earlier).canceled
+
+        succeed(server, "UserRevokeRole", pb.AuthUserRevokeRoleRequest(name="alice", role="web"), root)
+        later = watch(iter([request]), timeout=PATIENCE, metadata=[("token", alice)])
+        assert DENIED in next(later).cancel_reason
+
+        succeed(server, "Put", pb.PutRequest(key=b"a", value=b"a later secret"), root)
+        assert [event.kv.value for event in next(earlier).events] == [b"a later secret"]
