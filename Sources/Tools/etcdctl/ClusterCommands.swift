@@ -32,7 +32,7 @@ let clusterCommands =
                     flags: [
                         Flag("peer-urls", .text, "comma separated peer URLs for the new member"),
                         Flag("learner", "the new member does not vote until it is promoted"),
-                    ], example: "etcdctl member add m4 --peer-urls=http://10.0.0.4:2380", run: addMember),
+                    ], example: "etcdctl member add m4 --learner --peer-urls=http://10.0.0.4:2380", run: addMember),
                 Command(
                     "remove", taking: "<memberID>", "Removes a member from the cluster",
                     example: "etcdctl member remove 8e9e05c52164694d", run: removeMember),
