@@ -17,8 +17,10 @@ import grpc
 import pytest
 import yaml
 from guides import GUIDES, Reader, all_commands, commands_in, find_command
+from tutorials import TUTORIALS
 
 from harness.api import pb
+from harness.clients.shell import LONG_TIMEOUTS
 from harness.members import Cluster, wait_for
 from harness.servers import PROGRAMS, Proxy, Server, at_end, certificates, free_ports
 
@@ -129,7 +131,7 @@ def test_the_health_checks_with_all_members_then_a_majority_then_no_quorum(reade
     cluster = reader.start_cluster(3, *flags, credentials=credentials(pki), peer_scheme="http")
     reader.output("cp ca.pem ca.crt; cp alice.pem client.crt; cp alice.key client.key")
     addresses = {f"10.0.0.{host}:2379": member.address for host, member in enumerate(cluster.members, 11)}
-    reader.functions += reader.copy("health first", "ENDPOINTS", addresses) + "\n"
+    reader.functions += reader.copy("health first", "export ETCDCTL_ENDPOINTS", addresses) + "\n"
     reader.functions += reader.copy("health first", "CACERT") + "\n"
 
     def wait_until_printed(command, text, times):
@@ -160,6 +162,16 @@ def test_the_health_checks_with_all_members_then_a_majority_then_no_quorum(reade
         wait_for(lambda: survivor.address in reader.run(command).output, f"an answer to {command}")
     assert column(wait_until_printed(show_status, "no leader", 1), "ERRORS") == ["etcdserver: no leader"]
     wait_until_printed(reader.copy("etcdctl hangs", "endpoint status"), "no leader", 1)
+
+    # The remaining commands only contact the survivor.
+    reader.environment |= LONG_TIMEOUTS
+    reader.follow("health first", "snapshot save", {"10.0.0.11:2379": survivor.address})
+
+    # The page sends readers on to the error messages, whose status commands must work too.
+    reader.functions += f"export ETCDCTL_ENDPOINTS=https://{survivor.address}\n"
+    error_messages = (TUTORIALS / "reference/error-messages.md").read_text()
+    for command in set(re.findall(r"etcdctl [^;|`\n]*endpoint status[^;|`\n]*", error_messages)):
+        assert survivor.address in reader.output(command.replace("--endpoints=EVERY-MEMBER", ""))
 
 
 def test_a_full_database_has_a_leader_but_rejects_puts_until_it_is_defragmented(reader):
