@@ -66,7 +66,8 @@ def check(lab):
     else:
         verdict = f"You answered `{component}`, but the problem was in kube-apiserver"
     return f"""The API server now connects to {servers}. {verdict}. etcd was healthy the whole time, which you can check
-        without Kubernetes by running `etcdctl endpoint health`."""
+        without Kubernetes by running `etcdctl endpoint health` on the node. It needs --cacert, --cert and --key, for
+        which you can use ca.crt, server.crt and server.key in /etc/kubernetes/pki/etcd."""
 
 
 def check_etcd_unchanged(lab, etcd):
