@@ -399,6 +399,17 @@ def test_a_student_sees_why_an_upload_cannot_be_graded():
         assert (score, receipt["status"]) == (0, "failed") and reason in receipt["output"]
 
 
+def test_submit_names_a_snapshot_that_it_skips():
+    snapshot = recovered_snapshot("anna")
+    files = dict.fromkeys(["hw/snapshot.db", "hw/backup.db", "hw/disk-1/member/snap/db"], snapshot)
+    for other_work, expected_status in ({"notes.db": b"hello"}, 1), ({"deleted-orders.db": snapshot}, 0):
+        directory = unzipped("anna", files | other_work)
+        status, printed = run(sys.executable, LABS, "submit", "anna", directory, folder=inbox())
+        assert status == expected_status, printed
+        (warning,) = [line for line in printed.splitlines() if "skipped" in line]
+        assert "hw/snapshot.db" in warning and "quorum-loss.db" in warning
+
+
 def test_a_mistake_in_the_setup_grades_nothing():
     zipped("anna", RAFT)
     for expected, arguments in {

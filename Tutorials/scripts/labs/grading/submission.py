@@ -13,6 +13,7 @@ READ NEXT  files.py
 
 import argparse
 import codecs
+import contextlib
 import dataclasses
 import functools
 import json
@@ -281,6 +282,18 @@ def lab_report(lab: Path, top: Path) -> LabReport:
         return LabReport(student="?", lab=printable(os.path.relpath(lab, top)), hints="?", result="cannot be read")
 
 
+def warn_about_skipped_snapshots(listing: Listing) -> None:
+    """Only its name says which assignment a snapshot is for, so we can't pack one that's called something else."""
+    names = [f"{name}.db" for name in assignments.NAMES]
+    for path, reader in sorted(listing.items()):
+        if not reader or path.name in (*names, "backup.db") or path.match("member/snap/*"):
+            continue
+        with contextlib.suppress(OSError):  # An unrelated file that we can't read mustn't stop the submission.
+            if has_magic(reader(SECTOR_BYTES)):
+                advice = f"To hand it in, rename it to {' or '.join(names)} and submit again."
+                print(f"labs: skipped the snapshot {printable(path)}. {advice}", file=sys.stderr)
+
+
 def pack(work: Submission, reports: list[LabReport], path: Path) -> None:
     contents = {f"raft/{name}": content for name, content in work.raft.items()}
     contents |= {f"{name}.db": snapshot for name, snapshot in work.snapshots.items()}
@@ -308,7 +321,9 @@ def main(options: argparse.Namespace) -> int:
     if not re.fullmatch(r"\w[\w .'@+-]{0,60}", options.name):
         sys.exit("labs: give your name first, such as `labs submit anna`.")
     try:
-        work = find_work(files.list_directory(options.directory), ASSIGNMENTS)
+        listing = files.list_directory(options.directory)
+        warn_about_skipped_snapshots(listing)
+        work = find_work(listing, ASSIGNMENTS)
         reports = list(lab_reports(options.directory))
         if work.problems:
             raise Unreadable("; ".join(work.problems))
