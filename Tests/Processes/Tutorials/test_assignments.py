@@ -12,13 +12,14 @@ import random
 import struct
 import subprocess
 import sys
+import tarfile
 from pathlib import Path
 from unittest import mock
 
 import pytest
 from tutorials import TUTORIALS, output, run
 
-from harness.servers import PROGRAMS, RELEASES, at_end, free_ports, work_directory
+from harness.servers import PROGRAMS, RELEASES, at_end, free_ports, program, work_directory
 
 # Import the labs package without leaving changes in the environment or the module search path.
 with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "scripts"), *sys.path]):
@@ -128,8 +129,8 @@ class Student:
 
 def disk_revisions(plan):
     """Returns the revision of each disk in the QUORUM assignment. An empty store is at revision 1."""
-    stale = 1 + len(plan.before_backup) + len(plan.after_backup)
-    return dict(zip(plan.disks, [stale + len(plan.before_outage), stale, 1 + len(plan.staging)]))
+    current, staging = (1 + sum(map(len, history)) for history in (plan.production, plan.staging))
+    return dict(zip(plan.disks, [current, current - len(plan.production.before_outage), staging]))
 
 
 def test_neither_the_right_disks_revision_nor_its_rank_carries_over_to_a_classmate():
@@ -137,6 +138,50 @@ def test_neither_the_right_disks_revision_nor_its_rank_carries_over_to_a_classma
     right = [current for current, _, _ in students]
     assert max(map(right.count, right)) < 20
     assert 80 < sum(current > staging for current, _, staging in students) < 120
+
+
+def disk_statistics(archive, disk):
+    """Returns what a student can measure about a disk in an open archive without asking which cluster it's from."""
+    entry = archive.getmember(f"{QUORUM}/{disk}/member/snap/db")
+    path = Path(work_directory(), "db")
+    path.write_bytes(archive.extractfile(entry).read())
+    status = json.loads(output(program("etcdutl"), "snapshot", "status", path, "-w", "json"))
+    (wal,) = [each for each in archive if disk in each.name and each.name.endswith(".wal")]
+    return {
+        "revision": status["revision"],
+        "total keys": status["totalKey"],
+        "total size": status["totalSize"],
+        "file size": entry.size,
+        "WAL size": wal.size,
+        "WAL bytes in use": len(archive.extractfile(wal).read().rstrip(b"\0")),
+        "mtime": entry.mtime,
+        "position in the archive": entry.offset,
+    }
+
+
+def winning_shortcuts(directory, student):
+    """Returns the rules, such as "the biggest file, with ties broken by revision", that pick the right disk."""
+    with tarfile.open(directory / QUORUM / f"{student}.tar.gz") as archive:
+        disks = [disk_statistics(archive, disk) for disk in assignments.plan(QUORUM, SEED, student).disks]
+    shortcuts = set()
+    for statistic in disks[0]:
+        values = [(disk[statistic], disk["revision"]) for disk in disks]
+        rank = ["lowest", "middle", "highest"][sorted(values).index(values[0])]
+        shortcuts.add(f"{rank} {statistic}")
+    return shortcuts
+
+
+@pytest.mark.prerelease
+def test_no_statistic_picks_the_right_disk_for_the_whole_class(tmp_path):
+    # Sizes can depend on timing, so we add students until every shortcut has failed for one of them.
+    shortcuts = []
+    for student in map(str, range(20)):
+        status, printed = assign(tmp_path, QUORUM, student.encode())
+        assert status == 0, printed
+        shortcuts.append(winning_shortcuts(tmp_path, student))
+        if not set.intersection(*shortcuts):
+            break
+    assert not set.intersection(*shortcuts)
 
 
 # ---- Real recoveries
@@ -235,6 +280,17 @@ def test_the_supplied_files_are_small_and_earn_nothing(archives, name):
     assert (archives / name / f"{ANNA}.tar.gz").stat().st_size < 100_000
     for data in files:
         assert not any(scores(name, data)) and SEED.hex().encode() not in data
+
+
+@each_assignment
+def test_the_supplied_backup_is_rejected_before_the_deadline(archives, name):
+    backup = (Student(archives, name).directory / "backup.db").read_bytes()
+    assert "backup.db" in str(assignments.rejection(name, SEED, ANNA, backup))
+
+
+def test_a_wrong_attempt_at_restoring_the_orders_is_not_revealed_before_the_deadline():
+    data = answer_snapshot(ORDERS, dict.fromkeys(PLANS[ORDERS].goals[0].keys, "bogus"))
+    assert not any(scores(ORDERS, data)) and assignments.rejection(ORDERS, SEED, ANNA, data) is None
 
 
 @pytest.mark.prerelease

@@ -97,7 +97,7 @@ def grade(name: str, seed: bytes, student: str, snapshot: bytes) -> list[Criteri
 
 
 def rejection(name: str, seed: bytes, student: str, snapshot: bytes) -> str | None:
-    """Returns why a file can't earn any points, if that has nothing to do with which data the student recovered.
+    """Returns why a file can't earn any points, if that says nothing about whether the student's diagnosis is right.
 
     Students may see this before the deadline, so it must not help them guess.
     """
@@ -113,10 +113,20 @@ def rejection(name: str, seed: bytes, student: str, snapshot: bytes) -> str | No
             f"The snapshot has none of the keys assigned to {student}. If you recovered the data in your own archive, "
             "ask your teacher to check the name and the seed used for grading."
         )
+    if {key: value.data for key, value in found.items()} == backup_contents(scenario):
+        return (
+            "This is the data in the backup.db that you were given, unchanged. "
+            f"Finish the recovery, and hand in the file from `etcdctl snapshot save {name}.db`."
+        )
     written_ticket = found.get(b"/recovered", Value(b"")).data.strip()
     if scenario.ticket and written_ticket != scenario.ticket.encode():
         return "/recovered doesn't hold your ticket, so nothing shows that the cluster accepts writes. See task.md."
     return None
+
+
+def backup_contents(scenario: Scenario) -> dict[bytes, bytes]:
+    final = {key: value for writes in scenario.before_backup for key, value in writes.items()}
+    return {key.encode(): value.encode() for key, value in final.items() if value is not None}
 
 
 def known_keys(scenario: Scenario) -> set[bytes]:

@@ -10,6 +10,7 @@ import itertools
 import os
 import shutil
 import signal
+from typing import NamedTuple
 
 import labs
 from labs.assignments.scenario import FLAGS, Choices, Goal, Scenario, Writes, deletions, write
@@ -23,6 +24,14 @@ DELETED_IN_SECOND_BATCH = slice(3, 6)
 UPDATED_IN_THIRD_BATCH = slice(6, 9)
 DELETED_IN_THIRD_BATCH = slice(9, 13)
 UNCHANGED = slice(13, None)
+
+
+class History(NamedTuple):
+    """One cluster's transactions, in three batches."""
+
+    before_backup: list[Writes]
+    after_backup: list[Writes]
+    before_outage: list[Writes]
 
 
 class QuorumLoss(Scenario):
@@ -39,10 +48,13 @@ class QuorumLoss(Scenario):
             opened = accounts(choose.number(2, 6))
             return balances(updated + opened) | deletions(deleted)
 
-        def history(final: Writes, length: int) -> list[Writes]:
+        def transactions(final: Writes, length: int) -> list[Writes]:
             """Returns `length` transactions whose combined effect is `final`."""
             keys = itertools.islice(itertools.cycle(final), length - 1)
             return [*(balances([key]) for key in keys), final]
+
+        def with_other_balances(writes: Writes) -> Writes:
+            return writes | balances([key for key, value in writes.items() if value])
 
         self.ticket = choose.token()
         self.members = choose.shuffled(MEMBERS)
@@ -56,14 +68,22 @@ class QuorumLoss(Scenario):
         second = batch(old[UPDATED_IN_SECOND_BATCH], old[DELETED_IN_SECOND_BATCH])
         third = batch(old[UPDATED_IN_THIRD_BATCH], old[DELETED_IN_THIRD_BATCH])
 
-        # Vary the disks' revisions, or one student could tell the class which to pick. The staging disk is as likely to
-        # be ahead of the right one as behind it.
-        self.before_backup = history(first, choose.number(8, 28))
-        self.after_backup = history(second, choose.number(1, 6))
-        self.before_outage = history(third, choose.number(1, 6))
-        length = len(self.before_backup + self.after_backup + self.before_outage)
-        staging_lead = choose.number(1, 6) if choose.number(0, 1) else -choose.number(1, 9)
-        self.staging = history(balances(old), length + staging_lead)
+        # Vary the disks' revisions, or one student could tell the class which to pick.
+        production_length, staging_length = choose.shuffled(list(range(1, 7)))[:2]
+        self.production = History(
+            transactions(first, choose.number(8, 28)),
+            transactions(second, choose.number(1, 6)),
+            transactions(third, production_length),
+        )
+        self.before_backup = self.production.before_backup
+
+        # Staging mirrors the first two batches, and draws its own third batch in the same way. By any measure of size,
+        # its disk is then as likely to be ahead of the right one as behind it, and no further from the stale one.
+        self.staging = History(
+            [with_other_balances(writes) for writes in self.production.before_backup],
+            [with_other_balances(writes) for writes in self.production.after_backup],
+            transactions(batch(old[UPDATED_IN_THIRD_BATCH], old[DELETED_IN_THIRD_BATCH]), staging_length),
+        )
 
         self.goals = [
             Goal(
@@ -82,30 +102,33 @@ class QuorumLoss(Scenario):
         ]
 
     def build(self, lab: labs.Lab) -> list[str]:
-        current, stale, other = self.members[:3]
+        current, stale = self.members[:2]
         current_disk, stale_disk, staging_disk = self.disks
 
-        # First create the decoy: a staging cluster with the original account names but different balances.
+        # The decoy goes through the same incident, so that its Raft term and WAL don't stand out either.
         lab.create_members(MEMBERS, token=staging_disk, flags=FLAGS)
-        for writes in self.staging:
-            write(lab, other, writes)
-        self.destroy_cluster_except(lab, {other: staging_disk})
+        self.play(lab, self.staging, backup="staging.db")
+        self.destroy_cluster_except(lab, {current: staging_disk})
 
-        # In the real cluster, the backup gets one batch, the stale member two, and the current member all three.
         lab.create_members(MEMBERS, token=current_disk, flags=FLAGS)
         cluster = lab.cluster_id(current)
         lab.values.update(ticket=self.ticket, cluster_id=cluster, cluster_hex=f"{cluster:x}")
-        for writes in self.before_backup:
+        self.play(lab, self.production, backup="backup.db")
+        self.destroy_cluster_except(lab, {current: current_disk, stale: stale_disk})
+        return ["backup.db", *self.disks]
+
+    def play(self, lab: labs.Lab, history: History, backup: str) -> None:
+        """The backup gets one batch, the stale member two, and the current member all three."""
+        current, stale = self.members[:2]
+        for writes in history.before_backup:
             write(lab, current, writes)
-        lab.etcdctl("--endpoints", lab.endpoint(current), "snapshot", "save", "backup.db")
-        for writes in self.after_backup:
+        lab.etcdctl("--endpoints", lab.endpoint(current), "snapshot", "save", backup)
+        for writes in history.after_backup:
             write(lab, stale, writes)
         lab.stop_program(stale)
         labs.wait_for(lambda: lab.is_healthy(current), "the cluster has a leader")
-        for writes in self.before_outage:
+        for writes in history.before_outage:
             write(lab, current, writes)
-        self.destroy_cluster_except(lab, {current: current_disk, stale: stale_disk})
-        return ["backup.db", *self.disks]
 
     def destroy_cluster_except(self, lab: labs.Lab, disks: dict[str, str]) -> None:
         """Destroys the cluster, except for these members' data directories."""

@@ -9,7 +9,7 @@ import abc
 import hmac
 import itertools
 import json
-from typing import NamedTuple, Optional
+from typing import NamedTuple, Optional, TypeVar
 
 import labs
 
@@ -18,6 +18,7 @@ Writes = dict[str, Optional[str]]
 #: Go etcd 3.6 refuses a data directory from 3.7, and 3.7 can't replay the v2 entries in a WAL from 3.5.
 FLAGS = ["--cluster-version=3.6"]
 TOKEN_DIGITS = 12
+Item = TypeVar("Item")
 
 
 class Goal(NamedTuple):
@@ -45,7 +46,7 @@ class Choices:
         """Returns a number from `low` to `high`, inclusive."""
         return low + int(self.token(), 16) % (high - low + 1)
 
-    def shuffled(self, items: list[str]) -> list[str]:
+    def shuffled(self, items: list[Item]) -> list[Item]:
         return sorted(items, key=lambda _: self.token())
 
 
@@ -54,6 +55,8 @@ class Scenario(abc.ABC):
     prefix: str
     #: The first goal is the recovery itself. The share of it that a student achieves scales the others.
     goals: list[Goal]
+    #: The transactions that the supplied backup.db contains.
+    before_backup: list[Writes]
     #: If set, the student must write it to /recovered to show that the cluster accepts writes.
     ticket: str = ""
 
