@@ -127,7 +127,9 @@ def test_lost_majority(cluster):
         if cluster.variant.dns:
             cluster.lose_dns_records("n2,n3", "quorum-loss", 1, edits)
         cluster.follow("quorum-loss", "Steps", edits=edits)
-        cluster.add_dns_records("n1")
+        if cluster.variant.dns:
+            cluster.add_dns_records("n1")
+            cluster.run("n1", "sleep 5")  # Go etcd caches /etc/hosts for this long.
         cluster.follow("add-member", "Steps", on="n2")
         cluster.follow("add-member", "Steps", on="n3")
         cluster.run("n1", "systemctl restart etcd; wait_healthy")  # This must not remove the others again.
