@@ -336,6 +336,11 @@ source ~/etcd-env""",
         refusal = self.refuses(page, index, edits=edits, saying="Can't resolve")
         self.run("n1", re.search(r"GONE\+='.*?'", refusal)[0])
 
+    def restore_dns_records(self):
+        """Undoes `lose_dns_records`, and waits out the five seconds for which Go etcd caches /etc/hosts."""
+        self.add_dns_records("n1")
+        self.run("n1", "sleep 5")
+
     def stop_client(self, forget=False):
         """The next `check_data` restarts the client. With `forget`, the writes so far may be lost."""
         self.run("admin", "systemctl stop 'writer*'" + "; : > ~/acknowledged" * forget)

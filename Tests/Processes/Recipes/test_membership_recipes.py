@@ -48,7 +48,8 @@ def test_replace_and_add_member(cluster):
         if is_reinstalled and cluster.variant.dns:
             cluster.lose_dns_records("n3", "replace-member", 1)
         cluster.follow("replace-member", "Steps")
-        cluster.add_dns_records("n1")
+        if is_reinstalled and cluster.variant.dns:
+            cluster.restore_dns_records()
         if is_reinstalled and cluster.variant.package:
             # A freshly installed package has already started a cluster of its own.
             cluster.run("n3", "rm -r $DATA; mv $CONFIG ~/saved; systemctl start etcd; systemctl stop etcd")

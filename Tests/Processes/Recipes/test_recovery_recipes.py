@@ -128,8 +128,7 @@ def test_lost_majority(cluster):
             cluster.lose_dns_records("n2,n3", "quorum-loss", 1, edits)
         cluster.follow("quorum-loss", "Steps", edits=edits)
         if cluster.variant.dns:
-            cluster.add_dns_records("n1")
-            cluster.run("n1", "sleep 5")  # Go etcd caches /etc/hosts for this long.
+            cluster.restore_dns_records()
         cluster.follow("add-member", "Steps", on="n2")
         cluster.follow("add-member", "Steps", on="n3")
         cluster.run("n1", "systemctl restart etcd; wait_healthy")  # This must not remove the others again.
