@@ -710,9 +710,10 @@ def test_without_bubblewrap_student_code_cannot_touch_the_grade_or_outlive_the_r
 @pytest.mark.parametrize("signal", ["INT", "TERM", "HUP"])
 def test_an_interrupted_grader_leaves_no_processes_files_or_grades(signal):
     top = autograder({"run-raft": b"setsid sleep 600 & touch /tmp/started; wait"})
+    # The grader respects nohup, which it must not inherit from whoever started the tests.
     _, printed = in_container(
         top,
-        f"""sed -i 's/^etcd/exec &/' run_autograder; bash run_autograder &
+        f"""sed -i 's/^etcd/exec &/' run_autograder; env --default-signal=HUP bash run_autograder &
         until [ -e /tmp/started ]; do kill -0 $!; sleep 0.1; done
         kill -{signal} $!; wait $! || echo failed; sleep 1; \
 echo left: $(ps -eo uid= | sort -u) $(ls /tmp | grep labs-).""",

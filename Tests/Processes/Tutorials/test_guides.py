@@ -263,7 +263,9 @@ def test_moving_the_leader_defragmenting_one_member_and_scaling_down(reader):
     reader.output("etcdctl put key value")
     reader.output(f"etcdctl compact --physical {status(kept).header.revision}")
     reader.follow("DB size different", "defrag")
-    assert status(kept).dbSize < 1_000_000 < status(old_leader).dbSize
+    assert status(kept).dbSize < 1_000_000
+    # Our database can also shrink on its own, so only the logs show that the others were left alone.
+    assert [member for member in cluster.members if "finished defragmenting" in member.tail(1000)] == [kept]
 
     deleted.kill()
     assert f"{ids[deleted]}, started, {deleted.name}" in reader.follow("deleted control plane", "member list")
