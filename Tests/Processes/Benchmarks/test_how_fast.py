@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from how_fast import PAGE, Sizes, measure, publish, recorded
+from how_fast_page import OURS, THEIRS, format_number
 from real_networks import Scenario
 
 from harness.generated import check_generated, check_generated_directory
@@ -35,6 +36,13 @@ def test_the_page_its_plots_and_the_readme_show_the_recorded_results(tmp_path):
     check_generated("README.md", files.pop("README.md"))
     check_generated("Tutorials/reference/how-fast.md", files.pop("how-fast.md"))
     check_generated_directory("Tutorials/reference/how-fast", files)
+
+
+@pytest.mark.debug_build
+def test_the_tuning_guide_quotes_the_recorded_memory_usage():
+    ours, theirs = (format_number(recorded()["store-memory"][server][1_000_000]) for server in (OURS, THEIRS))
+    guide = " ".join(Path(CHECKOUT, "Tutorials/how-to/tuning.md").read_text().split())
+    assert f"{ours} MB after startup for this server and {theirs} MB for Go etcd" in guide
 
 
 @pytest.mark.releases
