@@ -1,6 +1,7 @@
 """test_recipe_pages.py: every recipe has the same structure, is listed, and is followed by a test."""
 
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -40,3 +41,25 @@ def test_plain_commands_stop_at_an_error_and_work_after_the_shell_setup(page):
             assert line.partition(" #")[0].rstrip().endswith(("&&", "\\")), "the next line would run after a failure"
         # ~/etcd-env exports these, and Go's etcdctl rejects a flag that's also set in the environment.
         assert not re.search(r"--(endpoints|cacert|cert|key|user|(command|dial)-timeout)\b", "\n".join(block.lines))
+
+
+def test_renewing_a_certificate_works_with_this_systems_openssl(tmp_path):
+    # The recipes' machines have a newer OpenSSL than Debian 12 and Ubuntu 24.04, and it accepts more. Here the member's
+    # files are in a local directory instead.
+    renew = "\n".join(blocks_of("renew-certificates", ["The plain commands"])[0].lines)
+    script = f"""set -e
+        ssh() {{ "${{@:2}}"; }}
+        scp() {{ cp "${{@#*:}}"; }}
+        issue() {{ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 "$@"; }}
+        mkdir etcd-ca pki
+        issue -subj /CN=CA -keyout etcd-ca/ca.key -out etcd-ca/ca.crt
+        issue -subj /OU=n1 -keyout pki/member.key -out pki/member.crt -CA etcd-ca/ca.crt -CAkey etcd-ca/ca.key \
+            -addext subjectAltName=IP:10.0.0.11 -addext basicConstraints=critical,CA:FALSE
+
+        ({renew.replace("/etc/etcd", str(tmp_path))})
+
+        openssl verify -CAfile etcd-ca/ca.crt -verify_ip 10.0.0.11 pki/renewed.crt
+        openssl x509 -in pki/renewed.crt -noout -checkend $((300 * 86400))
+        identity() {{ openssl x509 -in "$1" -noout -subject -pubkey -ext basicConstraints; }}
+        diff <(identity pki/member.crt) <(identity pki/renewed.crt)"""
+    subprocess.run(["env", f"HOME={tmp_path}", "bash", "-c", script], cwd=tmp_path, check=True)
