@@ -43,7 +43,10 @@ def layout_problems(text, svg, png, is_space_time=False):
     # Multiplying a list by a condition keeps the problem only if the condition holds.
     problems = [f"{len(line)} columns: {line}" for line in lines if len(line) > SCREEN_COLUMNS]
     problems += [f"{len(lines)} lines"] * (len(lines) > SCREEN_LINES) + ["a word is shortened"] * ("…" in text + svg)
-    problems += ["the steps have no numbers"] * (not re.search(r"(?m)^1  ", text) or len(texts) < 5)
+    # If a member is still down, its repair has no steps yet.
+    has_steps = "It has not caught up yet" not in " ".join(text.split())
+    problems += ["the steps have no numbers"] * (has_steps and not re.search(r"(?m)^1  ", text))
+    problems += ["the slide has hardly any text"] * (len(texts) < 5)
 
     # Bytes 16 to 23 of a PNG file hold its width and height.
     if (pixels := struct.unpack(">II", png[16:24])) != SLIDE_PIXELS:

@@ -275,8 +275,10 @@ def test_a_late_commit_is_drawn_with_its_quorum(prompt):
         return prompt.until("get color", r"color\n(\w+)")[1] == "red"
 
     wait_for(commit_late, "a write that commits late", 5 * PATIENCE)
-    diagram = drawn(prompt, "draw write", "took effect anyway.*The client gave up.* saved it to disk.* committed it")
-    assert len(set(re.findall(r"(n\d) saved it to disk", diagram))) == 2, diagram
+    diagram = drawn(prompt, "draw write", "took effect anyway.*The client gave up.* committed it")
+    # If there's an election in between, the follower's fsync may not fit, but the commit still names both copies.
+    saved_by = set(re.findall(r"(n\d) saved it to disk", diagram))
+    assert len(saved_by) == 2 or re.search(r"n\d and n\d had entry \d+ on disk", flat(diagram)), diagram
     assert re.search(r"2 of 3 copies, a majority|on disk \(2 of 3\)", flat(diagram)), diagram
     row_of(prompt, "put color red.*committed anyway")
     drawn(prompt, f"draw {episode_of(prompt, 'n. restarts')}", "was down. It missed.*caught up in")
