@@ -1,4 +1,7 @@
-"""test_recipe_pages.py: every recipe has the same structure, is listed, and is followed by a test."""
+"""test_recipe_pages.py: every recipe has the same structure, is listed, and is followed by a test.
+
+The plain commands are also checked here, as far as that's possible without starting the recipes' machines.
+"""
 
 import re
 import subprocess
