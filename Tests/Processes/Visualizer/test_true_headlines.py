@@ -128,9 +128,21 @@ def test_a_write_that_reaches_no_leader_or_no_member_is_still_the_subject():
         expect(
             prompt,
             "write",
-            "`put color green` returned an error. No member recorded its arrival. "
+            "`put color green` returned an error. Its arrival isn't in the traces. "
             f".* only {follower}. {follower} was down",
         )
+
+
+def test_a_write_whose_trace_files_were_deleted_is_not_called_unrecorded():
+    with Prompt("deleted") as prompt:
+        prompt.until("put color blue", "OK")
+        prompt.type("stop")
+        # A member deletes its oldest files when its trace grows too big, which takes a few minutes under `load`.
+        for file in pathlib.Path(prompt.directory, "trace").glob("*-000001-*.ndjson"):
+            file.unlink()
+        prompt.type("start")
+        prompt.until("get color", "blue")
+        expect(prompt, "write color", "`put color blue` succeeded. Its arrival isn't in the traces.$")
 
 
 def test_transactions_leases_long_values_and_new_members_are_named():

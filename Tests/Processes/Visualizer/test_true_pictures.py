@@ -349,14 +349,16 @@ def check_write(key, prompt):
     svg = pathlib.Path(path).read_text() if "The diagram is" in reply else ""
     diagram = flat(html.unescape(" ".join(re.findall(r"<text[^>]*>([^<]*)", svg))))
 
-    # The diagram may only lack the request if the write failed or a member crashed.
+    # The diagram may only lack the request if the write failed or its events are gone.
     latest = [write for write in truth.writes if write.key == key][-1]
-    if "returned an error. No member recorded its arrival" in diagram and not latest.is_acknowledged:
+    if "returned an error. Its arrival isn't in the traces" in diagram and not latest.is_acknowledged:
         return diagram
     if "This is request" not in diagram:
-        # The last events of a killed member are lost.
+        # A killed member loses its last events. One that has run under load for minutes deletes its first ones.
+        has_crashed = any(truth.had(name, "crash") for name in truth.names)
+        first_files = glob.glob(f"{prompt.directory}/trace/*-000001-000001.ndjson")
         was_acknowledged = any(write.key == key and write.is_acknowledged for write in truth.writes)
-        assert not was_acknowledged or any(truth.had(name, "crash") for name in truth.names), (
+        assert not was_acknowledged or has_crashed or len(first_files) < len(truth.names), (
             f"the write of {key} is missing: {reply}"
         )
         return ""

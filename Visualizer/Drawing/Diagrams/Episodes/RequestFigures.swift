@@ -50,16 +50,17 @@ extension EpisodeFigure {
         return figure
     }
 
-    /// Creates the figure for a request that was entered at a prompt but appears in no member's trace.
+    /// Creates the figure for a request that was entered at a prompt but appears in no member's trace. It may still
+    /// have arrived, because members delete their oldest trace files.
     private init(unrecorded request: PromptRequest, _ formatter: CaptionFormatter) {
         let command = CaptionFormatter.command(request)
         self.init(
             formatter.history.stepList(ofUnrecorded: request), formatter,
-            headline: "`\(command)` \(request.reply.verb). No member recorded its arrival.")
+            headline: "`\(command)` \(request.reply.verb). Its arrival isn't in the traces.")
         client = Client(command: command, result: "")
 
-        // Explain why it didn't arrive. The prompt records the messages of its own errors but not etcdctl's, so a
-        // failure with a message came from the prompt itself.
+        // Explain why it may not have arrived. The prompt records the messages of its own errors but not etcdctl's, so
+        // a failure with a message came from the prompt itself.
         let target = stepList.steps[0].member
         if let obstacle = stepList.phases.phase(at: stepList.origin).obstacle(of: target) {
             summary = [

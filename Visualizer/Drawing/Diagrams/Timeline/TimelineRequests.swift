@@ -297,7 +297,7 @@ extension RunRequest {
     /// Why the request failed, abbreviated. Nil if it didn't end with an error, or we don't know which one.
     fileprivate var failureReason: String? {
         guard case .failure(let message) = outcome else { return nil }
-        guard let message else { return arrival == nil ? "no member recorded it" : nil }
+        guard let message else { return arrival == nil ? "no trace of its arrival" : nil }
         let prefix = "etcdserver: "
         let reason = Typography.printable(message.dropFirst(message.hasPrefix(prefix) ? prefix.count : 0))
         return CaptionFormatter.truncated(of: reason, limit: RequestTextLimit.failureReason)
