@@ -18,7 +18,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source Tutorials/scripts/macos.sh
 leave_old_bash Tests/run.sh "$@"
-export LC_ALL=C.UTF-8 PATH=$PWD/.toolchain/usr/bin:$PATH ETCD_TEST_PROGRAMS=1
+export LC_ALL=C.UTF-8 ETCD_TEST_PROGRAMS=1
+is_macos || PATH=$PWD/.toolchain/usr/bin:$PATH
 
 # The parts of the pre-release check, and what each one runs in Tests/Processes.
 declare -A parts=(

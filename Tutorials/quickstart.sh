@@ -74,7 +74,8 @@ if [[ -n $archive ]]; then
 elif [[ -e Package.swift && -z ${ETCD_PROGRAMS:-} ]]; then
     chapter 'install'
     bash Tutorials/scripts/install.sh
-    PATH=$PWD/.toolchain/usr/bin:$PATH
+    # The toolchain that install.sh downloads is for Linux. A Mac only has it if the dev container has used the same checkout.
+    is_macos || PATH=$PWD/.toolchain/usr/bin:$PATH
     chapter 'build: about three minutes the first time'
     echo "Meanwhile, open $PWD/Visualizer/Pictures/cluster.html in a browser. It runs the same code, and needs no build."
     # The compiler repeats this harmless remark for each module (project/building.md).
@@ -147,7 +148,7 @@ echo "No acknowledged write was lost. $(grep 'longest time' "$work/load")"
 echo "The diagrams are timeline.svg, election.svg and write.svg in $diagrams. Open them in a browser."
 echo
 printf 'Now try the interactive playground:  %q\n' "$programs/playground"
-if [[ -e .toolchain/usr && -z $archive ]]; then
+if [[ -e .toolchain/usr && -z $archive ]] && ! is_macos; then
     printf 'If you want to use `swift` in this terminal, type:  export PATH=%q:$PATH\n' "$PWD/.toolchain/usr/bin"
 fi
 echo 'To learn etcd step by step, start with Tutorials/tutorials/02-first-keys.md.'

@@ -72,6 +72,21 @@ def test_the_quickstart_installs_the_packages_once_and_suggests_the_container_if
     assert "the build failed. To use a container" in printed
 
 
+@pytest.mark.parametrize("script", ["Tutorials/quickstart.sh", "Tests/run.sh"])
+def test_a_toolchain_that_the_dev_container_left_in_the_checkout_is_ignored(stand_in, tmp_path, script):
+    # Build a minimal checkout around the real script. Its setup scripts have nothing to install.
+    for directory in ".toolchain/usr/bin", "Tests", "Tutorials/scripts":
+        (tmp_path / directory).mkdir(parents=True)
+    for file in script, "Tutorials/scripts/macos.sh":
+        shutil.copy(TUTORIALS.parent / file, tmp_path / file)
+    for file in "Package.swift", "Tests/install.sh", "Tutorials/scripts/install.sh":
+        (tmp_path / file).touch()
+    stand_in(".toolchain/usr/bin/swift", "echo cannot execute binary file; exit 126")
+
+    _, printed = run("bash", tmp_path / script, ETCD_PROGRAMS="")
+    assert "Apple Swift" in printed, printed
+
+
 @pytest.mark.parametrize(
     "command, script, reason",
     [
