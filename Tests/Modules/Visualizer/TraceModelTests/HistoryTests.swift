@@ -148,6 +148,17 @@ private func order(_ history: CausalHistory) -> [String] {
         #expect(merged.count == 5)
     }
 
+    @Test("messages that an idle member removed from its own trace aren't reported as missing")
+    func removedSendsAreNoProblem() {
+        let merged = history([
+            record(1, 1, tick), record(1, 5, .idleRemoved(IdleRemoved(first: .init(rawValue: 2)))),
+            record(1, 6, name: (7, 2), sent(to: 2)), record(2, 1, name: (7, 1), received(from: 1)),
+            record(2, 2, name: (7, 2), received(from: 1)),
+        ])
+        #expect(merged.problems.list.isEmpty)
+        #expect(merged.truncatedMembers.isEmpty)
+    }
+
     @Test("a cycle is always broken at the same place, and reported")
     func cycleIsBrokenDeterministically() {
         let records = [

@@ -126,6 +126,7 @@ struct MessageMatching {
     /// Pairs each receive event with its send event, and keeps track of those that have none.
     private mutating func matchReceives(in records: borrowing CollectedRecords, to sendsByName: [MessageName: Int32]) {
         let tracedMembers = Set(layout.lanes.filter { !$0.isInferred }.map(\.member))
+        let thinnedMembers = Set(layout.lanes.filter(hasRemovedIdleEvents).map(\.member))
         for message in records.messages {
             guard let receive = layout.event(forArrival: message.arrival), isReceive(receive) else { continue }
             guard let name = message.name else { continue }
@@ -140,14 +141,19 @@ struct MessageMatching {
 
             // There's no send event. That's only surprising if the sender has a trace.
             guard tracedMembers.contains(message.peer) else { continue }
-            missingSends[message.peer, default: MissingSends()].total += 1
             if case .raftMessageReceived(let received)? = records.event(at: message.arrival) {
                 unrecordedSends.insert(received.message)
             }
 
+            // An idle member removes old heartbeats from its trace on purpose, so they don't count as missing.
+            let lastSend = lastSends[name.connection]
+            let isAfterLastSend = name.ordinal > lastSend?.ordinal ?? .max
+            if thinnedMembers.contains(message.peer), !isAfterLastSend { continue }
+            missingSends[message.peer, default: MissingSends()].total += 1
+
             // A sender that was killed loses the end of its trace. We still know that this message came after the last
             // one it recorded on the connection. Its very last event wouldn't do, since that may be the later crash.
-            if let lastSend = lastSends[name.connection], name.ordinal > lastSend.ordinal {
+            if let lastSend, isAfterLastSend {
                 missingSends[message.peer]?.afterTraceEnd += 1
                 edges.append(Edge(send: lastSend.event, receive: receive))
             }
@@ -155,6 +161,10 @@ struct MessageMatching {
     }
 
     private func isReceive(_ event: Int) -> Bool { layout.kinds[event] == RaftMessageReceived.kind.number }
+
+    private func hasRemovedIdleEvents(_ lane: Lane) -> Bool {
+        lane.events.contains { layout.kinds[$0] == IdleRemoved.kind.number }
+    }
 
     // MARK: - Missing send events
 
