@@ -97,7 +97,7 @@ extension DiagramRequest {
     /// Finds the read to draw if `kind` is `.read`, and otherwise the write.
     ///
     /// `arrival` is the event in which a member received the request. `typed` is the last matching request that the
-    /// user entered at the prompt, if that guided the choice. If only `typed` is set, no member recorded the request.
+    /// user entered at the prompt, if that guided the choice. If only `typed` is set, the request isn't in the traces.
     func chosenRequest(_ kind: DiagramKind) -> (arrival: Int?, typed: PromptRequest?) {
         if let episode { return (episode.firstEvent(in: history), nil) }
 

@@ -49,7 +49,7 @@ extension Timeline {
         }
     }
 
-    /// Returns the requests in the time range whose keys match the filter, or whose keys no member recorded.
+    /// Returns the requests in the time range whose keys match the filter, or whose keys aren't in the traces.
     func visibleRequests(_ requests: [Interval<RunRequest>], _ filter: Filter) -> [Interval<RunRequest>] {
         requests.filter { interval in
             guard isVisible(interval) else { return false }

@@ -178,7 +178,7 @@ extension CausalHistory {
         return matches
     }
 
-    /// The diagram steps for a command that no member recorded.
+    /// The diagram steps for a command that isn't in any member's trace.
     package func stepList(ofUnrecorded command: PromptRequest) -> StepList {
         // A removed member and its replacement can share a name. Prefer the one that's still in the cluster.
         let addressedMembers = names.filter { $0.value == command.endpoints }.keys

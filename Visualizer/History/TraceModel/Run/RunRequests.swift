@@ -45,7 +45,7 @@ package struct RunRequest {
         case notRecorded
     }
 
-    /// The arrival event. Like `received` and `episode`, it's nil for a prompt request that no member recorded.
+    /// The arrival event. Like `received` and `episode`, it's nil for a prompt request that isn't in the traces.
     package var arrival: Int?
     package var received: RequestReceived?
     package var episode: Episode?
