@@ -232,7 +232,7 @@ let client: [Target] = [
 let server: [Target] = [
     .target(
         name: "StorageThreads",
-        dependencies: ["BoltFile", "Faults", "Files", "Identifiers", "MemberStorage", "RaftMessages"],
+        dependencies: ["BoltFile", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "RaftMessages"],
         path: "Sources/Server/StorageThreads"),
     .target(
         name: "ServerSettings",

@@ -280,6 +280,7 @@ extension EtcdServer: TurnParticipant {
             disks.databaseKept(failure: failure)
         case .databaseRestored(let database, let snapshot): restore(database, snapshot)
         case .purged(let names): log.info("removed files that are no longer needed") { $0.texts("files", names) }
+        case .purgeDenied(let reason): log.warn("failed to remove an obsolete file") { $0.text("error", reason) }
         case .failed(let reason): member.storageFailed(reason, into: &output)
         }
     }

@@ -18,6 +18,7 @@
 //
 // READ NEXT PageThread.swift
 
+internal import Disk
 package import Faults
 package import Files
 package import Identifiers
@@ -106,13 +107,23 @@ private final class LogWork: Sendable {
 
                 // Write before purging, since clients may be waiting for the writes.
                 if !writes.isEmpty { try write(&writes, to: &log) }
-                if let purge {
-                    let removed = try log.purge(
-                        keepingLogs: purge.logs, snapshots: purge.snapshots, applied: purge.applied)
-                    if !removed.isEmpty { report(.purged(removed)) }
-                }
+                if let purge { try self.purge(log, keepingLogs: purge.logs, snapshots: purge.snapshots, purge.applied) }
             }
         } catch { report(.failed("\(error)")) }
+    }
+
+    /// Deletes obsolete files and reports them.
+    private func purge(
+        _ log: borrowing LogWriter<FileSystem>, keepingLogs logs: Int, snapshots: Int, _ applied: LogIndex
+    ) throws(DiskError) {
+        do {
+            let removed = try log.purge(keepingLogs: logs, snapshots: snapshots, applied: applied)
+            if !removed.isEmpty { report(.purged(removed)) }
+        } catch {
+            // An old file that belongs to another user only wastes space, so that's no reason to stop the member.
+            guard error.kind == .notPermitted else { throw error }
+            report(.purgeDenied("\(error)"))
+        }
     }
 
     /// Performs one group commit: appends `writes` to the WAL and, if they need it, fsyncs and reports them.

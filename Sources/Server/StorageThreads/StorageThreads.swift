@@ -47,6 +47,8 @@ package enum StorageReport: Sendable {
     case logDurable(DurableWrites, GroupCommitDurations)
     /// These files were deleted.
     case purged([String])
+    /// We lack permission to delete an obsolete file. The thread keeps running.
+    case purgeDenied(String)
     /// A database commit is durable.
     case pagesDurable(transaction: UInt64, bytes: Int, nanoseconds: UInt64)
     /// The database that the leader sent is durable, so it's now safe to give the snapshot message to the member. If

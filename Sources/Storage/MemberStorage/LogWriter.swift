@@ -201,8 +201,8 @@ package struct LogWriter<Store: Disk>: ~Copyable {
     package func purge(keepingLogs logs: Int, snapshots: Int, applied: LogIndex) throws(DiskError) -> [String] {
         let disk = directory.disk
         let snapDirectory = directory.snapshotDirectory
-        return try Purge.files(endingIn: ".wal", keeping: logs, in: directory.logDirectory, on: disk)
-            + Purge.files(endingIn: ".snap", keeping: snapshots, in: snapDirectory, on: disk)
+        return try Purge.segments(keeping: logs, in: directory.logDirectory, on: disk)
+            + Purge.snapshots(keeping: snapshots, in: snapDirectory, on: disk)
             + Purge.receivedDatabases(upTo: applied, in: snapDirectory, on: disk)
     }
 

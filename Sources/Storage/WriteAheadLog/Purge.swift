@@ -19,18 +19,13 @@ package import Disk
 package import Identifiers
 
 package enum Purge {
-    /// Deletes the oldest files ending in `suffix` until only `keep` remain, stopping early at a locked file. Returns
-    /// the deleted names. A `keep` of 0 keeps everything.
+    /// Deletes the oldest WAL segments until only `keep` remain, stopping early at a locked one. Returns their names.
     @discardableResult
-    package static func files<Store: Disk>(
-        endingIn suffix: String, keeping keep: Int, in directory: String, on disk: Store
+    package static func segments<Store: Disk>(
+        keeping keep: Int, in directory: String, on disk: Store
     ) throws(DiskError) -> [String] {
-        guard keep > 0 else { return [] }
-
-        // The names consist of zero-padded hex numbers, so sorting them as strings puts the oldest first.
-        let names = try disk.list(directory).filter { $0.hasSuffix(suffix) }.sorted()
         var removed: [String] = []
-        for name in names.dropLast(keep) {
+        for name in try surplusFiles(endingIn: ".wal", keeping: keep, in: directory, on: disk) {
             let path = joinPath(directory, name)
             let file = try disk.open(path, .writing)
 
@@ -45,6 +40,27 @@ package enum Purge {
             try disk.syncDirectory(directory)
         }
         return removed
+    }
+
+    /// Deletes the oldest snapshot files until only `keep` remain, and returns their names. Nothing locks these files,
+    /// so we don't have to open them, and it doesn't matter which user they belong to.
+    @discardableResult
+    package static func snapshots<Store: Disk>(
+        keeping keep: Int, in directory: String, on disk: Store
+    ) throws(DiskError) -> [String] {
+        let surplus = try surplusFiles(endingIn: ".snap", keeping: keep, in: directory, on: disk)
+        for name in surplus { try disk.remove(joinPath(directory, name)) }
+        return surplus
+    }
+
+    /// Lists all but the newest `keep` files that end in `suffix`, oldest first. A `keep` of 0 keeps everything.
+    private static func surplusFiles<Store: Disk>(
+        endingIn suffix: String, keeping keep: Int, in directory: String, on disk: Store
+    ) throws(DiskError) -> [String] {
+        guard keep > 0 else { return [] }
+
+        // The names consist of zero-padded hex numbers, so sorting them as strings puts the oldest first.
+        return try disk.list(directory).filter { $0.hasSuffix(suffix) }.sorted().dropLast(keep)
     }
 
     /// Deletes temporary files left in the snapshot directory by an interrupted startup, defragmentation or snapshot.

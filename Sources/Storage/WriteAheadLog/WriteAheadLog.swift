@@ -274,7 +274,7 @@ extension WriteAheadLog {
     package mutating func prepareNextSegment() {
         guard failure == nil, spare == nil, mayPrepare else { return }
         do throws(DiskError) {
-            spare = try Self.reserve(sparePath, bytes: limitBytes, on: disk)
+            spare = try reserveSpare()
         } catch {
             // This isn't fatal, because the current segment still has room. `cut` will try again, and report the error
             // if it persists.
@@ -376,7 +376,7 @@ extension WriteAheadLog {
 
         // 2. Set up the new segment under a temporary name. Recovery never reads temporary files, so a crash during
         //    this step just leaves the old segment as the newest, even if the write is torn.
-        if spare == nil { spare = try Self.reserve(sparePath, bytes: limitBytes, on: disk) }
+        if spare == nil { spare = try reserveSpare() }
         let next = spare!
         spare = nil
         mayPrepare = true
@@ -408,6 +408,16 @@ extension WriteAheadLog {
     /// The path for the next spare file. As in etcd, it alternates between `0.tmp` and `1.tmp`, so a new spare never
     /// reuses the name that the previous one had before it was renamed.
     private var sparePath: String { joinPath(directory, "\((held[held.count - 1].name.sequence + 1) & 1).tmp") }
+
+    /// Creates the spare file for the next segment.
+    private func reserveSpare() throws(DiskError) -> Spare {
+        do { return try Self.reserve(sparePath, bytes: limitBytes, on: disk) } catch {
+            // If the server once ran as root, it may have left a spare that we can't open but can still replace.
+            guard error.kind == .notPermitted, try disk.status(of: sparePath) != nil else { throw error }
+            try disk.remove(sparePath)
+            return try Self.reserve(sparePath, bytes: limitBytes, on: disk)
+        }
+    }
 
     /// Creates a locked file of `bytes` zeros, and reserves its disk space if the file system supports that.
     private static func reserve(_ path: String, bytes: Int, on disk: Store) throws(DiskError) -> Spare {

@@ -8,7 +8,10 @@ import pytest
 
 from harness.members import Cluster, wait_for
 from harness.servers import Server
-from harness.storage.snapshots import folder, refusal
+from harness.storage.snapshots import ask, folder, refusal
+
+#: Permissions have no effect for root, unless it lacks these capabilities.
+UNPRIVILEGED = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
 
 
 def test_a_member_starts_with_an_empty_database_file():
@@ -67,9 +70,43 @@ def test_a_read_only_directory_is_reported_at_the_start(server, name):
     server.stop()
     path = Path(server.directory, "member", name)
     path.chmod(0o500)
-    if os.geteuid() == 0:
-        # Permissions have no effect for root, unless it lacks these capabilities.
-        server.under = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+    server.under = UNPRIVILEGED
     text = refusal(server)
     path.chmod(0o700)
     assert "permission denied" in text and f"member/{name}" in text
+
+
+def server_with_old_files():
+    """A stopped server with several WAL segments and snapshot files, which will purge them once it's restarted."""
+    flags = ["--snapshot-count=10", "--wal-file-bytes=65536"]
+    server = Server("ours", flags=[*flags, "--max-snapshots=0", "--max-wals=0"]).start()
+    write_several_segments(server)
+    server.stop()
+    server.flags = [*flags, "--max-snapshots=1", "--max-wals=1"]
+    server.under = UNPRIVILEGED
+    return server
+
+
+def write_several_segments(server):
+    for _ in range(40):
+        ask(server, "Put", key=b"key", value=bytes(8000))
+
+
+def test_files_that_another_user_left_behind_are_purged_or_replaced():
+    server = server_with_old_files()
+    member = Path(server.directory, "member")
+    snapshot = min(member.glob("snap/*.snap"))
+    for path in (snapshot, member / "wal/0.tmp", member / "wal/1.tmp"):
+        path.touch()
+        path.chmod(0)
+    write_several_segments(server.start())
+    wait_for(lambda: not snapshot.exists(), "the old snapshot to be purged")
+
+
+def test_an_old_wal_segment_that_cannot_be_purged_is_only_a_warning():
+    server = server_with_old_files()
+    segment = min(Path(server.directory).glob("member/wal/*.wal"))
+    segment.chmod(0o400)
+    write_several_segments(server.start())
+    wait_for(lambda: "failed to remove an obsolete file" in server.tail(100), "the warning")
+    assert str(segment) in server.tail(100)

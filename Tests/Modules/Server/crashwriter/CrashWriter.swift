@@ -187,7 +187,7 @@ struct StubMember: ~Copyable {
         case .pagesDurable(let transaction, _, _):
             tree.becameDurable(transaction)
             appliedDurably = effects.removeValue(forKey: transaction) ?? appliedDurably
-        case .purged, .databaseReceived, .databaseRestored: break
+        case .purged, .purgeDenied, .databaseReceived, .databaseRestored: break
         case .failed(let failure): fatalError(failure)
         }
     }

@@ -226,8 +226,8 @@ enum RandomLog {
         // Only now that the record is durable can older files be purged.
         log.release(upTo: position.index)
         if random.happens(perMille: 500) {
-            _ = try Purge.files(endingIn: ".wal", keeping: 2, in: LogFixture.directory, on: disk)
-            _ = try Purge.files(endingIn: ".snap", keeping: 2, in: snapshots, on: disk)
+            _ = try Purge.segments(keeping: 2, in: LogFixture.directory, on: disk)
+            _ = try Purge.snapshots(keeping: 2, in: snapshots, on: disk)
         }
     }
 

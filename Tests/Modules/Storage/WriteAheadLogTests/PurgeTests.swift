@@ -27,7 +27,7 @@ struct PurgeTests {
         let names = try SegmentName.list(in: LogFixture.directory, on: disk)
         #expect(names.count == 10)
         func purge(_ keep: Int) throws -> [String] {
-            try Purge.files(endingIn: ".wal", keeping: keep, in: LogFixture.directory, on: disk)
+            try Purge.segments(keeping: keep, in: LogFixture.directory, on: disk)
         }
         // All files are locked, so none is deleted.
         #expect(try purge(2) == [])
@@ -48,7 +48,7 @@ struct PurgeTests {
         for name in ["1.wal", "2.wal", "3.wal"] { _ = try disk.open("/member/\(name)", .creatingNew) }
         var steps: [DiskOperation] = []
         disk.atCrashPoint = { steps.append($0.kind) }
-        try Purge.files(endingIn: ".wal", keeping: 1, in: "/member", on: disk)
+        try Purge.segments(keeping: 1, in: "/member", on: disk)
         #expect(steps == [.remove, .syncDirectory, .remove, .syncDirectory])
     }
 
@@ -62,8 +62,7 @@ struct PurgeTests {
             "0000000000000002-000000000000000c.snap.tmp",
         ]
         for name in names { _ = try disk.open("/member/\(name)", .creatingNew) }
-        #expect(try Purge.files(endingIn: ".snap", keeping: 2, in: "/member", on: disk) == [names[0]])
-        #expect(try Purge.files(endingIn: ".snap.db", keeping: 5, in: "/member", on: disk) == [])
+        #expect(try Purge.snapshots(keeping: 2, in: "/member", on: disk) == [names[0]])
         #expect(try Purge.receivedDatabases(upTo: 7, in: "/member", on: disk) == ["0000000000000007.snap.db"])
         #expect(try Purge.leftovers(in: "/member", on: disk) == [names[9], "db.tmp.77", "tmp123"])
         #expect(

@@ -297,6 +297,22 @@ struct WriteAheadLogTests {
         #expect("\(error!)".contains("no space is left"))
     }
 
+    @Test("a spare segment that belongs to another user is replaced, but nothing else that fails to open is")
+    func foreignSpare() throws {
+        func prepare(spareExists: Bool, failingWith kind: DiskError.Kind) throws -> [DiskOperation] {
+            let disk = try LogFixture.disk()
+            var log = try LogFixture.create(on: disk, segmentBytes: 8192)
+            if spareExists { _ = try disk.open(joinPath(LogFixture.directory, "1.tmp"), .creatingNew) }
+            disk.fail(DiskFault(.open, of: "1.tmp", kind: kind))
+            let before = disk.journal.count
+            log.prepareNextSegment()
+            return disk.journal.dropFirst(before).map(\.operation)
+        }
+        #expect(try prepare(spareExists: true, failingWith: .notPermitted).contains(.preallocate))
+        #expect(try !prepare(spareExists: true, failingWith: .inputOutput).contains(.preallocate))
+        #expect(try !prepare(spareExists: false, failingWith: .notPermitted).contains(.preallocate))
+    }
+
     @Test("an invalid change of term, vote or commit index stops the process")
     func invalidHardStateChangeTraps() async {
         await #expect(processExitsWith: .failure) {
