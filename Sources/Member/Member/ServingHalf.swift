@@ -126,8 +126,8 @@ struct ServingHalf: ~Copyable {
         }
 
         // A removed leader has to tell the others before it steps down (Raft/ConfigurationEntries.swift), so don't ask
-        // the shell to exit until it has.
-        if wasRemoved, !shared.isLeader { consensus.reportRemoval(into: &output) }
+        // the shell to exit until it has. A client may also be waiting for the removal to reach the database file.
+        if wasRemoved, !shared.isLeader, !pages.holdsMembershipReply { consensus.reportRemoval(into: &output) }
     }
 
     private mutating func handle(_ raftEvent: ConsensusHalf.RaftEvent, into output: inout Output) {

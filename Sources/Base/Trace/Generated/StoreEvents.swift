@@ -20,6 +20,8 @@ package enum TraceCommitReason: UInt8, TraceWord {
     case reader
     /// Pages that a defragmentation has moved must be on disk before their old places are free.
     case defragmentation
+    /// A membership change must still be in effect after a restart.
+    case membership
 
     package static let names: [StaticString] = [
         "interval",
@@ -29,6 +31,7 @@ package enum TraceCommitReason: UInt8, TraceWord {
         "stop",
         "reader",
         "defragmentation",
+        "membership",
     ]
 }
 

@@ -13,7 +13,7 @@
 //                      enough voters have been started
 //
 // Another change may commit first, so every member also validates the entry when applying it
-// (Membership/MembershipChanges.swift). The client then gets the new member list.
+// (Membership/MembershipChanges.swift). The client gets the new member list once that's in the database file.
 //
 // Raft allows only one change at a time (Raft/ConfigurationEntries.swift). If the leader hasn't applied the previous
 // one yet, it appends an empty entry instead and the request times out, as in etcd.
@@ -147,10 +147,11 @@ struct MemberChanges {
     // MARK: Applied entries
 
     /// Tells Raft that the state machine has applied a membership change, so that it can update its configuration.
+    /// Returns the change if it took effect.
     static func report(
         _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, to consensus: inout ConsensusHalf,
         into output: inout Output
-    ) {
+    ) -> ConfChange? {
         guard case .single(var change) = Raft.Change(copy entry) else {
             preconditionFailure("the state machine applied entry \(entry.index), but it is not a membership change")
         }
@@ -162,6 +163,7 @@ struct MemberChanges {
         case .rejected, .repeated: change.nodeID = .none
         }
         consensus.step(.appliedChange(Raft.Change.single(change).asV2, at: entry.index), into: &output)
+        return change.nodeID == .none ? nil : change
     }
 
     /// Applies a joint consensus change, which can replace several voters at once (Raft thesis, section 4.3). Returns

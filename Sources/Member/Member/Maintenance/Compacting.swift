@@ -27,10 +27,8 @@ import Work
 /// A compaction whose client waits until all of its deletions are durable.
 struct PhysicalCompaction {
     /// The response, encoded when the compaction was applied.
-    let reply: ByteSlice
+    let reply: HeldReply
     let revision: Revision
-    /// The trace event for applying the entry.
-    let cause: EventSequence
 }
 
 /// Rate limits compaction slices. It works like a token bucket, but stores a time instead of a token count: the further
@@ -121,8 +119,8 @@ struct Compacting {
         _ call: Call, since start: Int, because cause: EventSequence, _ shared: inout SharedState,
         in output: inout Output
     ) {
-        let reply = output.takeBytes(since: start)
-        let compaction = PhysicalCompaction(reply: reply, revision: shared.state.store.compacted, cause: cause)
+        let reply = HeldReply(to: call.id, since: start, because: cause, in: &output)
+        let compaction = PhysicalCompaction(reply: reply, revision: shared.state.store.compacted)
         shared.wait(call, for: .compaction(compaction))
         clients.append(call.id)
     }
@@ -143,10 +141,8 @@ struct Compacting {
 
     /// Sends the response that `waitForRemoval` held back, if the client is still waiting.
     static func reply(to id: RequestID, _ shared: inout SharedState, into output: inout Output) {
-        guard let request = shared.waiting.take(id), case .compaction(let compaction) = request.work else { return }
-        let start = output.bytes.count
-        output.bytes.append(compaction.reply)
-        shared.reply(to: request.call, since: start, because: compaction.cause, into: &output)
+        guard case .compaction(let compaction)? = shared.waiting[id]?.work else { return }
+        compaction.reply.send(&shared, into: &output)
     }
 
     /// Fails the waiting requests because the leader's snapshot is replacing the database.

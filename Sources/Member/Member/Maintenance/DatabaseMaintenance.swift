@@ -37,7 +37,7 @@ extension ServingHalf {
 
         // Don't answer physical compactions yet. Until the deletions are durable, the old revisions are still in the
         // database on disk.
-        for id in compacting.takeFinishedClients(shared) { pages.wait(to: .reply(id)) }
+        for id in compacting.takeFinishedClients(shared) { pages.wait(to: .compaction(id)) }
     }
 
     /// Commits the open page batch if it's due or an operation is waiting for it.
@@ -82,7 +82,8 @@ extension ServingHalf {
         case .save:
             guard let snapshot else { return }
             output.effects.append(.saveSnapshot(snapshot))
-        case .reply(let id): Compacting.reply(to: id, &shared, into: &output)
+        case .compaction(let id): Compacting.reply(to: id, &shared, into: &output)
+        case .membershipChange(let reply): reply?.send(&shared, into: &output)
         case .defragmentation: defragmenting.noteBatch()
         }
     }

@@ -14,6 +14,7 @@
 //     snapshot for a follower    likewise, and the file must match the snapshot      MemberSnapshots.swift
 //     local snapshot             the WAL up to its index will be deleted             MemberSnapshots.swift
 //     physical compaction        the deletions must be on disk                       the client gets its response
+//     membership change          a restart must count the right quorum               the client gets its response
 //     defragmentation            moves must be on disk before old pages are reused   Defragmenting.swift
 //     shutdown                   saves reapplying the entries at the next startup    `isClosed`
 //
@@ -25,6 +26,7 @@
 
 import Backend
 import BoltFile
+import Bytes
 import Identifiers
 import Membership
 import RaftMessages
@@ -43,9 +45,34 @@ enum PageOperation {
     /// Saving a local snapshot.
     case save
     /// The response to a physical compaction whose last deletion is in the batch.
-    case reply(RequestID)
+    case compaction(RequestID)
+    /// A membership change that's in the batch, and its response if a client is waiting for it on this member.
+    case membershipChange(HeldReply?)
     /// The next step of a defragmentation.
     case defragmentation
+}
+
+/// A response that's held back until a page batch is durable.
+struct HeldReply {
+    private let id: RequestID
+    private let bytes: ByteSlice
+    /// The trace event for applying the request's entry.
+    private let cause: EventSequence
+
+    /// Takes the response, which is everything in `output.bytes` from `start` on.
+    init(to id: RequestID, since start: Int, because cause: EventSequence, in output: inout Output) {
+        self.id = id
+        self.cause = cause
+        bytes = output.takeBytes(since: start)
+    }
+
+    /// Sends the response, if the client is still waiting.
+    func send(_ shared: inout SharedState, into output: inout Output) {
+        guard let request = shared.waiting.take(id) else { return }
+        let start = output.bytes.count
+        output.bytes.append(bytes)
+        shared.reply(to: request.call, since: start, because: cause, into: &output)
+    }
 }
 
 /// Tracks the batches in flight and the operations waiting for them.
@@ -75,6 +102,11 @@ struct PageBatches {
 
     /// Whether the final batch is on disk.
     var isClosed: Bool { isClosing && inFlight == 0 && isFinalBatchIssued }
+
+    /// Whether the response to a membership change is being held back.
+    var holdsMembershipReply: Bool {
+        waiting.contains { if case .membershipChange(.some) = $0.operation { true } else { false } }
+    }
 
     // MARK: Waiting
 
@@ -154,7 +186,7 @@ struct PageBatches {
                 // durable, the applied index and the membership may have moved on.
                 waiting[position].snapshot = Snapshot(
                     data: shared.state.membership.snapshotData, metadata: consensus.metadata(at: shared.applied))
-            case .copy, .hash, .reply, .defragmentation: break
+            case .copy, .hash, .compaction, .membershipChange, .defragmentation: break
             }
         }
         if isClosing { isFinalBatchIssued = true }
@@ -172,7 +204,8 @@ struct PageBatches {
         switch first.operation {
         case .copy, .hash: return .reader
         case .offer, .save: return .snapshot
-        case .reply: return .compaction
+        case .compaction: return .compaction
+        case .membershipChange: return .membership
         case .defragmentation: return .defragmentation
         }
     }

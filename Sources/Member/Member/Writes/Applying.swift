@@ -137,8 +137,11 @@ extension ServingHalf {
         case .memberChange:
             // As in etcd, a membership change takes effect when it's applied. The state machine may have rejected it,
             // so Raft needs to hear the outcome before it changes who counts toward a quorum.
-            MemberChanges.report(entry, outcome, to: &consensus, into: &output)
+            let change = MemberChanges.report(entry, outcome, to: &consensus, into: &output)
             noteMembership(into: &output)
+
+            // Every member saves a removal right away, since the removed one won't be there to remind it after a crash.
+            if change?.type == .removeNode { pages.wait(to: .membershipChange(nil)) }
         default:
             shared.versions.note(command.kind, at: entry.index, leadingTo: shared.state.membership.agreedVersion)
             noteMembership(into: &output)
@@ -179,9 +182,15 @@ extension ServingHalf {
             return publishing.noteApplied(command.number)
         }
 
-        // The entry is committed, so it's on a quorum's disks and we can acknowledge it (Member-M2). There's no need to
-        // wait for the database file: after a crash, the entry would be applied again from the Raft log.
+        // The entry is committed, so it's on a quorum's disks and we can acknowledge it (Member-M2). There's usually no
+        // need to wait for the database file: after a crash, the entry would be applied again from the Raft log.
         switch entry.purpose {
+        case .client where error == nil && command.kind == .memberChange:
+            // A membership change does wait, because the commit index isn't fsynced. If we removed the only other
+            // voter and then crashed, we'd need that voter to commit the entry again, and it would be gone. Startup
+            // knows that everything in the database is committed.
+            let held = HeldReply(to: call.id, since: start, because: event, in: &output)
+            pages.wait(to: .membershipChange(held), for: call, &shared)
         case .client where error == nil:
             // A short response becomes a `.reply` effect, which EtcdServer/Turn.swift sends. One that's large or still
             // has keys to read goes out in pieces, so it doesn't hold up the next entry (SlicedReads.swift).

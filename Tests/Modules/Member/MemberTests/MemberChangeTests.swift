@@ -139,6 +139,28 @@ struct MemberChangeTests {
         #expect(leader.errors[allowed] == nil)
     }
 
+    @Test("a membership change isn't acknowledged until it's in the database file, but a put is")
+    func waitsForDatabase() throws {
+        let shell = try FirstStepsTests.ready()
+        _ = shell.responses()
+        shell.send(.memberUpdate, MemberUpdateRequest(id: 1, peerURLs: [Self.url(9)]))
+        shell.put("a", "1")
+        shell.turn()
+        shell.syncLog()
+        #expect(shell.responses() == ["#2 put at 2"])
+        shell.syncPages()
+        #expect(shell.responses().map { $0.prefix(2) } == ["#1"])
+    }
+
+    @Test("a member that only hears of a removal saves it without waiting for the next regular batch")
+    func everyMemberSavesRemoval() throws {
+        let (group, leader, follower) = try Self.connected()
+        let removed = try #require([1, 2, 3].first { $0 != leader.member.id && $0 != follower.member.id })
+        leader.send(.memberRemove, MemberRemoveRequest(id: removed))
+        group.runUntilIdle()
+        #expect(try follower.disks.openDatabase().applied.index == leader.member.committed)
+    }
+
     @Test("a member needs peer URLs that every other member can parse", arguments: [[], ["foo"], ["unix://socket"]])
     func badURLs(urls: [String]) throws {
         let shell = try FirstStepsTests.ready()
@@ -199,8 +221,8 @@ struct MemberChangeTests {
         shell.send(.memberAdd, MemberAddRequest(peerURLs: [Self.url(9)]))
         shell.runUntilIdle()
         let responses = shell.responses()
-        #expect(responses.first == "#2 added [\"http://127.0.0.1:9\"], members m1 ?")
-        #expect(responses.last?.hasPrefix("warning: this cluster needs 2 of its 2 voting members") == true)
+        #expect(responses.last == "#2 added [\"http://127.0.0.1:9\"], members m1 ?")
+        #expect(responses.first?.hasPrefix("warning: this cluster needs 2 of its 2 voting members") == true)
         shell.put("a", "1")
         shell.send(.memberAdd, MemberAddRequest(peerURLs: [Self.url(8)]))
         // Just past the 7-second request timeout.
@@ -224,7 +246,7 @@ struct MemberChangeTests {
         leader.put("a", "1")
         leader.send(.memberUpdate, MemberUpdateRequest(id: 2, peerURLs: [Self.url(12)]))
         group.runUntilIdle()
-        #expect(leader.responses() == ["#1 members m1 m2 m3", "#2 put at 2"])
+        #expect(leader.responses() == ["#2 put at 2", "#1 members m1 m2 m3"])
         group.wait(milliseconds: 7100)
         #expect(leader.responses() == ["#3 rejected: etcdserver: request timed out"])
         #expect(leader.member.membership[2]?.peerURLs != [Self.url(12)] && leader.member.revision == 2)
