@@ -88,6 +88,12 @@ package struct Membership: Sendable {
     /// The member list in the form that the `Cluster` gRPC service returns.
     package var list: [ClusterMember] { peers.map(\.message) }
 
+    /// An ID that appears more than once in `peers` and `removed`. Check this after loading them from outside.
+    var repeatedID: MemberID? {
+        var seen: Set<MemberID> = []
+        return (peers.map(\.id) + removed).first { !seen.insert($0).inserted }
+    }
+
     /// Crashes unless `peers` and `removed` are sorted and disjoint (Membership-U1).
     func check() {
         for (left, right) in zip(peers, peers.dropFirst()) {

@@ -6,8 +6,8 @@
 //     what's missing         why                                                  what we use
 //     the cluster version    a restore starts a new Raft log, and a Go leader     the database's version, until a
 //                            doesn't announce a version that it already has       leader sets one
-//     the whole snapshot     the .snap files were deleted or never written,       the database's members, if its
-//                            or the leader sent a snapshot without data           storage version is 3.6 or later
+//     the whole snapshot     its file is missing or corrupt and the WAL can't     the database's members, if its
+//                            replace it, or the leader sent no data               storage version is 3.6 or later
 //
 // SHOWN BY  test_restored_clusters.py, test_missing_snapshots.py
 
@@ -55,8 +55,7 @@ extension Membership {
 
         // A database that was copied from another cluster would make us adopt that cluster's members.
         guard own != nil || wasRemoved(ownID) else { throw Self.unusable("does not include member \(ownID)") }
-        let ids = peers.map(\.id) + removed
-        guard Set(ids).count == ids.count, !voters.isEmpty else { throw Self.unusable("is corrupt") }
+        guard repeatedID == nil, !voters.isEmpty else { throw Self.unusable("is corrupt") }
         version = try Self.reading(Self.storedVersion(in: backend))
         loadedAt = backend.applied.index
     }
@@ -82,6 +81,7 @@ extension Membership {
 
     private static func unusable(_ problem: String) -> MembershipError {
         .unreadable(
-            what: "the member list", why: "the snapshot is missing or empty, and the list in the database \(problem)")
+            what: "the member list",
+            why: "the snapshot is missing, empty or corrupt, and the list in the database \(problem)")
     }
 }

@@ -48,7 +48,7 @@ extension Membership {
         if let path = root.firstV2Key { throw .v2Store(found: "the snapshot has the v2 key \(path)") }
 
         // Collect the current and removed members. The JSON can have them in any order, but both lists must be sorted
-        // by ID (Membership-U1).
+        // by ID, and no ID may appear twice (Membership-U1).
         guard let system = root.child("0") else { throw .unreadable(what: Self.what, why: "it has no /0") }
         for (name, node) in system.child("members")?.children ?? [] {
             peers.append(try Self.peer(named: name, node))
@@ -58,6 +58,7 @@ extension Membership {
         }
         peers.sort { $0.id < $1.id }
         removed.sort()
+        if let repeatedID { throw .unreadable(what: Self.what, why: "it lists member \(repeatedID) twice") }
         if let text = system.child("version")?.value {
             guard let version = ClusterVersion(text) else {
                 throw .unreadable(what: "the cluster version", why: "\"\(text)\" is not a version")

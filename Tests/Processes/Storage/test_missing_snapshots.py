@@ -1,5 +1,6 @@
 """test_missing_snapshots.py: without a snapshot's member list, a member uses its database's if that's reliable."""
 
+import json
 import shutil
 import struct
 import urllib.error
@@ -117,12 +118,13 @@ def message(*fields):
     )
 
 
-def post_empty_snapshot(follower, target, status, voters, database):
-    """Sends a snapshot without data in the name of the member whose `status` this is, and returns the HTTP status."""
+def post_snapshot(follower, target, status, voters, database, data=b""):
+    """Sends a snapshot in the name of the member whose `status` this is, and returns the HTTP status."""
     # raftpb.SnapshotMetadata: the configuration with its voters (1), the index (2) and the term (3).
     metadata = message((1, message(*((1, voter) for voter in voters))), (2, status.raftIndex), (3, status.raftTerm))
     # raftpb.Message: the type (1, where 7 is MsgSnap), to (2), from (3), the term (4) and the snapshot (9).
-    head = message((1, 7), (2, target), (3, status.header.member_id), (4, status.raftTerm), (9, message((2, metadata))))
+    snapshot = message((1, data), (2, metadata))
+    head = message((1, 7), (2, target), (3, status.header.member_id), (4, status.raftTerm), (9, snapshot))
     headers = {
         "X-Etcd-Cluster-ID": f"{status.header.cluster_id:x}",
         "X-Server-From": f"{status.header.member_id:x}",
@@ -156,11 +158,32 @@ def test_a_leaders_snapshot_without_data_needs_a_matching_database_from_3_6_on(v
     database = files(sender, "snap/db")[0].read_bytes()
 
     # A voter list that doesn't match the database is always rejected. The right one is accepted, except at 3.5.
-    assert post_empty_snapshot(follower, voters[2], status, voters[1:], database) == 500
-    assert post_empty_snapshot(follower, voters[2], status, voters, database) == (500 if version == "3.5" else 204)
+    assert post_snapshot(follower, voters[2], status, voters[1:], database) == 500
+    assert post_snapshot(follower, voters[2], status, voters, database) == (500 if version == "3.5" else 204)
     if version == "3.7":
         wait_for(
             lambda: ask(follower, "Range", key=b"missed", serializable=True).count,
             "the follower to install the snapshot",
         )
         assert sender.peer_url.encode() in files(follower, "snap/*.snap")[-1].read_bytes()
+
+
+@pytest.mark.parametrize(
+    "members, removed",
+    [(["a"], ["a"]), (["a", "0A"], []), (["a"], ["b", "0b"])],
+    ids=["member-and-removed", "member-twice", "removed-twice"],
+)
+def test_a_snapshot_that_lists_an_id_twice_is_rejected(members, removed):
+    def directory(children):
+        return {"Children": children}
+
+    lists = {"members": members, "removed_members": removed}
+    system = directory({name: directory(dict.fromkeys(ids, {})) for name, ids in lists.items()})
+    data = json.dumps({"Root": directory({"0": system})}).encode()
+
+    cluster = Cluster(["ours"] * 2).start()
+    sender, follower = cluster.members
+    voters = [cluster.identity(member) for member in cluster.members]
+    assert post_snapshot(follower, voters[1], ask(sender, "Status"), voters, b"", data) >= 400
+    assert "twice" in follower.tail(50)
+    retry(lambda: follower.ask("Put", pb.PutRequest(key=b"key")), "a put")
