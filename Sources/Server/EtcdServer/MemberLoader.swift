@@ -5,7 +5,7 @@
 //
 //     1  planBootstrap    With no WAL, this is a first start. Find the other members (DNSDiscovery.swift) and ask them
 //                         for their member lists (BootstrapQueries.swift).
-//     2  openStorage      Lock and map the database, and read the WAL.
+//     2  openStorage      Lock and map the database, and read the WAL. If a snapshot file is lost, plan to rebuild it.
 //     3  makeComponents   Rebuild the member in memory. Then create or repair the WAL and start the storage threads.
 //
 // The server refuses to start if it finds any of these:
@@ -69,6 +69,7 @@ struct MemberLoader {
 
         return try StartupError.wrapping(dataDirectory: settings.directory) { () throws in
             var storage = try openStorage(bootstrap, isFirstStart: isFirstStart)
+            try rebuildLostSnapshot(&storage)
             if settings.forceNewCluster { try forceNewCluster(&storage, isFirstStart: isFirstStart) }
             return try makeComponents(from: &storage)
         }
@@ -127,6 +128,18 @@ struct MemberLoader {
                 retries += 1
                 _ = semaphore.wait(upTo: retryNanoseconds)
             }
+        }
+    }
+
+    /// Plans to replace a snapshot that the Raft log has lost, if there is one (RebuiltSnapshot.swift).
+    private func rebuildLostSnapshot(_ storage: inout MemberStorage<FileSystem>) throws {
+        let membership = try storage.membershipAtLogStart(settings)
+        let rebuilt = try RebuiltSnapshot(
+            at: storage.lostSnapshot, storage.persistentState, membership, storage.database.backend())
+        guard let rebuilt else { return }
+        storage.append(rebuilt.snapshot, [], leadingTo: rebuilt.persistentState)
+        log.warn("a snapshot file is missing or corrupt; rebuilding it from the WAL") {
+            $0.text("path", storage.snapshotPath)
         }
     }
 
@@ -195,8 +208,13 @@ struct MemberLoader {
 extension MemberStorage {
     /// The membership as of the start of the Raft log. Throws if the files are corrupt or their version is too new.
     fileprivate func membershipAtLogStart(_ settings: Settings) throws -> Membership {
-        try Member.checkedMembership(
-            of: owner, snapshot, persistentState.entries, database.backend(), version: settings.version,
-            maxLearners: settings.maxLearners)
+        do {
+            return try Member.checkedMembership(
+                of: owner, snapshot, persistentState.entries, database.backend(), version: settings.version,
+                maxLearners: settings.maxLearners)
+        } catch let error as StopReason where error.fault == .logCorrupt || error.fault == .logMissing {
+            // These two mean that the snapshot is to blame. Only we know where its file is.
+            throw StorageError("\(snapshotPath): \(error)", fault: error.fault)
+        }
     }
 }

@@ -61,6 +61,8 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
     package private(set) var persistentState = Raft.PersistentState()
     /// The snapshot that the Raft log starts from, or nil if it goes back to the first entry.
     package private(set) var snapshot: Snapshot?
+    /// The index of a later snapshot that has lost its file and should be rebuilt (Cluster/RebuiltSnapshot.swift).
+    package private(set) var lostSnapshot: LogIndex?
 
     private var corruptSnapshots: [SnapshotFileError] = []
     /// The path of `database`, if it came from a leader and has yet to replace the member's own.
@@ -94,8 +96,14 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         owner = stored.owner
         persistentState = stored.persistentState
         snapshot = stored.snapshot
+        lostSnapshot = stored.lostSnapshot
         corruptSnapshots = stored.corrupt
         receivedDatabase = stored.receivedDatabase
+    }
+
+    /// The path of the file that `snapshot` was read from, or should have been.
+    package var snapshotPath: String {
+        joinPath(directory.snapshotDirectory, SnapshotFiles.name(of: LogPosition(persistentState.snapshot)))
     }
 
     /// Plans to append a snapshot and entries to the WAL, as a restore or `--force-new-cluster` does. `persistentState`

@@ -4,8 +4,8 @@
 // the member replays the missing entries. But files also get lost, corrupted or mixed up during a restore, and a member
 // that started from those could forget its vote or serve the wrong data. We tell the cases apart in three steps:
 //
-//     1  List the snapshots recorded in the WAL, and choose the newest one whose file is intact. If the WAL no longer
-//        goes back that far, use a newer one that has no file at all.
+//     1  List the snapshots recorded in the WAL, and choose the newest one whose file is intact. If the WAL can't be
+//        replayed from there, use the newest one without its file.
 //     2  Read the WAL from there. If it has a hole (missing bytes), Recovery.swift decides whether that's a torn write.
 //     3  Compare the result with the database's applied index, the last entry whose effects it contains.
 //
@@ -28,8 +28,10 @@ package struct StoredLog {
     /// The member and cluster IDs.
     package let owner: Metadata
     /// The snapshot that the Raft log starts from, or nil if it goes back to the first entry. Its `data` is empty if it
-    /// has no file.
+    /// has no usable file.
     package let snapshot: Snapshot?
+    /// The index of a later snapshot whose file is missing or corrupt, but which the WAL and the database can replace.
+    let lostSnapshot: LogIndex?
     /// The state that Raft restarts from.
     package let persistentState: Raft.PersistentState
     /// Where the valid records end, and why.
@@ -52,6 +54,8 @@ struct LogStart {
 
     var metadata: SnapshotMetadata { snapshot?.metadata ?? SnapshotMetadata() }
     var position: LogPosition { LogPosition(metadata) }
+    /// The later snapshots, which we passed over because their files are missing or corrupt.
+    fileprivate var skipped: [LogPosition] { recorded.filter { $0.index > position.index } }
 
     /// Whether replaying the WAL from here brought back entries that a later snapshot had discarded.
     ///
@@ -59,7 +63,7 @@ struct LogStart {
     /// that snapshot's file is lost, the WAL still replays from an older one without a gap. But the old entries 150 to
     /// 180 would then count as committed, and the member could apply them or send them to others.
     fileprivate func revivesDiscardedEntries(in contents: LogContents) -> Bool {
-        recorded.filter { $0.index > position.index }.contains { later in
+        skipped.contains { later in
             let offset = Int(clamping: later.index.rawValue - position.index.rawValue - 1)
             return offset < contents.entries.count && contents.entries[offset].term != later.term
         }
@@ -105,27 +109,19 @@ extension DataDirectory {
         let snapshot = try inLog(
             SnapshotFiles.newest(among: recorded, in: snapshotDirectory, on: disk) { corrupt.append($0) })
         let start = LogStart(recorded: recorded, snapshot: snapshot, corrupt: corrupt)
-        return try startWithoutFile(insteadOf: start, for: applied) ?? start
+        return startWithoutFile(insteadOf: start) ?? start
     }
 
-    /// Falls back on the newest snapshot record if its file is missing and the WAL can't be replayed from `start`. The
+    /// Falls back on the newest snapshot record if its file is unusable and the WAL can't be replayed from `start`. The
     /// member list then has to come from the database, if that's reliable (Membership/StoredMembership.swift).
-    private func startWithoutFile(insteadOf start: LogStart, for applied: AppliedState) throws(StorageError)
-        -> LogStart?
-    {
-        guard start.corrupt.isEmpty, let newest = start.recorded.max(by: { $0.index < $1.index }),
-            newest.index > start.position.index
-        else { return nil }
-
-        // We're about to skip the entries up to the snapshot, so a database must already contain them.
-        let hasDatabase = try onDisk(hasContent(receivedDatabase(newest.index))) || applied.index >= newest.index
-        guard hasDatabase else { return nil }
+    private func startWithoutFile(insteadOf start: LogStart) -> LogStart? {
+        guard let newest = start.skipped.max(by: { $0.index < $1.index }) else { return nil }
         let contents = try? LogReader.read(logDirectory, on: disk, from: start.position)
         if let contents, !start.revivesDiscardedEntries(in: contents) { return nil }
         var snapshot = Snapshot()
         snapshot.metadata.index = newest.index
         snapshot.metadata.term = newest.term
-        return LogStart(recorded: start.recorded, snapshot: snapshot, corrupt: [])
+        return LogStart(recorded: start.recorded, snapshot: snapshot, corrupt: start.corrupt)
     }
 
     /// Step 3: throws if the WAL doesn't belong with the database, and otherwise returns its contents.
@@ -137,12 +133,6 @@ extension DataDirectory {
         // The WAL and the database can each look valid and still not match, although that's rare.
         if start.snapshot == nil { try checkHasRestoredKeys(applied, contents, start.recorded) }
         try checkIsNotOldLog(applied, contents)
-        if start.revivesDiscardedEntries(in: contents) {
-            throw StorageError(
-                "\(snapshotDirectory): the file of a leader's snapshot is missing or corrupt, and without it the WAL "
-                    + "contains entries that were never committed.",
-                fault: .logMissing, advice: Recovery.rebuild)
-        }
         try checkHoleWasNotApplied(applied, contents)
         let isEmpty = start.snapshot == nil && contents.entries.isEmpty && contents.state == nil
         if isEmpty, !acceptsAnyDatabase { try checkIsEmpty(applied.index, because: "the WAL contains no entries") }
@@ -151,8 +141,9 @@ extension DataDirectory {
         // while installing the leader's snapshot (see `keepDatabase`). Startup will finish the installation.
         let received = receivedDatabase(start.position.index)
         let awaitsDatabase = try onDisk(hasContent(received)) && applied.index < start.position.index
+        let lostSnapshot = start.skipped.map(\.index).filter { $0 <= applied.index }.max()
         return StoredLog(
-            owner: owner, snapshot: start.snapshot,
+            owner: owner, snapshot: start.snapshot, lostSnapshot: lostSnapshot,
             persistentState: Self.persistentState(of: contents, after: start.metadata),
             end: contents.end, corrupt: start.corrupt, isEmpty: isEmpty,
             receivedDatabase: awaitsDatabase ? received : nil)
@@ -185,9 +176,13 @@ extension DataDirectory {
         // updates that field, even when it restores a newer version's backup.
         let commit = contents.state?.commit ?? .zero
         if contents.end.row.verdict == .end, entry.index <= commit { return }
+
+        // If etcd 3.4 was killed before it wrote that commit index, we can't tell its intact WAL from one with a hole.
         throw StorageError(
-            "\(contents.end.segment), byte \(contents.end.offset): the WAL has a hole, and the database contains entry "
-                + "\(applied.index)@\(applied.term), which was written after it.",
+            "\(contents.end.segment), byte \(contents.end.offset): the WAL ends here, but the database says that it "
+                + "contains entry \(applied.index)@\(applied.term), which would come later. Either the WAL has a hole, "
+                + "or etcd 3.4 restored this member from a newer version's backup and was then killed. In that case, "
+                + "start it with etcd 3.4 again, wait until it's healthy, and stop it with SIGTERM.",
             fault: .logCorrupt, advice: Recovery.rebuild)
     }
 

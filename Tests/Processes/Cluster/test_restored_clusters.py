@@ -7,11 +7,12 @@ backup's version without announcing it, so in CI it's VersionTests that covers s
 import json
 import os
 import urllib.request
+from pathlib import Path
 
 import pytest
 
 from harness.api import pb
-from harness.members import PATIENCE, Cluster, retry, wait_for
+from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
 from harness.servers import PROGRAMS, RELEASES, Server
 from harness.storage.snapshots import ask, must, save, state_of
 
@@ -76,6 +77,24 @@ def test_every_combination_of_tool_server_and_leader_agrees(leader):
     check_agreement(cluster, VERSION)
 
 
+@pytest.mark.parametrize("tool", ["ours", GO])
+def test_a_member_without_its_snapshot_file_follows_a_go_leader_and_then_leads(tool):
+    cluster = restored(backup_of(GO), [GO, "ours", GO], [GO, tool, GO], leader=0)
+    cluster.flags.append("--strict-reconfig-check=false")
+    ours = cluster.members[1]
+    (snapshot,) = Path(ours.directory).glob("member/snap/*.snap")
+    snapshot.unlink()
+    check_agreement(cluster.start(), VERSION)
+
+    cluster.move_leader(ours)
+    cluster.add("ours")
+    check_agreement(cluster, VERSION)
+
+    # Go etcd must be able to start from the snapshot file that our server wrote in place of the lost one.
+    ours.become(GO).wait_until_ready(PATIENCE)
+    check_agreement(cluster, VERSION)
+
+
 def test_our_server_replaces_a_member_of_a_restored_go_cluster_and_joins_it():
     cluster = restored(backup_of(GO), [GO] * 3, [GO] * 3, leader=0)
     cluster.flags.append("--strict-reconfig-check=false")
@@ -119,3 +138,34 @@ def test_a_late_member_can_still_lower_the_version_after_catching_up_from_a_snap
     # The member must also be able to restart from the resulting data directory.
     last.stop()
     last.start()
+
+
+def test_a_killed_member_that_etcd_3_4_restored_gets_advice_that_works():
+    # etcd 3.4 leaves the backup's term in the database. Restarts make that term higher than the new cluster's.
+    source = Server("real").start()
+    for _ in range(3):
+        source.stop()
+        source.start()
+    ask(source, "Put", key=b"restored")
+    backup = save(source)
+
+    cluster = Cluster(["old"] * 3, STEADY)
+    for member in cluster.members:
+        os.rmdir(member.directory)
+        identity = [f"--name={member.name}", f"--initial-advertise-peer-urls={member.peer_url}", member.initial[0]]
+        must(PROGRAMS["old"] + "ctl", "snapshot", "restore", backup.path, f"--data-dir={member.directory}", *identity)
+    for member in cluster.start().members:
+        wait_for(lambda: versions_of(member) == ("3.4", "3.4"), "the cluster version")
+
+    # The new commit index stays in etcd's write buffer, but hashing the database commits the put to it.
+    leader = cluster.leader()
+    ask(leader, "Put", key=b"last")
+    ask(leader, "Hash")
+    leader.kill()
+    assert leader.become("ours").process.wait(PATIENCE) == 1
+    assert "start it with etcd 3.4 again" in leader.tail(1)
+
+    leader.become("old").wait_until_ready(PATIENCE)
+    leader.stop()
+    leader.become("ours").wait_until_ready(PATIENCE)
+    assert ask(leader, "Range", key=b"a", range_end=b"z").count == 2

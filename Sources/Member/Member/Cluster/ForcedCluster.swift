@@ -11,7 +11,7 @@
 //
 // This bypasses Raft's safety guarantees: any committed write that never reached this member is lost.
 //
-// READ NEXT  MemberStartup.swift
+// READ NEXT  RebuiltSnapshot.swift
 // SHOWN BY   ForcedClusterTests
 
 package import Backend

@@ -47,10 +47,8 @@ struct StoredLogTests {
     @Test("starting from a snapshot without a file is a last resort, and needs a database with the skipped entries")
     func withoutFile() throws {
         try expect(.starts(afterSnapshot: 8), from: caughtUp(.missing), applied: 8)
-        try expect(.refuses(.logMissing), from: caughtUp(.missing), applied: 2)
-
-        // Corruption isn't silently ignored.
-        try expect(.refuses(.logMissing), from: caughtUp(.corrupt), applied: 8)
+        try expect(.starts(afterSnapshot: 8), from: caughtUp(.corrupt), applied: 8)
+        try expect(.refuses(.databaseOld), from: caughtUp(.missing), applied: 2)
 
         // A complete WAL is better, because it has the membership changes. It can even rebuild a lost database.
         let complete: [Stored] = [.entries(1...9, term: 2), .snapshot(8, term: 2, file: .missing), .commit(9)]
@@ -83,8 +81,8 @@ struct StoredLogTests {
         func deposed(_ file: FileState) -> [Stored] {
             [.entries(1...9, term: 2), .snapshot(8, term: 3, file: file), .entries(9...9, term: 3), .commit(9)]
         }
-        try expect(.refuses(.logMissing), from: deposed(.corrupt), applied: 9, term: 3)
-        try expect(.refuses(.logMissing), from: deposed(.missing), applied: 2)
+        try expect(.refuses(.databaseOld), from: deposed(.missing), applied: 2)
+        try expect(.starts(afterSnapshot: 8), from: deposed(.corrupt), applied: 9, term: 3)
         try expect(.starts(afterSnapshot: 8), from: deposed(.missing), applied: 9, term: 3)
     }
 
