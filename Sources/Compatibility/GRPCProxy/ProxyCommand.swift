@@ -284,6 +284,6 @@ private struct ProxyStartup {
         rules.maximumVersion = ["TLS1.2": .tls12, "TLS1.3": .tls13][flags["tls-max-version"]]
         rules.cipherSuites = flags.list("listen-cipher-suites")
         rules.clientCertificate = files.trustedCA.isEmpty ? .ignored : .required
-        return try TLSContext(.server, files: files, rules: rules)
+        return try TLSContext(.server, files: files, rules: rules, report: log.reportReload)
     }
 }

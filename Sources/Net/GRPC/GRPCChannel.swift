@@ -201,7 +201,7 @@ package final class GRPCChannel {
     func connect(
         to address: SocketAddress, host: String, for delegate: any HTTP2ClientDelegate
     ) throws(TLSError) -> HTTP2ClientConnection {
-        _ = tls?.refresh()
+        tls?.refresh(at: loop.now)
         let session = try tls?.makeSession(host: options.serverName ?? host)
         return HTTP2ClientConnection(
             to: address, tls: session, within: options.connectTimeout, keepalive: options.keepalive,

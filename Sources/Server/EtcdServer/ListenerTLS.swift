@@ -9,11 +9,11 @@
 
 internal import Membership
 internal import ServerSettings
-internal import TLS
+package import TLS
 
 extension Settings {
     /// The context for accepting clients, or nil if none of their URLs uses TLS.
-    func makeClientPortTLSContext() throws(StartupError) -> TLSContext? {
+    func makeClientPortTLSContext(_ log: ServerLog) throws(StartupError) -> TLSContext? {
         let urls = listenClients + listenHTTP + listenMetrics
         guard urls.contains(where: \.isTLS) else { return nil }
         var policy = sharedTLSPolicy
@@ -25,11 +25,11 @@ extension Settings {
         policy.clientCertificate = requiresCertificate ? .required : .ignored
         let files = TLSFiles(
             certificate: certificate, key: key, trustedCA: trustedCA, revocationList: revocationList)
-        return try loadTLSContext(.server, files, policy)
+        return try loadTLSContext(.server, files, policy, log)
     }
 
     /// The context for accepting peers (`server`) or connecting to them (`client`), or nil if peer TLS is off.
-    func makePeerTLSContext(for side: TLSContext.Side) throws(StartupError) -> TLSContext? {
+    func makePeerTLSContext(for side: TLSContext.Side, _ log: ServerLog) throws(StartupError) -> TLSContext? {
         guard listenPeers.contains(where: \.isTLS) || !peerTLS.certificate.isEmpty || !peerTLS.trustedCA.isEmpty
         else { return nil }
         var policy = sharedTLSPolicy
@@ -54,14 +54,14 @@ extension Settings {
             if !peerTLS.clientCertificate.isEmpty { files.certificate = peerTLS.clientCertificate }
             if !peerTLS.clientKey.isEmpty { files.key = peerTLS.clientKey }
         }
-        return try loadTLSContext(side, files, policy)
+        return try loadTLSContext(side, files, policy, log)
     }
 
     private func loadTLSContext(
-        _ side: TLSContext.Side, _ files: TLSFiles, _ policy: TLSPolicy
+        _ side: TLSContext.Side, _ files: TLSFiles, _ policy: TLSPolicy, _ log: ServerLog
     ) throws(StartupError) -> TLSContext {
         do throws(TLSError) {
-            return try TLSContext(side, files: files, rules: policy)
+            return try TLSContext(side, files: files, rules: policy, report: log.reportReload)
         } catch { throw StartupError("\(error)") }
     }
 
@@ -72,5 +72,17 @@ extension Settings {
         if !tlsMaximum.isEmpty { policy.maximumVersion = tlsMaximum == "TLS1.3" ? .tls13 : .tls12 }
         policy.cipherSuites = cipherSuites
         return policy
+    }
+}
+
+extension ServerLog {
+    /// Logs what happened when certificate files were loaded again.
+    package func reportReload(_ reload: TLSContext.Reload) {
+        let failed = "failed to read certificate files again"
+        switch reload {
+        case .reloaded: info("read certificate files again") { $0.text("result", "reloaded") }
+        case .kept(let error): warn("\(failed); still using the previous ones") { $0.error(error) }
+        case .refusing(let error): warn("\(failed); refusing all certificates") { $0.error(error) }
+        }
     }
 }

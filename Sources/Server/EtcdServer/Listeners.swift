@@ -78,7 +78,8 @@ struct Listeners {
         var peerOptions = settings.peerOptions
         renewalConnections = descriptors.renewals
         peerOptions.maxIdleConnections += descriptors.renewals
-        peers = Peers(identity, options: peerOptions, tls: try settings.makePeerTLSContext(for: .client), on: loop)
+        let dialingTLS = try settings.makePeerTLSContext(for: .client, log)
+        peers = Peers(identity, options: peerOptions, tls: dialingTLS, on: loop)
         peers.faults = settings.injectsFaults ? Faults() : nil
         var peerLimits = HTTPLimits.peers.capped(connections: descriptors.peers)
         peerLimits.writeTime = max(peerLimits.writeTime, UInt64(max(0, settings.peerWriteTimeout)))
@@ -94,7 +95,7 @@ struct Listeners {
         try listenForClients(settings, log)
     }
 
-    /// Makes `server` log rejected connections and certificate reloads.
+    /// Makes `server` log rejected connections.
     private func logEvents(of server: HTTPServer, endpointName: String, to log: ServerLog) {
         var throttle = RejectionLogThrottle()
         server.report = { [unowned loop] event in
@@ -106,14 +107,11 @@ struct Listeners {
                 if attempts > 1 { $0.number("attempts", attempts) }
             }
         }
-        server.reportFiles = { refresh in
-            log.info("read certificate files again") { $0.text("result", "\(refresh)") }
-        }
     }
 
     private func listenForPeers(_ settings: Settings, _ log: ServerLog) throws(StartupError) {
         log.info("configuring peer listeners") { $0.texts("listen-peer-urls", settings.listenPeers.map(\.description)) }
-        let peerTLS = try settings.makePeerTLSContext(for: .server)
+        let peerTLS = try settings.makePeerTLSContext(for: .server, log)
         if let peerTLS, !settings.peerTLS.acceptsAnyMember {
             Self.warnAboutCertificate(of: peerTLS, advertising: settings.advertisePeers, to: "other members", log)
         }
@@ -124,7 +122,7 @@ struct Listeners {
         log.info("configuring client listeners") {
             $0.texts("listen-client-urls", settings.listenClients.map(\.description))
         }
-        let tls = try settings.makeClientPortTLSContext()
+        let tls = try settings.makeClientPortTLSContext(log)
         if let tls { Self.warnAboutCertificate(of: tls, advertising: settings.advertiseClients, to: "clients", log) }
         try Self.listen(clients, at: settings.listenClients, tls, settings)
         try Self.listen(httpOnly, at: settings.listenHTTP, tls, settings)

@@ -11,7 +11,7 @@
     package let openFilesResource = RLIMIT_NOFILE
 
     extension stat {
-        package var modificationTime: timespec { st_mtimespec }
+        package var changeTime: timespec { st_ctimespec }
     }
 #else
     @_exported public import Glibc
@@ -20,6 +20,6 @@
     package let openFilesResource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
 
     extension stat {
-        package var modificationTime: timespec { st_mtim }
+        package var changeTime: timespec { st_ctim }
     }
 #endif

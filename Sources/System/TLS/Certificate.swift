@@ -11,7 +11,7 @@
 // the common name (CN) as a host name. Without a SAN for the advertised host, the server starts but no client can
 // connect.
 //
-// READ NEXT  SelfSigned.swift
+// READ NEXT  PeerVerification.swift
 
 package import Bytes
 internal import COpenSSL
@@ -25,6 +25,14 @@ package final class Certificate: @unchecked Sendable {
 
     /// Takes ownership of one reference.
     init(owning x509: OpaquePointer) { unsafe self.x509 = x509 }
+
+    /// Shares a certificate that belongs to someone else.
+    convenience init(retaining x509: OpaquePointer) {
+        // SAFETY: this adds the reference that `deinit` releases.
+        _ = unsafe X509_up_ref(x509)
+        unsafe self.init(owning: x509)
+    }
+
     deinit { unsafe X509_free(x509) }
 
     /// All certificates of a PEM file. Throws if it does not contain any.
@@ -66,29 +74,65 @@ package final class Certificate: @unchecked Sendable {
         return unsafe ByteSlice([UInt8](UnsafeBufferPointer(start: bytes, count: Int(length))))
     }
 
-    /// The host names and IP addresses in the SAN.
-    package var alternativeNames: [String] {
+    /// The encoded name of the certificate's owner.
+    var subject: [UInt8] {
+        // SAFETY: the name belongs to the certificate.
+        unsafe Self.encoding(of: X509_get_subject_name(x509))
+    }
+
+    /// The encoded name of the CA that signed the certificate.
+    var issuer: [UInt8] {
+        // SAFETY: the name belongs to the certificate.
+        unsafe Self.encoding(of: X509_get_issuer_name(x509))
+    }
+
+    /// SAFETY: `name` must exist during the call. It owns the bytes, which we copy.
+    @unsafe
+    private static func encoding(of name: OpaquePointer?) -> [UInt8] {
+        var bytes: UnsafePointer<UInt8>?
+        var count = 0
+        guard unsafe X509_NAME_get0_der(name, &bytes, &count) == 1 else { return [] }
+        return unsafe [UInt8](UnsafeBufferPointer(start: bytes, count: count))
+    }
+
+    /// Whether `authority` has the issuer's name, byte for byte, and the key that made this certificate's signature.
+    func isSigned(by authority: Certificate) -> Bool {
+        // SAFETY: the key belongs to its certificate, and both certificates are only read.
+        guard issuer == authority.subject, let key = unsafe X509_get0_pubkey(authority.x509) else { return false }
+        return unsafe X509_verify(x509, key) == 1
+    }
+
+    /// Whether the key is for ECDSA, but keyUsage doesn't allow it to sign.
+    var forbidsECDSASignatures: Bool {
+        // SAFETY: these calls only read the certificate. Without a keyUsage extension, all bits are set.
+        guard let key = unsafe X509_get0_pubkey(x509), unsafe EVP_PKEY_get_base_id(key) == EVP_PKEY_EC else {
+            return false
+        }
+        return unsafe X509_get_key_usage(x509) & UInt32(KU_DIGITAL_SIGNATURE) == 0
+    }
+
+    /// Every entry of the SAN.
+    var generalNames: [GeneralName] {
         // SAFETY: we own the returned list until it is freed below.
         guard let raw = unsafe X509_get_ext_d2i(x509, NID_subject_alt_name, nil, nil) else { return [] }
         let names = OpaquePointer(raw)
         defer { unsafe tls_names_free(names) }
-        return unsafe (0..<tls_names_count(names)).compactMap { unsafe Self.text(tls_names_at(names, $0)) }
+        return unsafe mapStack(names) { unsafe GeneralName(UnsafePointer($0)) }
     }
 
-    /// Formats a SAN entry. Returns nil unless it's a DNS name or an IP address.
-    private static func text(_ name: UnsafePointer<GENERAL_NAME>?) -> String? {
-        guard let name = unsafe name?.pointee else { return nil }
-        // SAFETY: for these two types, the union contains an ASN.1 string whose bytes exist as long as the name.
-        switch unsafe name.type {
-        case GEN_DNS:
-            let length = unsafe Int(ASN1_STRING_length(name.d.dNSName))
-            guard let bytes = unsafe ASN1_STRING_get0_data(name.d.dNSName) else { return nil }
-            return unsafe String(decoding: UnsafeBufferPointer(start: bytes, count: length), as: UTF8.self)
-        case GEN_IPADD:
-            let length = unsafe Int(ASN1_STRING_length(name.d.iPAddress))
-            guard let bytes = unsafe ASN1_STRING_get0_data(name.d.iPAddress) else { return nil }
-            return unsafe addressText([UInt8](UnsafeBufferPointer(start: bytes, count: length)))
-        default: return nil
+    /// The host names in the SAN.
+    package var dnsNames: [String] {
+        generalNames.compactMap { if case .dns(let bytes) = $0 { String(decoding: bytes, as: UTF8.self) } else { nil } }
+    }
+
+    /// The host names and IP addresses in the SAN.
+    package var alternativeNames: [String] {
+        generalNames.compactMap { name in
+            switch name {
+            case .dns(let bytes): String(decoding: bytes, as: UTF8.self)
+            case .address(let bytes): Self.addressText(bytes)
+            case .email, .uri, .other: nil
+            }
         }
     }
 
@@ -101,20 +145,14 @@ package final class Certificate: @unchecked Sendable {
             .map { String(UInt16(bytes[$0]) << 8 | UInt16(bytes[$0 + 1]), radix: 16) }.joined(separator: ":")
     }
 
-    /// Whether a client that connects to `host`, a name or an IP address, would accept this certificate.
-    package func isValid(forHost host: String) -> Bool {
-        // SAFETY: both functions only read the certificate and the zero-terminated string.
-        if unsafe X509_check_ip_asc(x509, host, 0) == 1 { return true }
-        return unsafe X509_check_host(x509, host, 0, UInt32(X509_CHECK_FLAG_NEVER_CHECK_SUBJECT), nil) == 1
-    }
-
     /// In lowercase hexadecimal digits.
     package var serialNumber: String {
         // SAFETY: the serial number belongs to the certificate.
         unsafe Self.hex(X509_get0_serialNumber(x509))
     }
 
-    /// Formats a serial number in lowercase hex, or returns an empty string if OpenSSL fails.
+    /// Formats a serial number in lowercase hex, or returns an empty string if OpenSSL fails. We drop the sign, as
+    /// etcd does when it compares serial numbers.
     ///
     /// SAFETY: the number must exist during the call.
     @unsafe
@@ -122,6 +160,7 @@ package final class Certificate: @unchecked Sendable {
         // SAFETY: we own the converted number and the text.
         guard let number = unsafe ASN1_INTEGER_to_BN(serial, nil) else { return "" }
         defer { unsafe BN_free(number) }
+        unsafe BN_set_negative(number, 0)
         guard let text = unsafe BN_bn2hex(number) else { return "" }
         defer { unsafe CRYPTO_free(text, nil, 0) }
         return unsafe String(cString: text).lowercased()
@@ -137,6 +176,43 @@ package final class Certificate: @unchecked Sendable {
         if unsafe X509_cmp_time(X509_get0_notAfter(x509), &now) < 0 { return "is expired (or this clock is ahead)" }
         return nil
     }
+}
+
+/// An entry in a SAN or in a CA's name constraints.
+enum GeneralName: Hashable {
+    case dns([UInt8])
+    case address([UInt8])
+    case email([UInt8])
+    case uri([UInt8])
+    /// A type of name that Go doesn't interpret.
+    case other
+
+    /// SAFETY: `name` must exist during the call. Its type says which member of the union is valid.
+    @unsafe
+    init(_ name: UnsafePointer<GENERAL_NAME>) {
+        let value = unsafe name.pointee.d
+        switch unsafe name.pointee.type {
+        case GEN_DNS: self = .dns(unsafe copyBytes(of: value.dNSName))
+        case GEN_IPADD: self = .address(unsafe copyBytes(of: value.iPAddress))
+        case GEN_EMAIL: self = .email(unsafe copyBytes(of: value.rfc822Name))
+        case GEN_URI: self = .uri(unsafe copyBytes(of: value.uniformResourceIdentifier))
+        default: self = .other
+        }
+    }
+}
+
+/// SAFETY: `string` must exist during the call.
+@unsafe
+func copyBytes(of string: UnsafePointer<ASN1_STRING>?) -> [UInt8] {
+    unsafe [UInt8](UnsafeBufferPointer(start: ASN1_STRING_get0_data(string), count: Int(ASN1_STRING_length(string))))
+}
+
+/// Transforms each element of a stack, which is OpenSSL's array type. A nil stack is empty.
+///
+/// SAFETY: the stack and its elements must exist during the call.
+@unsafe
+func mapStack<Element>(_ stack: OpaquePointer?, _ transform: (OpaquePointer) -> Element) -> [Element] {
+    unsafe (0..<max(0, OPENSSL_sk_num(stack))).map { unsafe transform(OpaquePointer(OPENSSL_sk_value(stack, $0))) }
 }
 
 /// An open PEM file.

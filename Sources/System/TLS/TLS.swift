@@ -6,12 +6,13 @@
 //
 // This module wraps the parts of OpenSSL that the server and its clients need, so they never handle C pointers:
 //
-//     connections     TLSContext       certificates and configuration shared by a listener's or client's connections
-//                     TLSSession       encrypts and decrypts one connection's bytes
-//     certificates    Certificate      reads certificates and keys from PEM files
-//                     SelfSigned       generates a certificate for `--auto-tls` and `--peer-auto-tls`
-//     other uses      Digest           SHA-1 and SHA-2, for member IDs and snapshots
-//                     Signer           signs and verifies authentication tokens (JWTs)
-//                     Randomness       random bytes for keys and tokens
+//     connections     TLSContext         certificates and configuration shared by a listener's or client's connections
+//                     TLSSession         encrypts and decrypts one connection's bytes
+//                     PeerVerification   decides whether to accept the other side's certificate
+//     certificates    Certificate        reads certificates and keys from PEM files
+//                     SelfSigned         generates a certificate for `--auto-tls` and `--peer-auto-tls`
+//     other uses      Digest             SHA-1 and SHA-2, for member IDs and snapshots
+//                     Signer             signs and verifies authentication tokens (JWTs)
+//                     Randomness         random bytes for keys and tokens
 //
 // READ NEXT  TLSContext.swift

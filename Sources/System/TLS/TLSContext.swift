@@ -2,31 +2,24 @@
 //
 // OpenSSL keeps certificates and rules in an object called SSL_CTX, and creates connections from it. Certificates are
 // renewed every few weeks, and a database should not have to restart for that. Servers and clients call `refresh`
-// before each new connection, which loads the files again if they have changed:
+// before each new connection, which loads any files that have changed (WatchedFiles.swift). Existing connections keep
+// what they started with.
 //
-//     new connection --> has the size, time or inode of a file changed? --no--> use the current SSL_CTX
-//                                         | yes
-//                                         v
-//                       load and check all files --error--> keep the current SSL_CTX, report the error once
-//                                         | ok
-//                                         v
-//                                  create a new SSL_CTX; existing connections keep theirs
+// The files form three groups, which are reloaded separately so that a broken key can't hold up a revocation:
 //
-// A peer is accepted if it passes these checks, each of which has its own error:
-//     chain          its certificate is signed by a CA in --trusted-ca-file (checked by OpenSSL)
-//     revocation     its serial number is not in the revocation list (from any CA, as in etcd)
-//     name           its common name, or a host name in its SAN, is among the allowed ones
-//     address        a member connects from an address for which its certificate is valid (CertificateAddress.swift)
+//     files                  while they can't be loaded
+//     certificate and key    keep the old pair. They're replaced one at a time, so a brief mismatch is normal
+//     trusted CAs            keep the old CAs
+//     revocation list        refuse every certificate, as etcd does. The old list might let a revoked client in
 //
 // COST     One `stat` per file for each new connection, a few microseconds.
 // RULES    TLS-X1  A context may be used by several threads. A lock protects the part that changes.
 //          TLS-X2  A session keeps the same SSL_CTX from beginning to end.
-// READ NEXT  TLSSession.swift
+// READ NEXT  WatchedFiles.swift
 
 import Bytes
 internal import COpenSSL
 internal import Synchronization
-internal import SystemLibc
 
 /// Paths of PEM files. An empty path means that there is no such file, as with etcd's flags.
 package struct TLSFiles: Hashable, Sendable {
@@ -45,9 +38,6 @@ package struct TLSFiles: Hashable, Sendable {
         self.trustedCA = trustedCA
         self.revocationList = revocationList
     }
-
-    /// The paths that are set.
-    var all: [String] { [certificate, key, trustedCA, revocationList].filter { !$0.isEmpty } }
 }
 
 /// Which versions and cipher suites are allowed, and which peers are accepted.
@@ -94,84 +84,118 @@ package final class TLSContext: @unchecked Sendable {
         case client
     }
 
-    /// The result of checking the files for changes.
-    package enum Refresh: Sendable {
-        case unchanged
-        /// The files have changed, and new sessions use them from now on.
+    /// The outcome of loading files again.
+    package enum Reload: Sendable {
+        /// New sessions use the new files.
         case reloaded
-        /// The files have changed but cannot be used, so new sessions use the previous ones. Reported once per change.
+        /// A key pair or CA file can't be used, so new sessions use the previous one.
         case kept(TLSError)
+        /// The revocation list can't be used, so new sessions refuse every certificate.
+        case refusing(TLSError)
     }
 
-    /// The context for new sessions, and the versions of the files that we last tried to load.
+    /// What new sessions use, and the files that it came from.
     private struct Current {
+        var keyPairFiles: WatchedFiles
+        var trustedCAFile: WatchedFiles
+        var revocationFile: WatchedFiles
         var loaded: LoadedContext
-        var stamps: [FileStamp]
+        var revocationLists: Result<[RevocationList], TLSError>
+
+        init(_ side: Side, _ files: TLSFiles, _ rules: TLSPolicy) throws(TLSError) {
+            keyPairFiles = WatchedFiles(files.certificate, files.key)
+            trustedCAFile = WatchedFiles(files.trustedCA)
+            revocationFile = WatchedFiles(files.revocationList)
+            let keyPair = try KeyPair(files)
+            let authorities = files.trustedCA.isEmpty ? [] : try Certificate.load(files.trustedCA)
+            loaded = try LoadedContext(side, keyPair, authorities, rules)
+            revocationLists = .success(try RevocationList.load(files.revocationList))
+        }
     }
 
     package let side: Side
     package let files: TLSFiles
     package let rules: TLSPolicy
+    private let report: @Sendable (Reload) -> Void
     private let current: Mutex<Current>
 
-    /// Loads the files. Throws if one of them cannot be used or if the key does not match the certificate.
-    package init(_ side: Side, files: TLSFiles, rules: TLSPolicy = TLSPolicy()) throws(TLSError) {
+    /// Loads the files. Throws if one of them cannot be used or if the key does not match the certificate. `report`
+    /// receives the outcomes of later reloads, and is reminded of each lasting failure at most once a second.
+    package init(
+        _ side: Side, files: TLSFiles, rules: TLSPolicy = TLSPolicy(),
+        report: @escaping @Sendable (Reload) -> Void = { _ in }
+    ) throws(TLSError) {
         self.side = side
         self.files = files
         self.rules = rules
-        let stamps = files.all.map(FileStamp.init)
-        let loaded = try LoadedContext(side, files: files, rules: rules)
-        current = Mutex(Current(loaded: loaded, stamps: stamps))
+        self.report = report
+        current = Mutex(try Current(side, files, rules))
     }
 
-    /// Loads the files again if they have changed.
-    ///
-    /// After an error, the old SSL_CTX stays in use. Files are often replaced one after the other, so for a moment
-    /// there is a new certificate with an old key. If the server stopped or rejected connections at that moment, a
-    /// harmless delay would become an outage. The next connection checks the files again.
-    package func refresh() -> Refresh {
-        let stamps = files.all.map(FileStamp.init)
-        return current.withLock { current in
-            guard stamps != current.stamps else { return .unchanged }
-            current.stamps = stamps
-            do throws(TLSError) {
-                current.loaded = try LoadedContext(side, files: files, rules: rules)
-                return .reloaded
-            } catch {
-                return .kept(error)
+    /// Loads the files that have changed, and retries those that failed. `now` is in nanoseconds on a monotonic clock.
+    package func refresh(at now: UInt64) {
+        let (keyPair, authorities, revocation) = current.withLock { current in
+            let keyPair = current.keyPairFiles.reloadIfNeeded(at: now) { () throws(TLSError) in
+                current.loaded = try LoadedContext(side, KeyPair(files), current.loaded.authorities, rules)
+            }
+            let authorities = current.trustedCAFile.reloadIfNeeded(at: now) { () throws(TLSError) in
+                let authorities = try Certificate.load(files.trustedCA)
+                current.loaded = try LoadedContext(side, current.loaded.keyPair, authorities, rules)
+            }
+            let revocation = current.revocationFile.reloadIfNeeded(at: now) { () throws(TLSError) in
+                // Unlike above, a failure replaces what we had.
+                current.revocationLists = Result { () throws(TLSError) in try RevocationList.load(files.revocationList)
+                }
+                _ = try current.revocationLists.get()
+            }
+            return (keyPair, authorities, revocation)
+        }
+        for (outcome, failure) in [(keyPair, Reload.kept), (authorities, Reload.kept), (revocation, Reload.refusing)] {
+            switch outcome {
+            case .success: report(.reloaded)
+            case .failure(let error): report(failure(error))
+            case nil: break
             }
         }
     }
 
     /// Creates a session for a new connection. A client passes the host name or address, against which the server's
-    /// certificate is checked. `problem` can reject the peer's certificate for a further reason, which it returns. It
-    /// is called during the handshake.
+    /// certificate is checked. An empty host, as in `https://:2379`, means this machine. `problem` can reject the
+    /// peer's certificate for a further reason, which it returns. It is called during the handshake.
     package func makeSession(
         host: String = "", findingProblems problem: @escaping @Sendable (Certificate) -> String? = { _ in nil }
     ) throws(TLSError) -> TLSSession {
-        let loaded = current.withLock { $0.loaded }
-        return try TLSSession(loaded, side: side, rules: rules, host: host, problem: problem)
+        let (loaded, revocationLists) = current.withLock { ($0.loaded, $0.revocationLists) }
+        let verification = PeerVerification(
+            side: side, rules: rules, host: host.isEmpty ? "localhost" : host, authorities: loaded.authorities,
+            revocationLists: revocationLists, problem: problem)
+        return try TLSSession(loaded, verification: verification)
     }
 
     /// The certificate that new sessions present.
-    package var certificate: Certificate? { current.withLock { $0.loaded.chain.first } }
+    package var certificate: Certificate? { current.withLock { $0.loaded.keyPair?.chain.first } }
 }
 
-/// Identifies a version of a file, without reading its content.
-private struct FileStamp: Hashable {
-    private var seconds = 0
-    private var nanoseconds = 0
-    private var inode: UInt64 = 0
-    private var size = 0
+/// The certificates that we present to peers, and our private key.
+struct KeyPair {
+    /// Our certificate, followed by its intermediates. Never empty.
+    let chain: [Certificate]
+    let key: PrivateKey
+    /// The certificate file, for error messages.
+    let path: String
 
-    init(_ path: String) {
-        var status = stat()
-        // SAFETY: stat fills the structure or fails. For a missing file, all values are zero.
-        guard unsafe stat(path, &status) == 0 else { return }
-        seconds = status.modificationTime.tv_sec
-        nanoseconds = status.modificationTime.tv_nsec
-        inode = UInt64(status.st_ino)
-        size = Int(status.st_size)
+    /// Nil if no certificate is configured.
+    init?(_ files: TLSFiles) throws(TLSError) {
+        guard !files.certificate.isEmpty else { return nil }
+        path = files.certificate
+        chain = try Certificate.load(path)
+        key = try PrivateKey.load(files.key.isEmpty ? path : files.key)
+        guard key.belongs(to: chain[0]) else {
+            throw TLSError(
+                .keyMismatch,
+                "the key in \(files.key) does not belong to the certificate in \(path): "
+                    + "compare `openssl x509 -in CERT -noout -pubkey` with `openssl pkey -in KEY -pubout`")
+        }
     }
 }
 
@@ -181,22 +205,22 @@ private struct FileStamp: Hashable {
 @safe
 final class LoadedContext: @unchecked Sendable {
     let context: OpaquePointer
-    /// Our certificate, followed by its intermediates. Empty if we have none.
-    let chain: [Certificate]
-    let revoked: RevokedSerials
+    let keyPair: KeyPair?
+    /// The certificates in the trusted CA file. Empty if there is no such file.
+    let authorities: [Certificate]
     /// The protocols for ALPN in the format of the TLS message: each name follows its length in one byte.
     let protocolList: ByteSlice
 
-    init(_ side: TLSContext.Side, files: TLSFiles, rules: TLSPolicy) throws(TLSError) {
-        let chain = files.certificate.isEmpty ? [] : try Certificate.load(files.certificate)
-        let revoked = try RevokedSerials(files.revocationList)
+    init(_ side: TLSContext.Side, _ keyPair: KeyPair?, _ authorities: [Certificate], _ rules: TLSPolicy)
+        throws(TLSError)
+    {
         // SAFETY: both methods are constants of the library.
         guard let context = unsafe SSL_CTX_new(side == .server ? TLS_server_method() : TLS_client_method()) else {
             throw TLSError(.badSetting, "OpenSSL could not create a context: \(OpenSSLErrors.drain().text)")
         }
         unsafe self.context = context
-        self.chain = chain
-        self.revoked = revoked
+        self.keyPair = keyPair
+        self.authorities = authorities
         var list = ByteBuffer()
         for name in rules.applicationProtocols {
             list.append(UInt8(name.utf8.count))
@@ -208,8 +232,8 @@ final class LoadedContext: @unchecked Sendable {
         // These are the elliptic curves for the key exchange.
         _ = unsafe tls_ctx_set_groups(context, "X25519:P-256:P-384:P-521")
         try setVersionsAndCiphers(rules)
-        try setIdentity(files)
-        try setTrust(side, files, rules)
+        try setIdentity()
+        try setTrust(side, rules)
         setProtocols(side)
     }
 
@@ -253,31 +277,22 @@ final class LoadedContext: @unchecked Sendable {
     }
 
     /// Installs the certificate chain that we present to peers, if any, and its private key.
-    private func setIdentity(_ files: TLSFiles) throws(TLSError) {
-        guard let leaf = chain.first else { return }
-        let key = try PrivateKey.load(files.key.isEmpty ? files.certificate : files.key)
-        guard key.belongs(to: leaf) else {
-            throw TLSError(
-                .keyMismatch,
-                "the key in \(files.key) does not belong to the certificate in \(files.certificate): "
-                    + "compare `openssl x509 -in CERT -noout -pubkey` with `openssl pkey -in KEY -pubout`")
-        }
+    private func setIdentity() throws(TLSError) {
+        guard let keyPair else { return }
         // SAFETY: OpenSSL retains what it is given.
-        var succeeded = unsafe SSL_CTX_use_certificate(context, leaf.x509) == 1
-        succeeded = unsafe succeeded && SSL_CTX_use_PrivateKey(context, key.pkey) == 1
-        for issuer in chain.dropFirst() {
+        var succeeded = unsafe SSL_CTX_use_certificate(context, keyPair.chain[0].x509) == 1
+        succeeded = unsafe succeeded && SSL_CTX_use_PrivateKey(context, keyPair.key.pkey) == 1
+        for issuer in keyPair.chain.dropFirst() {
             succeeded = unsafe succeeded && tls_ctx_add_chain_certificate(context, issuer.x509) == 1
         }
         guard succeeded else {
-            throw TLSError(.malformedFile, "OpenSSL rejects \(files.certificate): \(OpenSSLErrors.drain().text)")
+            throw TLSError(.malformedFile, "OpenSSL rejects \(keyPair.path): \(OpenSSLErrors.drain().text)")
         }
     }
 
     /// Sets which CAs we trust, and whether the peer must present a valid certificate.
-    private func setTrust(_ side: TLSContext.Side, _ files: TLSFiles, _ rules: TLSPolicy) throws(TLSError) {
-        if !files.trustedCA.isEmpty {
-            // Read the certificates ourselves, because our error is more helpful than OpenSSL's.
-            let authorities = try Certificate.load(files.trustedCA)
+    private func setTrust(_ side: TLSContext.Side, _ rules: TLSPolicy) throws(TLSError) {
+        if !authorities.isEmpty {
             // SAFETY: the store belongs to the context and retains what it is given.
             let store = unsafe SSL_CTX_get_cert_store(context)
             for authority in authorities {
@@ -300,8 +315,13 @@ final class LoadedContext: @unchecked Sendable {
                 case .required: SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT
                 }
             }
-        // SAFETY: the callback is a constant and finds its session through its arguments.
-        unsafe SSL_CTX_set_verify(context, mode, TLSSession.verifyPeer)
+        // SAFETY: the context is new. The callback is a constant and finds its session through its arguments.
+        unsafe SSL_CTX_set_verify(context, mode, nil)
+        guard mode != SSL_VERIFY_NONE else { return }
+        unsafe SSL_CTX_set_cert_verify_callback(context, TLSSession.verifyPeer, nil)
+        guard unsafe PeerVerification.configure(context) else {
+            throw TLSError(.badSetting, "OpenSSL could not set up verification: \(OpenSSLErrors.drain().text)")
+        }
     }
 
     /// Configures ALPN. A client offers its protocols, and a server picks one from the client's offer.
@@ -332,39 +352,5 @@ final class LoadedContext: @unchecked Sendable {
                     return SSL_TLSEXT_ERR_OK
                 }
             }, Unmanaged.passUnretained(self).toOpaque())
-    }
-}
-
-/// The serial numbers of a revocation list in PEM or DER format. As in etcd, a serial number is rejected no matter
-/// which CA issued the certificate.
-struct RevokedSerials: Sendable {
-    private var serials: Set<String> = []
-
-    init(_ path: String) throws(TLSError) {
-        guard !path.isEmpty else { return }
-        let file = try PEMFile(path, expecting: "a certificate revocation list")
-        // Try PEM first. If that fails, reopen the file and read it as DER.
-        // SAFETY: we own the returned list.
-        var list = unsafe PEM_read_bio_X509_CRL(file.bio, nil, nil, nil)
-        if unsafe list == nil {
-            let derFile = try PEMFile(path, expecting: "a certificate revocation list")
-            unsafe list = d2i_X509_CRL_bio(derFile.bio, nil)
-        }
-        OpenSSLErrors.clear()
-        guard let list = unsafe list else {
-            throw TLSError(.malformedFile, "\(path) is not a certificate revocation list in PEM or DER format")
-        }
-        // SAFETY: everything has been copied when the list is freed.
-        defer { unsafe X509_CRL_free(list) }
-        guard let entries = unsafe X509_CRL_get_REVOKED(list) else { return }
-        // SAFETY: the entries belong to the list, which exists until the end of this function.
-        for position in unsafe 0..<OPENSSL_sk_num(entries) {
-            guard let entry = unsafe OPENSSL_sk_value(entries, position) else { continue }
-            serials.insert(unsafe Certificate.hex(X509_REVOKED_get0_serialNumber(OpaquePointer(entry))))
-        }
-    }
-
-    func contains(_ certificate: Certificate) -> Bool {
-        !serials.isEmpty && serials.contains(certificate.serialNumber)
     }
 }

@@ -80,6 +80,12 @@ struct OpenSSLErrors {
         codes.contains { tls_error_library($0) == ERR_LIB_SSL && tls_error_reason($0) == reason }
     }
 
+    /// Whether reading a PEM file only failed because it has no further block.
+    var isEndOfPEMFile: Bool {
+        codes.count == 1 && tls_error_library(codes[0]) == ERR_LIB_PEM
+            && tls_error_reason(codes[0]) == PEM_R_NO_START_LINE
+    }
+
     /// The code of the TLS alert that the peer sent, if any. OpenSSL reports received alerts as reasons above 1000.
     var alert: Int32? {
         let base = SSL_AD_REASON_OFFSET

@@ -46,24 +46,14 @@ package final class TLSSession: @unchecked Sendable {
     package private(set) var state = State.handshaking
     private let ssl: OpaquePointer
     private let loaded: LoadedContext
-    private let rules: TLSPolicy
-    private let side: TLSContext.Side
-    /// For a client, the name or address that the server's certificate must be valid for. Empty to skip that check.
-    private let host: String
-    /// Returns why the certificate of the peer is rejected, or nil.
-    private let problem: @Sendable (Certificate) -> String?
+    private let verification: PeerVerification
     private let pipe = Pipe()
-    /// Set when our own rules reject the peer.
+    /// Set when we refuse the peer's certificate.
     private var rejection: TLSError?
-    /// Set when OpenSSL rejects the certificate of the peer.
-    private var rejectedCertificate: Certificate?
     /// Set during a call, to detect concurrent use (TLS-T1).
     private let busy = Atomic(false)
 
-    init(
-        _ loaded: LoadedContext, side: TLSContext.Side, rules: TLSPolicy, host: String,
-        problem: @escaping @Sendable (Certificate) -> String?
-    ) throws(TLSError) {
+    init(_ loaded: LoadedContext, verification: PeerVerification) throws(TLSError) {
         // SAFETY: SSL_new retains the context. The BIO refers to `pipe`, which this session retains until after the SSL
         // object and its BIO are freed.
         guard let ssl = unsafe SSL_new(loaded.context), let bio = unsafe Pipe.makeBIO() else {
@@ -71,38 +61,29 @@ package final class TLSSession: @unchecked Sendable {
         }
         unsafe self.ssl = ssl
         self.loaded = loaded
-        self.side = side
-        self.rules = rules
-        self.host = host
-        self.problem = problem
+        self.verification = verification
         unsafe BIO_set_data(bio, Unmanaged.passUnretained(pipe).toOpaque())
         unsafe SSL_set_bio(ssl, bio, bio)
         // `verifyPeer` finds the session here. It runs only during a call to the session.
         _ = unsafe SSL_set_ex_data(ssl, 0, Unmanaged.passUnretained(self).toOpaque())
         // SAFETY: the SSL object is new, so nothing else uses it yet.
-        switch side {
+        switch verification.side {
         case .server: unsafe SSL_set_accept_state(ssl)
         case .client:
             unsafe SSL_set_connect_state(ssl)
-            try expectHost()
+            try sendServerName(verification.host)
         }
     }
 
     // SAFETY: this also frees the BIO, which belongs to the SSL object.
     deinit { unsafe SSL_free(ssl) }
 
-    /// Sends the host name to the server (SNI), and makes OpenSSL check it against the server's certificate.
-    private func expectHost() throws(TLSError) {
-        guard !host.isEmpty else { return }
-        // SAFETY: the parameters belong to the session, and OpenSSL copies the strings.
-        let parameters = unsafe SSL_get0_param(ssl)
-        // If the host is an IP address, we're done, because SNI only carries DNS names.
-        if unsafe X509_VERIFY_PARAM_set1_ip_asc(parameters, host) == 1 { return }
-        OpenSSLErrors.clear()
-        unsafe X509_VERIFY_PARAM_set_hostflags(parameters, UInt32(X509_CHECK_FLAG_NEVER_CHECK_SUBJECT))
-        let succeeded =
-            unsafe tls_set_server_name(ssl, host) == 1 && X509_VERIFY_PARAM_set1_host(parameters, host, 0) == 1
-        guard succeeded else {
+    /// Tells the server which host we want (SNI). That extension carries neither IP addresses nor a trailing dot.
+    private func sendServerName(_ host: String) throws(TLSError) {
+        guard IPAddress(host) == nil else { return }
+        let name = host.hasSuffix(".") ? String(host.dropLast()) : host
+        // SAFETY: OpenSSL copies the string.
+        guard unsafe tls_set_server_name(ssl, name) == 1 else {
             throw TLSError(.badSetting, "\"\(host)\" is not a host name: \(OpenSSLErrors.drain().text)")
         }
     }
@@ -205,126 +186,49 @@ package final class TLSSession: @unchecked Sendable {
     /// Marks the session as failed and returns the most specific explanation we have.
     private func fail(_ operation: String) -> TLSError {
         state = .failed
-        // First, see if we rejected the peer, either by our own rules or by OpenSSL's verification.
-        if let rejection {
-            OpenSSLErrors.clear()
-            return rejection
-        }
-        // SAFETY: reads a number from this session.
-        let verifyResult = unsafe SSL_get_verify_result(ssl)
         let errors = OpenSSLErrors.drain()
-        if verifyResult != X509_V_OK, errors.has(SSL_R_CERTIFICATE_VERIFY_FAILED) {
-            return verificationError(operation, verifyResult: verifyResult)
+        if let rejection { return rejection }
+
+        // In TLS 1.2, OpenSSL won't let a server sign with an ECDSA key whose keyUsage forbids it. All that it reports
+        // is a lack of cipher suites.
+        let own = loaded.keyPair?.chain ?? []
+        if errors.has(SSL_R_NO_SHARED_CIPHER), own.first?.forbidsECDSASignatures == true {
+            return TLSError(
+                .nothingInCommon,
+                "\(operation): TLS 1.2 needs digitalSignature in the keyUsage of our ECDSA certificate; reissue it, or "
+                    + "use TLS 1.3 (\(errors.text))")
         }
 
         // Otherwise the peer may have rejected us. Its alert says little, so check for two common client mistakes:
         // having no certificate, or one that's only valid for servers.
-        let sentNoCertificate = side == .client && loaded.chain.isEmpty && peerCertificate != nil
-        var isServerOnly = false
-        if side == .client, !loaded.chain.isEmpty {
-            // SAFETY: the session owns the certificate, and this only reads it.
-            isServerOnly = unsafe X509_check_purpose(SSL_get_certificate(ssl), X509_PURPOSE_SSL_CLIENT, 0) == 0
-        }
-        return errors.explained(operation, sentNoCertificate: sentNoCertificate, isServerOnly: isServerOnly)
+        let isClient = verification.side == .client
+        return errors.explained(
+            operation, sentNoCertificate: isClient && own.isEmpty && peerCertificate != nil,
+            isServerOnly: isClient && own.first?.mayBeUsed(by: .client) == false)
     }
 
     // MARK: Checking the peer
 
-    /// Explains why OpenSSL rejected the peer's certificate.
-    private func verificationError(_ operation: String, verifyResult: Int) -> TLSError {
-        // SAFETY: the returned string is a constant of the library.
-        let reason = unsafe String(cString: X509_verify_cert_error_string(verifyResult))
-        let server = host.isEmpty ? "the server" : host
-        let subject = side == .server ? "the client's certificate" : "the certificate of \(server)"
-        var kind = TLSError.Kind.refusedPeer
-        let meaning: String
-        switch Int32(verifyResult) {
-        case X509_V_ERR_CERT_HAS_EXPIRED: meaning = "it is expired, or this machine's clock is ahead"
-        case X509_V_ERR_CERT_NOT_YET_VALID: meaning = "it is not valid yet, or this machine's clock is behind"
-        case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH: meaning = nameMismatchAdvice
-        case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
-            X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-            kind = .untrustedIssuer
-            meaning = "no CA in the trusted CA file signed it"
-        case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-            kind = .untrustedIssuer
-            meaning = "no CA in the trusted CA file signed it, although one has the right name: its key is different"
-        case X509_V_ERR_INVALID_PURPOSE:
-            meaning = "its extended key usage does not allow this use (servers need serverAuth, clients clientAuth)"
-        default: meaning = "it does not pass OpenSSL's checks"
-        }
-        return TLSError(kind, "\(operation): \(subject) is rejected: \(meaning) (\(reason))")
-    }
-
-    /// Explains how to fix a certificate that isn't valid for `host`.
-    private var nameMismatchAdvice: String {
-        guard let names = rejectedCertificate?.alternativeNames, !names.isEmpty else {
-            return "it has no subject alternative name (SAN), and its common name "
-                + "\(rejectedCertificate?.commonName ?? "") is not used for this check: reissue it with \(host) in its "
-                + "SAN"
-        }
-        return "it is not valid for that name: add the name or address to its SAN (it has "
-            + "\(names.joined(separator: ", ")))"
-    }
-
-    /// OpenSSL calls this for each certificate of the chain, with the peer's own certificate last. At that point we
-    /// check our own rules. Since this is still part of the handshake, a rejected peer receives an alert and no
-    /// plaintext (TLS-T3).
+    /// OpenSSL calls this when it has received the peer's certificates. Returns 1 to accept them, or 0 to refuse.
     ///
     /// SAFETY: the session is found through the SSL object, which it owns.
-    static let verifyPeer: @convention(c) (Int32, OpaquePointer?) -> Int32 = { preverified, store in
-        // Depth 0 is the peer's own certificate. For the others we keep OpenSSL's result: 1 to accept, 0 to reject.
-        guard unsafe X509_STORE_CTX_get_error_depth(store) == 0,
+    static let verifyPeer: @convention(c) (OpaquePointer?, UnsafeMutableRawPointer?) -> Int32 = { store, _ in
+        guard let store = unsafe store,
             let ssl = unsafe X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()),
             let data = unsafe SSL_get_ex_data(OpaquePointer(ssl), 0)
-        else { return preverified }
+        else { return 0 }
         let session = unsafe Unmanaged<TLSSession>.fromOpaque(data).takeUnretainedValue()
-        guard preverified == 1 else {
-            // OpenSSL does not keep a certificate that it rejects, but our error message needs it.
-            if let x509 = unsafe X509_STORE_CTX_get0_cert(store), unsafe X509_up_ref(x509) == 1 {
-                session.rejectedCertificate = unsafe Certificate(owning: x509)
-            }
-            return preverified
+        // Trying an issuer that didn't sign leaves an error behind, which would later fail the handshake.
+        defer { OpenSSLErrors.clear() }
+        do throws(PeerVerification.Refusal) {
+            // SAFETY: the store belongs to the handshake in progress.
+            try unsafe session.verification.verify(store)
+            return 1
+        } catch {
+            session.rejection = error.error
+            unsafe X509_STORE_CTX_set_error(store, error.code)
+            return 0
         }
-        // SAFETY: the list exists during the verification.
-        let stack = unsafe X509_STORE_CTX_get0_chain(store)
-        let chain = unsafe (0..<tls_chain_count(stack)).compactMap { position in
-            // Retain each certificate, because the list does not belong to us.
-            unsafe tls_chain_at(stack, position).map { x509 in
-                _ = unsafe X509_up_ref(x509)
-                return unsafe Certificate(owning: x509)
-            }
-        }
-        session.rejection = session.rejection(of: chain)
-        guard session.rejection != nil else { return 1 }
-        // With this error, the peer receives the alert `bad certificate`.
-        unsafe X509_STORE_CTX_set_error(store, Int32(X509_V_ERR_CERT_REJECTED))
-        return 0
-    }
-
-    /// etcd's message for a certificate whose name isn't allowed. It says "client" even for a server's certificate.
-    private static let rejected = "client certificate authentication failed: "
-
-    /// Checks our own rules after OpenSSL has accepted the chain. The peer's own certificate is the first.
-    private func rejection(of chain: [Certificate]) -> TLSError? {
-        guard let peer = chain.first else { return nil }
-        let subject = "certificate \(peer.commonName) (SAN \(peer.alternativeNames.joined(separator: ", ")))"
-        if let serial = chain.first(where: loaded.revoked.contains)?.serialNumber {
-            return TLSError(
-                .refusedPeer, "TLS handshake: certificate serial \(serial) revoked (in the chain of \(subject))")
-        }
-        if !rules.allowedCommonNames.isEmpty, !rules.allowedCommonNames.exact.contains(peer.commonName) {
-            return TLSError(
-                .refusedPeer,
-                "TLS handshake: \(Self.rejected)the common name of \(subject) is not one of \(rules.allowedCommonNames)"
-            )
-        }
-        if !rules.allowedHostNames.isEmpty, !rules.allowedHostNames.contains(where: peer.isValid(forHost:)) {
-            return TLSError(
-                .refusedPeer,
-                "TLS handshake: \(Self.rejected)\(subject) is not valid for any of the hosts \(rules.allowedHostNames)")
-        }
-        return problem(peer).map { TLSError(.refusedPeer, "TLS handshake: \($0)") }
     }
 
     /// Nil if the peer has not presented a certificate.

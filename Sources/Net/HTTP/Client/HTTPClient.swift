@@ -93,7 +93,7 @@ package final class HTTPClient {
         connectionsMade += 1
         var session: TLSSession?
         if let tls {
-            _ = tls.refresh()
+            tls.refresh(at: loop.now)
             do throws(TLSError) {
                 session = try tls.makeSession(host: serverName ?? endpoint.host)
             } catch {

@@ -26,9 +26,6 @@ package final class HTTPServer {
     /// Receives events that operators should see in the log.
     package var report: ((HTTPEvent) -> Void)?
 
-    /// Called when changed certificate files were loaded, or could not be used.
-    package var reportFiles: ((TLSContext.Refresh) -> Void)?
-
     /// Whether the certificate of a client must be valid for its address (CertificateAddress.swift).
     package var checksAddresses = false
 
@@ -96,8 +93,7 @@ package final class HTTPServer {
         var session: TLSSession?
         if let tls {
             // Pick up rotated certificate files, so that renewing them doesn't require a restart.
-            let refresh = tls.refresh()
-            if case .unchanged = refresh {} else { reportFiles?(refresh) }
+            tls.refresh(at: loop.now)
             do throws(TLSError) {
                 let peer = socket.peer
                 let checksAddress = checksAddresses

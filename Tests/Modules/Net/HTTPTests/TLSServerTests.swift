@@ -161,26 +161,22 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
         #expect(test.loop.run { tlsClient.ended })
     }
 
-    @Test("new certificate files apply to new connections, unusable ones are ignored, and both are reported")
+    @Test("new certificate files apply to new connections, and unusable ones are ignored")
     func reloadsCertificates() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
-        var fileReports: [String] = []
-        test.server.reportFiles = { fileReports.append("\($0)") }
         let originalContext = try certificates.client()
         let first = try RecordingTLSClient(test, originalContext)
         #expect(test.loop.run { first.ready })
         try certificates.generate()
         let second = try RecordingTLSClient(test, certificates.client())
         #expect(test.loop.run { second.ready })
-        #expect(fileReports == ["reloaded"])
         // The existing connection continues to work.
         try first.request("/now")
         #expect(test.loop.run { first.ended })
         try Data("not a key".utf8).write(to: URL(fileURLWithPath: certificates.directory + "/key.pem"))
         let third = try RecordingTLSClient(test, certificates.client())
         #expect(test.loop.run { third.ready })
-        #expect(fileReports.count == 2 && fileReports[1].contains("key.pem"))
     }
 
     @Test("a certificate that doesn't cover an advertised host causes a warning")

@@ -2,9 +2,38 @@
 
 import Bytes
 import Foundation
+import Synchronization
 import TLS
 import TestSupport
 import Testing
+
+/// A server context, and what it reports about reloads.
+private final class ReloadingContext {
+    private final class Reports: Sendable {
+        let all = Mutex<[TLSContext.Reload]>([])
+    }
+
+    let context: TLSContext
+    private let reports = Reports()
+
+    init(_ files: TLSFiles) throws {
+        context = try TLSContext(.server, files: files) { [reports] reload in reports.all.withLock { $0.append(reload) }
+        }
+    }
+
+    /// Refreshes the context, and returns what it reported.
+    func refresh(atMilliseconds now: UInt64 = 0) -> [String] {
+        reports.all.withLock { $0 = [] }
+        context.refresh(at: now * 1_000_000)
+        return reports.all.withLock { $0 }.map { reload in
+            switch reload {
+            case .reloaded: "reloaded"
+            case .kept(let error): "kept: \(error.kind)"
+            case .refusing(let error): "refusing: \(error.kind)"
+            }
+        }
+    }
+}
 
 @Suite("TLS files", .needsOtherPrograms)
 struct TLSFilesTests {
@@ -40,44 +69,31 @@ struct TLSFilesTests {
         #expect(list.description.contains("revocation list"))
     }
 
-    @Test("a renewed certificate is reloaded, but one that doesn't match the key is reported once and ignored")
+    @Test("a renewed certificate is reloaded, but one that doesn't match the key is reported once a second")
     func certificateIsReloaded() throws {
         try authority.issue("server", commonName: "first", alternatives: "DNS:server.test")
         let files = TLSFiles(certificate: authority.path("server.pem"), key: authority.path("server.key"))
-        let context = try TLSContext(.server, files: files)
-        guard case .unchanged = context.refresh() else {
-            Issue.record("nothing has changed")
-            return
-        }
+        let server = try ReloadingContext(files)
+        #expect(server.refresh() == [])
 
         // Renew the certificate after a session has been created with the old one.
-        let earlierSession = try context.makeSession()
+        let earlierSession = try server.context.makeSession()
         try authority.issue("server", commonName: "second", alternatives: "DNS:server.test")
-        guard case .reloaded = context.refresh() else {
-            Issue.record("the renewal was not seen")
-            return
-        }
-        #expect(context.certificate?.commonName == "second")
+        #expect(server.refresh() == ["reloaded"])
+        #expect(server.context.certificate?.commonName == "second")
         _ = earlierSession
 
-        // For a moment, there is a new certificate with the old key.
+        // For a while, there is a new certificate with the old key.
         try authority.issue("third", commonName: "third")
         try replace(files.certificate, by: "third.pem")
-        guard case .kept(let error) = context.refresh(), error.kind == .keyMismatch else {
-            Issue.record("a certificate without its key was accepted")
-            return
-        }
-        guard case .unchanged = context.refresh() else {
-            Issue.record("reported twice")
-            return
-        }
-        #expect(context.certificate?.commonName == "second")
+        #expect(server.refresh() == ["kept: keyMismatch"])
+        #expect(server.refresh(atMilliseconds: 999) == [])
+        #expect(server.refresh(atMilliseconds: 1000) == ["kept: keyMismatch"])
+        #expect(server.context.certificate?.commonName == "second")
         try replace(files.key, by: "third.key")
-        guard case .reloaded = context.refresh() else {
-            Issue.record("the second half of the renewal was not seen")
-            return
-        }
-        #expect(context.certificate?.commonName == "third")
+        #expect(server.refresh(atMilliseconds: 1001) == ["reloaded"])
+        #expect(server.context.certificate?.commonName == "third")
+        #expect(server.refresh(atMilliseconds: 5000) == [])
     }
 
     @Test("replacing the certificate, key, CA or revocation list triggers a reload")
@@ -88,16 +104,15 @@ struct TLSFilesTests {
         let files = TLSFiles(
             certificate: authority.path("server.pem"), key: authority.path("server.key"),
             trustedCA: authority.path("ca.pem"), revocationList: authority.path("crl.pem"))
-        let context = try TLSContext(.server, files: files)
+        let server = try ReloadingContext(files)
         for path in [files.certificate, files.key, files.trustedCA, files.revocationList] {
             // The same content in a new file.
             try FileManager.default.copyItem(atPath: path, toPath: authority.path("copy"))
             try replace(path, by: "copy")
-            guard case .reloaded = context.refresh() else {
-                Issue.record("\(path) was replaced, and not loaded again")
-                continue
-            }
+            #expect(server.refresh() == ["reloaded"], "\(path)")
         }
+        try FileManager.default.removeItem(atPath: files.revocationList)
+        #expect(server.refresh() == ["refusing: unreadableFile"])
     }
 
     /// Moves the file `name` from the CA's directory over the file at `path`.

@@ -230,7 +230,7 @@ struct HandshakeTests {
         #expect(try outcome(required, client: "client", crl: authority.path("crl.der")).contains("serial 66 revoked"))
     }
 
-    @Test("if the trusted CA has the right name but another key, both sides say so")
+    @Test("if the trusted CA has the right name but another key, the server says so")
     func replacedAuthority() throws {
         let replacement = try CertificateAuthority()
         try replacement.issue("client", commonName: "alice", namesKeyOfCA: false)
@@ -243,7 +243,7 @@ struct HandshakeTests {
             TLSContext(.client, files: clientSide, rules: TLSPolicy()), serverContext(required))
         connection.run()
         #expect(connection.serverError?.description.contains("one has the right name: its key is different") == true)
-        #expect(connection.clientError?.description.contains("our certificate, but a different key") == true)
+        #expect(connection.clientError?.description.contains("does not trust the CA") == true)
     }
 
     @Test("a client that skips verification accepts every server")

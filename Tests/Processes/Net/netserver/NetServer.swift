@@ -174,7 +174,6 @@ struct NetServer {
             on: loop, limits: settings.limits, memory: ClientMemory(limit: 128 << 20, on: loop), service: grpc)
         pages.server = server
         server.report = { printAndFlush("\($0)") }
-        server.reportFiles = { printAndFlush("files: \($0)") }
 
         // Use TLS if a certificate was given, or if we're asked to generate one.
         if let directory = settings.selfSigned {
@@ -185,7 +184,8 @@ struct NetServer {
         }
         let tls =
             settings.files.certificate.isEmpty
-            ? nil : try TLSContext(.server, files: settings.files, rules: settings.rules)
+            ? nil
+            : try TLSContext(.server, files: settings.files, rules: settings.rules) { printAndFlush("files: \($0)") }
         if let tls {
             for warning in CertificateWarnings.about(tls, advertising: settings.advertised) {
                 printAndFlush("warning: \(warning)")

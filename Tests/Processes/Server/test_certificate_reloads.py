@@ -1,0 +1,125 @@
+"""test_certificate_reloads.py: what a running server does with certificate files that it can't load at first."""
+
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from harness.authorities import bundle, intermediate, leaf, root, tls_flags
+from harness.clients.flags import is_accepted
+from harness.members import PATIENCE, wait_for
+from harness.servers import Proxy, Server, free_ports, program
+
+WARNING = "failed to read certificate files again"
+
+
+class Secured:
+    """A server that revokes nobody yet. Its CA file has an intermediate CA, which issued everything, and the root."""
+
+    def __init__(self, server):
+        self.authority = intermediate(root())
+        self.own, self.alice, self.mallory = (leaf(self.authority) for _ in range(3))
+        self.crl = self.authority.revoke()
+        self.trusted = bundle(self.authority.chain)
+        self.server = server
+        server.flags += [*tls_flags(self.own, []), f"--trusted-ca-file={self.trusted}", f"--client-crl-file={self.crl}"]
+        if isinstance(server, Proxy):
+            self.port = server.port
+        else:
+            (self.port,) = free_ports(1)
+            server.flags += [f"--listen-client-urls=http://{server.address},https://127.0.0.1:{self.port}"]
+        # Without these capabilities, even root has to obey file modes.
+        if os.geteuid() == 0:
+            server.under = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+        server.start()
+
+    def accepts(self, client):
+        return is_accepted(self.port, client.path, client.key_path, path="/metrics")
+
+    def presents(self, path):
+        command = ["openssl", "s_client", "-connect", f"127.0.0.1:{self.port}"]
+        done = subprocess.run(command, input="", capture_output=True, text=True, timeout=PATIENCE)
+        return path.read_text() in done.stdout
+
+    def warnings(self):
+        return Path(self.server.log).read_text().count(WARNING)
+
+
+@pytest.fixture
+def secured():
+    return Secured(Server("ours"))
+
+
+def install_unreadable(source, target):
+    shutil.copy(source, target)
+    target.chmod(0)
+
+
+def test_an_unreadable_revocation_list_refuses_everyone_until_its_mode_is_fixed(secured):
+    assert secured.accepts(secured.mallory)
+    install_unreadable(secured.authority.revoke(secured.mallory.serial), secured.crl)
+    started = time.monotonic()
+    for _ in range(10):
+        assert not secured.accepts(secured.mallory) and not secured.accepts(secured.alice)
+    wait_for(secured.warnings, "a warning")
+    assert secured.warnings() <= 2 + time.monotonic() - started
+    wait_for(lambda: not secured.accepts(secured.alice) and secured.warnings() > 1, "the warning to be repeated")
+
+    secured.crl.chmod(0o600)
+    assert secured.accepts(secured.alice) and not secured.accepts(secured.mallory)
+
+
+@pytest.mark.parametrize("is_proxy", [False, True], ids=["member", "proxy"])
+def test_a_deleted_or_half_written_revocation_list_refuses_everyone(is_proxy):
+    secured = Secured(Proxy([Server("ours").start()]) if is_proxy else Server("ours"))
+    lists = [secured.authority.revoke(), secured.authority.revoke(secured.mallory.serial)]
+    der = lists[1].read_bytes()
+    both = b"".join(path.with_suffix(".pem").read_bytes() for path in lists)
+    for whole, broken in [(der, None), (der, b""), (der, der[:-10]), (both, both[:-100])]:
+        secured.crl.unlink()
+        if broken is not None:
+            secured.crl.write_bytes(broken)
+        assert not secured.accepts(secured.alice)
+        secured.crl.write_bytes(whole)
+        assert secured.accepts(secured.alice) and not secured.accepts(secured.mallory)
+    wait_for(secured.warnings, "a warning")
+
+
+def test_an_unreadable_key_holds_up_nothing_but_its_own_certificate(secured):
+    old, new = bundle([secured.own]), leaf(secured.authority)
+    newcomer = leaf(root())
+    shutil.copy(new.path, secured.own.path)
+    install_unreadable(new.key_path, secured.own.key_path)
+    shutil.copy(secured.authority.revoke(secured.mallory.serial), secured.crl)
+    shutil.copy(bundle([secured.authority, newcomer.issuer]), secured.trusted)
+    assert secured.accepts(secured.alice) and secured.accepts(newcomer) and not secured.accepts(secured.mallory)
+    assert secured.presents(old)
+    wait_for(secured.warnings, "a warning")
+
+    secured.own.key_path.chmod(0o600)
+    assert secured.presents(new.path)
+
+
+def test_an_unreadable_ca_file_is_loaded_once_its_mode_is_fixed(secured):
+    newcomer = leaf(root())
+    install_unreadable(newcomer.issuer.path, secured.trusted)
+    assert secured.accepts(secured.alice) and not secured.accepts(newcomer)
+    secured.trusted.chmod(0o600)
+    assert secured.accepts(newcomer) and not secured.accepts(secured.alice)
+
+
+def test_a_revoked_intermediate_is_refused_even_if_the_client_leaves_it_out(secured):
+    shutil.copy(secured.authority.issuer.revoke(secured.authority.serial), secured.crl)
+    assert not secured.accepts(secured.alice)
+    assert secured.accepts(leaf(secured.authority.issuer))
+
+
+def test_etcdctl_does_not_send_the_certificates_in_its_ca_file(secured):
+    """If it sent its CA, it would be refused because a revoked client happens to have the CA's serial number."""
+    shutil.copy(secured.authority.revoke(secured.authority.serial), secured.crl)
+    flags = [f"--cacert={secured.trusted}", f"--cert={secured.alice.path}", f"--key={secured.alice.key_path}"]
+    endpoint = f"--endpoints=https://127.0.0.1:{secured.port}"
+    subprocess.run([program("etcdctl"), endpoint, *flags, f"--command-timeout={PATIENCE}s", "get", "k"], check=True)
