@@ -187,7 +187,7 @@ let system: [Target] = [
     .target(name: "Ciphers", dependencies: ["Bytes", "CCiphers"], path: "Sources/System/Ciphers"),
     .target(
         name: "EventLoop",
-        dependencies: ["Bytes", "CResolver", "CUV", "Containers", "Files", "SystemLibc", "Work"],
+        dependencies: ["Bytes", "CResolver", "CUV", "Containers", "Disk", "Files", "SystemLibc", "Work"],
         path: "Sources/System/EventLoop"),
     .target(
         name: "HTTP2Session", dependencies: ["Bytes", "CNGHTTP2"], path: "Sources/System/HTTP2Session"),

@@ -5,8 +5,8 @@
 //
 //     SAN of the certificate            a client at 10.0.0.3 is accepted if
 //     IP:10.0.0.3                       the address is the same
-//     DNS:m3.example                    the name resolves to 10.0.0.3, or 10.0.0.3 to the name
-//     DNS:*.example                     10.0.0.3 resolves to a name in this domain
+//     DNS:m3.example                    the name resolves to 10.0.0.3, or the name is one of those of 10.0.0.3
+//     DNS:*.example                     one of the names of 10.0.0.3 is in this domain
 //     neither addresses nor names       always
 //
 // IP addresses are compared during the TLS handshake. Names are checked afterwards, before the first request is read
@@ -21,11 +21,6 @@ internal import EventLoop
 internal import TLS
 
 extension Certificate {
-    /// The subject alternative names (SANs) that aren't IP addresses.
-    fileprivate var dnsNames: [String] {
-        alternativeNames.filter { Endpoint.tcp(host: $0, port: 0).numericAddress == nil }
-    }
-
     /// Why a client at this address may not use the certificate. Nil if it may, or if that depends on DNS.
     func problem(from address: SocketAddress) -> String? {
         let names = alternativeNames
@@ -53,7 +48,7 @@ final class CertificateNameCheck {
     ) {
         let names = certificate.dnsNames
         guard let host = address.host, !names.isEmpty, !certificate.isValid(forHost: host) else { return done(nil) }
-        let plainNames = names.filter { !$0.hasPrefix("*.") }
+        let plainNames = names.filter { isSafeToResolve($0) || $0.exact == host.exact }
         let check = CertificateNameCheck(of: names, for: host, lookups: plainNames.count + 1, done: done)
 
         // Members often share a certificate that lists all of them. We run the lookups in parallel and accept the first
@@ -66,10 +61,18 @@ final class CertificateNameCheck {
         }
 
         // Also do one reverse lookup, which is the only way to match a wildcard.
-        loop.lookUp("name of \(host)", address.lookUpName) { hostName in
-            guard let hostName else { return check.finishLookup(isMatch: false) }
-            check.finishLookup(isMatch: names.contains { name($0, covers: hostName) })
+        loop.lookUp("names of \(host)", address.lookUpNames) { answer in
+            let hostNames = (answer ?? []).filter { HostName($0.utf8).isWellFormed }
+            check.finishLookup(
+                isMatch: hostNames.contains { hostName in names.contains { name($0, covers: hostName) } })
         }
+    }
+
+    /// Whether the C library would look up `name` as it stands. It cuts a name short at a zero byte, and takes `127.1`
+    /// or `0x7f000001` for an IP address, so it would match names that Go doesn't.
+    private static func isSafeToResolve(_ name: String) -> Bool {
+        let isNumeric = name.lowercased().split(separator: ".").allSatisfy { $0.hasPrefix("0x") || UInt64($0) != nil }
+        return HostName(name.utf8).withoutTrailingDot.isWellFormed && !isNumeric
     }
 
     /// Reports success on the first match, or failure once every lookup has finished without one.

@@ -5,7 +5,7 @@
 //
 // Looking up a host name may take seconds, so it must not be done on an event loop.
 //
-// READ NEXT  ServiceRecords.swift
+// READ NEXT  ReverseLookup.swift
 
 internal import Bytes
 internal import CUV
@@ -160,15 +160,13 @@ package struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
             + addresses.filter { $0.bytes.count != MemoryLayout<sockaddr_in>.size }
     }
 
-    /// The name of the host with this address. Uses the resolver of the system, which may block.
-    package func lookUpName() -> String? {
-        var text = [CChar](repeating: 0, count: Int(NI_MAXHOST))
-        // SAFETY: getnameinfo reads one address, and writes at most `text.count` bytes.
-        let status = unsafe withSockaddr {
-            unsafe getnameinfo($0, socklen_t(bytes.count), &text, socklen_t(text.count), nil, 0, NI_NAMEREQD)
-        }
-        guard status == 0 else { return nil }
-        return String(decoding: text.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    /// The 4 or 16 bytes of the IP address that `host` shows. Empty for a Unix socket.
+    var hostBytes: [UInt8] {
+        guard let host else { return [] }
+        let isIPv6 = host.contains(":")
+        var bytes = [UInt8](repeating: 0, count: isIPv6 ? 16 : 4)
+        // SAFETY: libuv writes one address of the given family, and `bytes` has that size.
+        return unsafe uv_inet_pton(isIPv6 ? AF_INET6 : AF_INET, host, &bytes) == 0 ? bytes : []
     }
 
     /// The IP address without the port. Nil for a Unix socket.

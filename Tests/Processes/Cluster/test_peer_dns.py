@@ -17,6 +17,7 @@ import grpc
 import pytest
 
 from harness.api import METHODS, pb
+from harness.authorities import leaf, root, tls_flags
 from harness.clients.flags import is_accepted
 from harness.faults.network import MBIT, Network
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
@@ -30,11 +31,16 @@ DNS_HEADER_BYTES = 12
 #: A compressed name that points to offset 12, where the question's name is.
 QUESTION_NAME_POINTER = 0xC00C
 TYPE_A = 1
+TYPE_PTR = 12
 CLASS_INTERNET = 1
 
 
+def encode_name(name):
+    return b"".join(bytes([len(label)]) + label.encode() for label in name.split(".")) + b"\0"
+
+
 class NameServer(threading.Thread):
-    """Serves the A records in `addresses`.
+    """Serves the A records in `addresses` and the PTR records in `pointers`.
 
     While `answering` is clear, queries wait. Those for `hanging` names are dropped.
     """
@@ -42,6 +48,7 @@ class NameServer(threading.Thread):
     def __init__(self):
         super().__init__(daemon=True)
         self.addresses = {}
+        self.pointers = {}
         self.answering = threading.Event()
         self.answering.set()
         self.hanging = set()
@@ -70,13 +77,16 @@ class NameServer(threading.Thread):
             self.dropped.add(name)
             return None
 
-        # Only type A questions get records. Each has a TTL of 0, which forbids caching, and a 4-byte address.
-        known = self.addresses.get(name, [])
-        wants_ipv4 = query[end + 1 : end + 3] == b"\0\1"
+        # Each record has the type that was asked for, and a TTL of 0, which forbids caching.
+        known = name in self.pointers or self.addresses.get(name)
+        (wanted,) = struct.unpack_from("!H", query, end + 1)
+        values = {
+            TYPE_A: [socket.inet_aton(address) for address in self.addresses.get(name, [])],
+            TYPE_PTR: [encode_name(host) for host in self.pointers.get(name, [])],
+        }
         records = [
-            struct.pack("!HHHIH4s", QUESTION_NAME_POINTER, TYPE_A, CLASS_INTERNET, 0, 4, socket.inet_aton(address))
-            for address in known
-            if wants_ipv4
+            struct.pack("!HHHIH", QUESTION_NAME_POINTER, wanted, CLASS_INTERNET, 0, len(value)) + value
+            for value in values.get(wanted, [])
         ]
 
         # The response has the query's ID, the flags, the question and answer counts, the question and the records. The
@@ -162,6 +172,27 @@ def test_a_silent_name_server_does_not_lock_out_tls_clients(dns):
         lambda: follower.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease)).TTL > 0,
         "the leader to accept the follower's certificate",
     )
+
+
+def test_a_wildcard_certificate_matches_any_name_of_the_peers_address(dns):
+    """A pod has a PTR record for each Service that it's behind. DNS only counts if /etc/hosts lacks the address."""
+    hosts = Path(work_directory(), "hosts")
+    hosts.write_text("")
+    subprocess.run(["mount", "--bind", hosts, "/etc/hosts"], check=True)
+    dns.pointers["1.0.0.127.in-addr.arpa"] = ["pod.first.test", "pod.second.test", "p d.malformed.test"]
+    authority = root()
+    domains = ["first", "second", "malformed", "alias", "comment"]
+    peers = {domain: leaf(authority, subjectAltName=f"DNS:*.{domain}.test") for domain in domains}
+
+    def accepted_domains():
+        member = (
+            Cluster([KIND], tls_flags(leaf(authority), [authority], "peer-"), peer_scheme="https").start().members[0]
+        )
+        return [domain for domain, peer in peers.items() if is_accepted(member.peer_port, peer.path, peer.key_path)]
+
+    assert accepted_domains() == ["first", "second"]
+    hosts.write_text("127.0.0.1 localhost\n127.0.0.1 pod pod.alias.test # pod.comment.test\n127.0.0.2 pod.first.test\n")
+    assert accepted_domains() == ["alias"]
 
 
 def test_leases_are_renewed_at_a_follower_while_the_names_of_dead_members_hang(dns):
