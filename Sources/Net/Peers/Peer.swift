@@ -25,6 +25,7 @@
 import Bytes
 internal import EventLoop
 internal import HTTP
+internal import HTTP2Session
 internal import Identifiers
 internal import RaftMessages
 internal import Trace
@@ -84,6 +85,8 @@ final class Peer {
     private var isStopped = false
     /// The failure reasons we've reported since the peer last connected.
     private var reportedFailures: Set<String> = []
+    /// Whether we've reported `rejectedByOtherCluster` since then.
+    private var hasReportedOtherCluster = false
     /// When the peer connected, on the event loop's clock. Nil while no stream is open.
     private(set) var connectedSince: UInt64?
     var counters = PeerCounters()
@@ -143,6 +146,14 @@ final class Peer {
         // them.
         if failedAddress === address { addressIndex = (addressIndex + 1) % addresses.count }
         reportFailureOnce("\(failedAddress.url): \(reason)")
+    }
+
+    /// Reports it if the response that rejected one of our streams came from another cluster.
+    func checkRejection(_ head: HeaderList) {
+        transport.checkClusterID(of: id, head)
+        guard !hasReportedOtherCluster, let cluster = transport.otherCluster(in: head) else { return }
+        hasReportedOtherCluster = true
+        transport.report(.rejectedByOtherCluster(id, cluster))
     }
 
     private func reportFailureOnce(_ reason: String) {
@@ -263,6 +274,7 @@ final class Peer {
         }
         replaceStream(writer.kind, with: writer)
         updateConnectionState()
+        transport.report(.writerOpened(id, writer.kind))
     }
 
     /// Stops using an outgoing stream whose connection has closed. Does nothing if it has already been replaced.
@@ -323,6 +335,7 @@ final class Peer {
         if isConnected {
             connectedSince = transport.loop.now
             reportedFailures = []
+            hasReportedOtherCluster = false
             transport.report(.connected(id))
         } else {
             connectedSince = nil

@@ -60,6 +60,10 @@ package protocol PeersDelegate: AnyObject {
 package enum PeerReport: Hashable, Sendable {
     /// The first stream to or from this peer was opened.
     case connected(MemberID)
+    /// The peer has accepted our request for a stream of its messages.
+    case readerOpened(MemberID, StreamKind)
+    /// We've accepted the peer's request for a stream of our messages.
+    case writerOpened(MemberID, StreamKind)
     /// All streams to and from this peer are closed.
     case disconnected(MemberID)
     /// Appends to this peer may have been lost, because a connection failed. At most once per turn.
@@ -72,6 +76,8 @@ package enum PeerReport: Hashable, Sendable {
     case wasRemoved
     /// The peer belongs to a different cluster, so one side rejected the other's request. Reported once per cluster.
     case inOtherCluster(MemberID, ClusterID)
+    /// The server at the peer's URL rejected our stream because of that. Not repeated until the peer has connected.
+    case rejectedByOtherCluster(MemberID, ClusterID)
     /// The peer can't be reached. The reason is meant for the server's logs, and isn't repeated until the peer has
     /// reconnected.
     case failing(MemberID, because: String)
@@ -318,11 +324,16 @@ package final class Peers {
     /// Returns a peer's traffic statistics, which are all zero if the peer is unknown.
     package func counters(of member: MemberID) -> PeerCounters { peers[member]?.counters ?? PeerCounters() }
 
+    /// The cluster ID in a request's or response's headers, or nil if it's missing or our own.
+    func otherCluster(in head: HeaderList) -> ClusterID? {
+        guard let text = head.text("x-etcd-cluster-id"), let number = UInt64(text, radix: 16) else { return nil }
+        let cluster = ClusterID(rawValue: number)
+        return cluster == identity.cluster ? nil : cluster
+    }
+
     /// Reports `inOtherCluster` if the headers of a request or response from `member` carry another cluster's ID.
     func checkClusterID(of member: MemberID, _ head: HeaderList) {
-        guard let text = head.text("x-etcd-cluster-id"), let number = UInt64(text, radix: 16) else { return }
-        let cluster = ClusterID(rawValue: number)
-        guard cluster != identity.cluster else { return }
+        guard let cluster = otherCluster(in: head) else { return }
 
         // Report each cluster once. The IDs come from the network, so we cap how many we remember.
         guard reportedClusters.count < Self.peerLimit, reportedClusters.insert(cluster).inserted else { return }

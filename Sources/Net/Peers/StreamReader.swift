@@ -129,7 +129,7 @@ final class StreamReader: HTTP1ResponseHandler {
     func response(_ connection: HTTP1ClientConnection, head: HeaderList) {
         guard connection === self.connection else { return }
         status = head[":status"]?.decimal ?? 0
-        guard status == PeerStatus.ok else { return peer.transport.checkClusterID(of: peer.id, head) }
+        guard status == PeerStatus.ok else { return peer.checkRejection(head) }
 
         // The peer's version determines what we may send it. Record it now, because messages can arrive on this stream
         // before the peer has made any request of its own.
@@ -138,6 +138,7 @@ final class StreamReader: HTTP1ResponseHandler {
         connection.markAsPeerConnection()
         lastReceivedAt = peer.transport.loop.now
         peer.updateConnectionState()
+        peer.transport.report(.readerOpened(peer.id, kind))
     }
 
     func response(_ connection: HTTP1ClientConnection, body bytes: ByteView) {

@@ -149,6 +149,8 @@ final class PeerMessages: PeersDelegate {
         case .connected(let id):
             server.member.peer(id, isConnected: true, into: &server.output)
             if !wipedMemberCheck.ignores(id) { logPeerBecameActive(id) }
+        case .readerOpened(let id, let kind): logStream(kind, with: id, as: "stream-reader-type")
+        case .writerOpened(let id, let kind): logStream(kind, with: id, as: "stream-writer-type")
         case .disconnected(let id):
             server.member.peer(id, isConnected: false, into: &server.output)
             if wipedMemberCheck.ignores(id) { break }
@@ -167,6 +169,7 @@ final class PeerMessages: PeersDelegate {
                 $0.text("local-member-cluster-id", "\(server.member.cluster)")
                 $0.text("error", "cluster ID mismatch: " + server.member.membership.advice(aboutOtherClusterOf: id))
             }
+        case .rejectedByOtherCluster(let id, let cluster): logRejection(by: id, of: cluster)
         case .failing(let id, let reason):
             log.warn("cannot reach a peer") {
                 $0.text("remote-peer-id", "\(id)")
@@ -176,6 +179,27 @@ final class PeerMessages: PeersDelegate {
     }
 
     func logPeerBecameActive(_ peer: MemberID) { log.info("peer became active") { $0.text("peer-id", "\(peer)") } }
+
+    // Startup scripts such as Bitnami's wait for one of the next two lines to learn whether a member still belongs to
+    // its cluster, so their messages and fields are exactly etcd's.
+
+    private func logStream(_ kind: StreamKind, with peer: MemberID, as typeField: StaticString) {
+        log.info("established TCP streaming connection with remote peer") {
+            $0.text(typeField, kind == .appends ? "stream MsgApp v2" : "stream Message")
+            $0.text("local-member-id", "\(server.member.id)")
+            $0.text("remote-peer-id", "\(peer)")
+        }
+    }
+
+    private func logRejection(by peer: MemberID, of cluster: ClusterID) {
+        log.warn("request sent was ignored by remote peer due to cluster ID mismatch") {
+            $0.text("remote-peer-id", "\(peer)")
+            $0.text("remote-peer-cluster-id", "\(cluster)")
+            $0.text("local-member-id", "\(server.member.id)")
+            $0.text("local-member-cluster-id", "\(server.member.cluster)")
+            $0.text("error", "cluster ID mismatch")
+        }
+    }
 
     // MARK: Requests to other members
 

@@ -25,6 +25,7 @@ final class TestMember: PeersDelegate {
     private let tls: TLSContext?
     let url: String
     var received: [(message: Message, name: MessageName?)] = []
+    /// All reports except those about individual streams.
     var reports: [PeerReport] = []
     var calls: [PeerCall] = []
     /// What receives the next snapshot.
@@ -71,7 +72,12 @@ final class TestMember: PeersDelegate {
         respond(message)
     }
 
-    func peers(_ peers: Peers, reports report: PeerReport) { reports.append(report) }
+    func peers(_ peers: Peers, reports report: PeerReport) {
+        switch report {
+        case .readerOpened, .writerOpened: break
+        default: reports.append(report)
+        }
+    }
 
     func peers(_ peers: Peers, willReceiveSnapshot message: Message) -> (any SnapshotSink)? { sink }
 
