@@ -98,10 +98,16 @@ private struct ProxyStartup {
     private static let reservedDescriptors = 50
 
     let flags: Invocation
-    private var log: ServerLog { ServerLog(level: flags.isOn("debug") ? .debug : .info) }
+    private let log: ServerLog
+
+    init(flags: Invocation) {
+        self.flags = flags
+        log = ServerLog(level: flags.isOn("debug") ? .debug : .info)
+    }
 
     /// Runs the proxy until the process is killed. Throws if it can't start.
     func run() throws {
+        defer { log.flush() }
         try validateFlags()
 
         // Build the proxy's components.
@@ -127,7 +133,10 @@ private struct ProxyStartup {
 
         // Handle these signals explicitly, because PID 1 in a container would otherwise ignore them.
         let signals = [Signal.interrupt, .terminate].map { signal in
-            SignalWatch(signal, on: loop) { ThisProcess.terminate(bySignal: signal.rawValue) }
+            SignalWatch(signal, on: loop) {
+                log.flush()
+                ThisProcess.terminate(bySignal: signal.rawValue)
+            }
         }
         log.info("started gRPC proxy") { $0.text("address", flags["listen-addr"]) }
         ThisProcess.reportReady()

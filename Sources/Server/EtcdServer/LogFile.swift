@@ -12,7 +12,7 @@
 //
 // Logging must never stop the server, so write errors are ignored. If the disk is full, lines are lost.
 //
-// READ NEXT  ServerVersion.swift
+// READ NEXT  LogQueue.swift
 // SHOWN BY   LogTests
 
 internal import Bytes
@@ -42,6 +42,8 @@ final class LogFile: Sendable {
             throw SettingsError("couldn't open sink \"\(path)\": \(error.goErrorText)")
         }
     }
+
+    var isRegularFile: Bool { file.withLock { $0.isRegularFile } }
 
     func write(_ line: ByteView) {
         file.withLock { file in

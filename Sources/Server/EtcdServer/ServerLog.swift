@@ -11,9 +11,10 @@
 //
 //     2026-11-20T13:24:23.955291Z  info  EtcdServer/EtcdServer.swift:120  serving client traffic  {"address":":2379"}
 //
-// Lines can go to any combination of standard error, standard output, systemd's journal and files (LogFile.swift). Each
-// line is written with a single call, so lines from different threads never interleave. Timestamps use the machine's
-// time zone, or the one in TZ. Ordinary requests are only logged at the `debug` level (Services/LoggedCall.swift).
+// Lines can go to any combination of standard error, standard output, systemd's journal and files (LogFile.swift).
+// An output that can block, such as a pipe, gets a queue (LogQueue.swift), so call `flush` before exiting. Lines from
+// different threads never interleave. Timestamps use the machine's time zone, or the one in TZ. Ordinary requests are
+// only logged at the `debug` level (Services/LoggedCall.swift).
 //
 // READ NEXT  RFC3339Time.swift
 // SHOWN BY  LogTests
@@ -46,6 +47,13 @@ package struct ServerLog: Sendable {
         /// An error that ends the process.
         case fatal
 
+        /// Parses `--log-level`, which is case-insensitive and has two more spellings.
+        package init?(flag text: String) {
+            let synonyms = ["": "info", "warning": "warn"]
+            let name = text.lowercased()
+            self.init(rawValue: synonyms[name] ?? name)
+        }
+
         /// The matching syslog severity, for systemd's journal.
         fileprivate var syslogPriority: Int {
             switch self {
@@ -66,6 +74,36 @@ package struct ServerLog: Sendable {
         case stream(StandardStream)
         case journal
         case file(LogFile)
+
+        /// The most that Linux writes to a pipe atomically. A larger write would hide a slow reader's progress.
+        private static let pipeWriteBytes = 4096
+
+        /// Whether a write may have to wait for another process to read.
+        var canBlock: Bool {
+            switch self {
+            case .stream(let stream): !stream.isRegularFile
+            case .file(let file): !file.isRegularFile
+            case .journal: true
+            }
+        }
+
+        /// A journal entry is a datagram, which can't be split.
+        var maxWriteBytes: Int { if case .journal = self { .max } else { Self.pipeWriteBytes } }
+
+        /// Converts a line to the form that `write` expects.
+        func entry(_ line: ByteSlice, _ level: Level) -> ByteSlice {
+            guard case .journal = self else { return line }
+            return ByteSlice(
+                utf8: "SYSLOG_IDENTIFIER=etcd\nPRIORITY=\(level.syslogPriority)\nMESSAGE=\(line.lossyText)")
+        }
+
+        func write(_ bytes: ByteView) {
+            switch self {
+            case .stream(let stream): stream.write(bytes)
+            case .file(let file): file.write(bytes)
+            case .journal: ThisProcess.send(bytes, toSocket: ServerLog.journalSocket)
+            }
+        }
     }
 
     private static let journalSocket = "/run/systemd/journal/socket"
@@ -74,13 +112,14 @@ package struct ServerLog: Sendable {
     /// Lines below this level are dropped.
     let threshold: Level
     private let usesConsoleFormat: Bool
-    private let outputs: [Output]
+    private var outputs: [(output: Output, queue: LogQueue?)] = []
 
-    /// Writes to standard error.
-    package init(level: Level = .info) {
+    /// Writes to standard error. Without a queue, every line waits for the reader, however long that takes.
+    package init(level: Level = .info, usesQueue: Bool = true) {
         threshold = level
         usesConsoleFormat = false
-        outputs = [.stream(.error)]
+        let output = Output.stream(.error)
+        outputs = [(output, usesQueue ? makeQueue(for: output) : nil)]
     }
 
     /// Uses the format and outputs in `settings`. Throws if an output can't be opened.
@@ -88,21 +127,46 @@ package struct ServerLog: Sendable {
         threshold = level
         usesConsoleFormat = settings.logFormat == "console"
         let rotation = try settings.rotatesLog ? LogRotation(parsing: settings.logRotation) : nil
-        var outputs: [Output] = []
         let outputNames = Set(settings.logOutputs.map { $0 == "default" ? "stderr" : $0 })
         for name in outputNames.sorted() {
-            switch name {
-            case "stderr", "/dev/stderr": outputs.append(.stream(.error))
-            case "stdout", "/dev/stdout": outputs.append(.stream(.output))
-            case "systemd/journal":
-                guard (try? FileSystem().status(of: Self.journalSocket)) != nil else {
-                    throw SettingsError("can't find journal: there is no \(Self.journalSocket). Is systemd running?")
-                }
-                outputs.append(.journal)
-            default: outputs.append(.file(try LogFile(name, rotation)))
-            }
+            let output = try Self.open(name, rotation)
+            outputs.append((output, makeQueue(for: output)))
         }
-        self.outputs = outputs
+    }
+
+    private static func open(_ name: String, _ rotation: LogRotation?) throws(SettingsError) -> Output {
+        switch name {
+        case "stderr", "/dev/stderr": return .stream(.error)
+        case "stdout", "/dev/stdout": return .stream(.output)
+        case "systemd/journal":
+            guard (try? FileSystem().status(of: journalSocket)) != nil else {
+                throw SettingsError("can't find journal: there is no \(journalSocket). Is systemd running?")
+            }
+            return .journal
+        default:
+            let path = name.hasPrefix("file:///") ? String(name.dropFirst("file://".count)) : name
+            return .file(try LogFile(path, rotation))
+        }
+    }
+
+    /// Returns nil if the output doesn't need a queue.
+    private func makeQueue(for output: Output) -> LogQueue? {
+        guard output.canBlock else { return nil }
+        return LogQueue(maxWriteBytes: output.maxWriteBytes) { bytes in
+            output.write(bytes)
+        } lossWarning: { [usesConsoleFormat] droppedLines in
+            var fields = LogFields()
+            fields.number("dropped-lines", droppedLines)
+            let line = Self.line(
+                .warn, "dropped log lines while this output was blocked", from: "\(#fileID):\(#line)",
+                fields.finish(), forConsole: usesConsoleFormat)
+            return output.entry(line, .warn)
+        }
+    }
+
+    /// Waits until all lines have been written, except to an output that's blocked.
+    package func flush() {
+        for (_, queue) in outputs { queue?.flush() }
     }
 
     /// Logs one line. `fields` adds key-value pairs to it, and is only called if the level is enabled.
@@ -119,22 +183,28 @@ package struct ServerLog: Sendable {
     /// Formats a line and sends it to every output. This is a separate function to keep the binary small, because the
     /// compiler copies the one above for each closure that's passed to it.
     private func write(_ level: Level, _ message: String, from caller: String, _ extraFields: borrowing ByteBuffer) {
-        let time = SystemClock.wallNanoseconds
-        var text =
-            usesConsoleFormat
-            ? Self.consoleLine(level, message, at: time, caller: caller, extraFields)
-            : Self.jsonLine(level, message, at: time, caller: caller, extraFields)
-        text.append(UInt8(ascii: "\n"))
-        for output in outputs {
-            switch output {
-            case .stream(let stream): stream.write(text.view)
-            case .file(let file): file.write(text.view)
-            case .journal:
-                let entry = ByteSlice(
-                    utf8: "SYSLOG_IDENTIFIER=etcd\nPRIORITY=\(level.syslogPriority)\nMESSAGE=\(text.view.lossyText)")
-                ThisProcess.send(entry.view, toSocket: Self.journalSocket)
+        let line = Self.line(level, message, from: caller, extraFields, forConsole: usesConsoleFormat)
+        for (output, queue) in outputs {
+            let entry = output.entry(line, level)
+            if let queue {
+                queue.append(entry)
+            } else {
+                output.write(entry.view)
             }
         }
+    }
+
+    /// Formats a line with the current time and a final newline.
+    private static func line(
+        _ level: Level, _ message: String, from caller: String, _ extraFields: borrowing ByteBuffer, forConsole: Bool
+    ) -> ByteSlice {
+        let time = SystemClock.wallNanoseconds
+        var text =
+            forConsole
+            ? consoleLine(level, message, at: time, caller: caller, extraFields)
+            : jsonLine(level, message, at: time, caller: caller, extraFields)
+        text.append(UInt8(ascii: "\n"))
+        return ByteSlice(copying: text.view)
     }
 
     /// Formats a tab-separated line, without the newline. `extraFields` is an encoded JSON object.

@@ -6,7 +6,7 @@
 //                      Streams such as watches would never finish, so we close them.
 //     2  closeMember   Stop the member, which commits everything it has applied to the database.
 //     3  endIfClosed   Once that's on disk, disconnect from the peers and stop the event loop.
-//     4  finish        Wait for the background threads.
+//     4  finish        Wait for the background threads and the last log lines.
 //
 // The process then kills itself with the signal it received, so its parent sees the usual exit status. A second signal
 // kills it immediately.
@@ -123,6 +123,7 @@ package final class Shutdown {
             $0.text("data-dir", settings.directory)
         }
         server.trace.close()
+        log.flush()
         return signal ?? .terminate
     }
 
@@ -144,6 +145,7 @@ package final class Shutdown {
         let timer = Timer(on: server.loop) { [unowned self] in
             server.member.trace.emit(MemberStopped.removal)
             server.trace.close()
+            log.flush()
             ThisProcess.exit(0)
         }
         timer.start(after: Self.removalDelayNanoseconds)
@@ -175,6 +177,7 @@ package final class Shutdown {
     package func stopNow(_ reason: String) -> Never {
         log.write(.fatal, "stopping after a fatal error") { $0.text("error", reason) }
         server.trace.close()
+        log.flush()
         ThisProcess.exit(1)
     }
 }

@@ -41,6 +41,9 @@ package final class OpenFile: DiskFile, Sendable {
     // An error of close can be ignored, because everything that has to be durable was synced before.
     deinit { close(descriptor) }
 
+    /// False for a pipe, a terminal or another device.
+    package var isRegularFile: Bool { refersToRegularFile(descriptor) }
+
     package func size() throws(DiskError) -> Int { Int(try status().st_size) }
 
     func isDirectory() throws(DiskError) -> Bool { FileStatus(try status()).isDirectory }

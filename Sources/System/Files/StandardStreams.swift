@@ -42,6 +42,9 @@ package enum StandardStream: Int32, Sendable {
         return write(slice.view)
     }
 
+    /// Whether the stream goes to a file on disk. Writes to anything else can block until a reader takes the data.
+    package var isRegularFile: Bool { refersToRegularFile(rawValue) }
+
     /// Whether the stream is connected to a terminal.
     package var isTerminal: Bool { isatty(rawValue) == 1 }
 
@@ -67,6 +70,12 @@ package enum StandardStream: Int32, Sendable {
     package static func ignoreClosedPipes() {
         _ = signal(SIGPIPE, SIG_IGN)
     }
+}
+
+func refersToRegularFile(_ descriptor: Int32) -> Bool {
+    var status = stat()
+    // SAFETY: fstat fills the structure and keeps no pointer.
+    return unsafe fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
 }
 
 /// Waits until a standard stream can be read or written. Returns false if a signal arrived first.

@@ -46,10 +46,9 @@ struct Etcd {
             printError(text + "\n" + Usage.short)
             ThisProcess.exit(2)
         case .rejected(let error):
-            logCommandLine(ServerLog(), warnings)
-            exitWithInvalidSettings(error)
+            exitWithInvalidSettings(error, warnings)
         case .start(let settings):
-            guard let level = ServerLog.Level(rawValue: settings.logLevel.lowercased()) else {
+            guard let level = ServerLog.Level(flag: settings.logLevel) else {
                 printError("unrecognized level: \"\(settings.logLevel)\"\n")
                 ThisProcess.exit(2)
             }
@@ -57,12 +56,15 @@ struct Etcd {
                 let log = try ServerLog(level: level, settings)
                 logCommandLine(log, warnings)
                 serve(settings, log)
-            } catch { exitWithInvalidSettings(error) }
+            } catch { exitWithInvalidSettings(error, warnings) }
         }
     }
 
-    private static func exitWithInvalidSettings(_ error: SettingsError) -> Never {
-        ServerLog().warn("failed to verify flags") { $0.error(error) }
+    private static func exitWithInvalidSettings(_ error: SettingsError, _ warnings: [String]) -> Never {
+        let log = ServerLog()
+        logCommandLine(log, warnings)
+        log.warn("failed to verify flags") { $0.error(error) }
+        log.flush()
         ThisProcess.exit(1)
     }
 
@@ -71,7 +73,9 @@ struct Etcd {
             let command = try GatewayCommand(arguments)
             guard command.isComplete else { return printOutput(GatewayCommand.usage) }
             _ = ThisProcess.raiseFileLimit()
-            try command.run(ServerLog())
+            let log = ServerLog()
+            defer { log.flush() }
+            try command.run(log)
         } catch {
             printError("Error: \(error)\nTry 'etcd gateway --help'.\n")
             ThisProcess.exit(1)
@@ -96,6 +100,7 @@ struct Etcd {
             log.warn("failed to start etcd") { $0.error(error) }
             // etcd prints this message for every kind of error at startup, and scripts look for it.
             log.write(.fatal, "discovery failed") { $0.error(error) }
+            log.flush()
             ThisProcess.exit(1)
         }
 

@@ -50,7 +50,9 @@ struct LogTests {
         let pipe = Pipe()
         var settings = Settings()
         settings.logOutputs = ["/dev/fd/\(pipe.fileHandleForWriting.fileDescriptor)"]
-        try ServerLog(level: .info, settings).info("hello")
+        let log = try ServerLog(level: .info, settings)
+        log.info("hello")
+        log.flush()
         // Without this, a missing line would block the test.
         try pipe.fileHandleForWriting.write(contentsOf: Data("end\n".utf8))
         #expect(String(decoding: pipe.fileHandleForReading.availableData, as: UTF8.self).contains("\"msg\":\"hello\""))
