@@ -16,7 +16,7 @@
 //                                      certificates, signed tokens and log timestamps depend on the clocks.
 //     there is no leader               Logged after ten seconds without one, and then every 30 seconds.
 //
-// READ NEXT  AutoTLS.swift
+// READ NEXT  DefaultHost.swift
 // SHOWN BY   Tests/Processes/Server/test_flags.py, and test_fault_injection.py with hanging disks and partitions
 
 internal import Bytes

@@ -72,6 +72,7 @@ extension EtcdServer {
         throws(StartupError) -> EtcdServer
     {
         var settings = settings
+        settings.advertiseDefaultHost(log)
         try settings.configureAutoTLS(log)
         if settings.locksMemory, !ThisProcess.lockMemory() {
             throw StartupError(

@@ -247,7 +247,11 @@ package struct Settings: Sendable {
     /// The initial member list: `initialCluster`, or this member alone. As in etcd, an explicitly empty list stays
     /// empty, so a script with an unset variable can't start a second cluster by accident.
     package var cluster: String {
-        guard initialCluster.isEmpty, !invocationFlags.contains("initial-cluster") else { return initialCluster }
+        let isOmitted = initialCluster.isEmpty && !invocationFlags.contains("initial-cluster")
+
+        // Sample configurations spell out the default list, and operators often change only the name.
+        let isOnlyRenamed = initialCluster == "default=http://localhost:2380" && name != "default"
+        guard isOmitted || isOnlyRenamed else { return initialCluster }
         return advertisePeers.map { "\(name)=\($0)" }.joined(separator: ",")
     }
 }

@@ -10,7 +10,7 @@
 // isn't there.
 //
 // SHOWN BY  Tests/Processes/Cluster/test_peer_dns.py
-// READ NEXT  ServiceRecords.swift
+// READ NEXT  DefaultRoute.swift
 
 internal import Bytes
 internal import CResolver

@@ -36,3 +36,6 @@ package final class WakeupDescriptor: Sendable {
 
 /// Opens a stream socket that child processes won't inherit. Returns -1 and sets `errno` on failure.
 package func openStreamSocket(family: Int32) -> Int32 { files_open_socket(family, streamSocketType) }
+
+/// Like `openStreamSocket`, but for UDP.
+package func openDatagramSocket(family: Int32) -> Int32 { files_open_socket(family, datagramSocketType) }

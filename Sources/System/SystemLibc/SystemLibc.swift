@@ -8,6 +8,7 @@
     @_exported public import Darwin
 
     package let streamSocketType = SOCK_STREAM
+    package let datagramSocketType = SOCK_DGRAM
     package let openFilesResource = RLIMIT_NOFILE
 
     extension stat {
@@ -17,6 +18,7 @@
     @_exported public import Glibc
 
     package let streamSocketType = Int32(SOCK_STREAM.rawValue)
+    package let datagramSocketType = Int32(SOCK_DGRAM.rawValue)
     package let openFilesResource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
 
     extension stat {
