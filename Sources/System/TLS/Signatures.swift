@@ -7,6 +7,7 @@
 //     RS256, RS384, RS512    RSA with PKCS #1 v1.5 padding
 //     PS256, PS384, PS512    RSA with PSS padding
 //     ES256, ES384, ES512    elliptic curves (ECDSA)
+//     EdDSA                  the elliptic curve Ed25519 (RFC 8037)
 //
 // The number is the size of the SHA-2 hash in bits. An ECDSA signature consists of two numbers, r and s. OpenSSL
 // encodes them as an ASN.1 structure, but RFC 7518 requires two plain numbers of fixed length, so the signatures are
@@ -29,18 +30,30 @@ package enum SignatureMethod: String, Hashable, Sendable, CaseIterable {
     case es256 = "ES256"
     case es384 = "ES384"
     case es512 = "ES512"
+    case edDSA = "EdDSA"
 
-    /// The hash function, whose size in bits ends the method's name.
-    var digest: Digest {
+    /// The hash function, whose size in bits ends the method's name. Nil for EdDSA, which has one built in.
+    var digest: Digest? {
         switch rawValue.suffix(3) {
         case "256": .sha256
         case "384": .sha384
-        default: .sha512
+        case "512": .sha512
+        default: nil
         }
     }
 
-    /// The algorithm without the hash size: HS, RS, PS or ES.
+    /// The algorithm without the hash size: HS, RS, PS, ES or Ed.
     var family: Substring { rawValue.prefix(2) }
+
+    /// OpenSSL's ID for the kind of key that the method needs.
+    var keyType: Int32 {
+        switch family {
+        case "HS": EVP_PKEY_HMAC
+        case "ES": EVP_PKEY_EC
+        case "Ed": EVP_PKEY_ED25519
+        default: EVP_PKEY_RSA
+        }
+    }
 
     /// The length in bytes of r and s in an ECDSA signature. It's the size of the curve: 256, 384 or, for ES512, 521
     /// bits.
@@ -104,11 +117,11 @@ package struct Signer: Sendable {
         try checkKeyType(path)
     }
 
-    /// Throws unless the key suits the method: an elliptic-curve key for ES, or an RSA key for RS and PS.
+    /// Throws unless the key suits the method.
     private func checkKeyType(_ path: String) throws(TLSError) {
         // SAFETY: the key exists and is only read.
         let kind = unsafe EVP_PKEY_get_base_id(key.pkey)
-        guard method.family != "HS", kind == (method.family == "ES" ? EVP_PKEY_EC : EVP_PKEY_RSA) else {
+        guard kind == method.keyType else {
             throw TLSError(.keyMismatch, "the key in \(path) cannot be used for \(method.rawValue)")
         }
     }
@@ -164,7 +177,7 @@ package struct Signer: Sendable {
             OpenSSLErrors.clear()
         }
         var parameters: OpaquePointer?
-        guard unsafe start(context, &parameters, method.digest.method, nil, key.pkey) == 1 else { return false }
+        guard unsafe start(context, &parameters, method.digest?.method, nil, key.pkey) == 1 else { return false }
         if method.family == "PS" {
             // RFC 7518 requires a salt of the same length as the hash.
             guard unsafe EVP_PKEY_CTX_set_rsa_padding(parameters, RSA_PKCS1_PSS_PADDING) == 1,

@@ -60,6 +60,7 @@ struct SignatureTests {
         case .es256: try authority.openssl("ecparam -name prime256v1 -genkey -noout -out k.pem")
         case .es384: try authority.openssl("ecparam -name secp384r1 -genkey -noout -out k.pem")
         case .es512: try authority.openssl("ecparam -name secp521r1 -genkey -noout -out k.pem")
+        case .edDSA: try authority.openssl("genpkey -algorithm ed25519 -out k.pem")
         default: try authority.openssl("genrsa -out k.pem 2048")
         }
         try authority.openssl("pkey -in k.pem -pubout -out p.pem")
