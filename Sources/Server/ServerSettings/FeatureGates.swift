@@ -65,7 +65,8 @@ extension Settings {
     /// Parses and applies a list such as `InitialCorruptCheck=true,CompactHashCheck=true`.
     mutating func setGates(_ text: String) throws(SettingsError) {
         for item in text.split(separator: ",") {
-            let parts = item.filter { $0 != " " }.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            let parts = item.filter { !$0.isWhitespace }.split(
+                separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             let name = String(parts[0])
             guard parts.count == 2 else { throw SettingsError("missing bool value for \(name)") }
             let value = String(parts[1])

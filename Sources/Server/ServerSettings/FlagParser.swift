@@ -66,7 +66,8 @@ package enum FlagParser {
                 try parseEnvironment(environment, into: &settings, warnings: &warnings)
             } else {
                 settings = Settings()
-                try ConfigFile(file).read(into: &settings, warnings: &warnings)
+                var configFile = ConfigFile(file)
+                try configFile.read(into: &settings, warnings: &warnings)
             }
 
             // Every value is now known, so check the configuration as a whole.
@@ -184,7 +185,7 @@ extension Settings {
         case .urls(let keyPath):
             self[keyPath: keyPath] = text.isEmpty && flag.defaultValue.isEmpty ? [] : try Self.urls(text)
         case .list(let keyPath):
-            self[keyPath: keyPath] = text.split(separator: ",").map { String($0.drop { $0 == " " }) }
+            self[keyPath: keyPath] = text.split(separator: ",").map(\.trimmingWhitespace).filter { !$0.isEmpty }
         case .gates: try setGates(text)
         case .gate(let gate): gates[gate] = try require(GoValues.boolean(text))
         case .anyString: unusedValues[flag.name] = text

@@ -343,7 +343,7 @@ enum FlagTable {
             "Comma-separated host names. A client certificate must be valid for one of them."),
         Flag(
             "cipher-suites", .list(\.cipherSuites), "",
-            "Comma-separated cipher suites for TLS 1.2 (empty: OpenSSL's defaults)."),
+            "Comma-separated cipher suites for TLS 1.2 (empty: the same as in Go etcd)."),
         Flag("tls-min-version", .string(\.tlsMinimum), "TLS1.2", "The minimum TLS version: TLS1.2 or TLS1.3."),
         Flag(
             "tls-max-version", .string(\.tlsMaximum), "",
@@ -399,7 +399,7 @@ enum FlagTable {
             "log-outputs", .list(\.logOutputs), "default",
             "Comma-separated log outputs: stderr (or default), stdout, systemd/journal, or file paths."),
         Flag("log-format", .string(\.logFormat), "json", "'json', or 'console' for human-readable logs."),
-        Flag("logger", .string(\.logger), "zap", "Only 'zap' is valid, as in etcd."),
+        Flag("logger", .string(\.logger), "zap", "'zap', or etcd 3.4's 'capnslog', which has no effect."),
         Flag(
             "enable-log-rotation", .boolean(\.rotatesLog), "false",
             "Start a new log file when the current one is large. --log-outputs must then name one file."),
@@ -480,10 +480,14 @@ enum FlagTable {
             ("client-cert-file", .anyString, ""), ("client-key-file", .anyString, ""))
         + rows(
             .noEffect("Free pages are always kept in the form that 'map' stands for. The file is the same."),
-            ("backend-bbolt-freelist-type", .anyString, "map"))
+            ("backend-bbolt-freelist-type", .anyString, "map"),
+            ("experimental-backend-bbolt-freelist-type", .anyString, "map"))
         + rows(
             .noEffect("If discovery fails, the server exits, because there is no v2 proxy."),
             ("discovery-fallback", .anyString, "exit"))
+        + rows(
+            .noEffect("Use --log-level, which replaced it in etcd 3.5."),
+            ("debug", .anyBoolean, "false"), ("log-package-levels", .anyString, ""))
         + rows(
             .noEffect("pprof profiles programs written in Go. Use `perf record -g -p PID` instead."),
             ("enable-pprof", .anyBoolean, "false"))
@@ -500,9 +504,6 @@ enum FlagTable {
             ("proxy-failure-wait", .anyInteger, "5000"), ("proxy-refresh-interval", .anyInteger, "30000"),
             ("proxy-dial-timeout", .anyInteger, "1000"), ("proxy-write-timeout", .anyInteger, "5000"),
             ("proxy-read-timeout", .anyInteger, "0"))
-        + rows(
-            .missing("Use --backend-bbolt-freelist-type."),
-            ("experimental-backend-bbolt-freelist-type", .anyString, "array"))
 
     private static let obsolete = [
         "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config", "force", "max-result-buffer",

@@ -31,6 +31,7 @@ enum RemovedFlags {
     private static let others: [String: (version: String, advice: String)] = [
         "enable-v2": ("3.6", "Change the clients to the v3 API, such as `etcdctl put` instead of `etcdctl set`."),
         "experimental-enable-v2v3": ("3.6", "Change the clients to the v3 API."),
+        "experimental-backend-bbolt-freelist-type": ("3.5", "Use --backend-bbolt-freelist-type instead."),
         "proxy": ("3.6", "Use `etcd gateway start` instead."),
         "discovery": ("3.7", "Use --discovery-token and --discovery-endpoints instead."),
         "discovery-proxy": ("3.7", "Use --discovery-token and --discovery-endpoints instead."),

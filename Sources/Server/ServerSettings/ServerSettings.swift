@@ -166,7 +166,7 @@ package struct Settings: Sendable {
     package var allowedCommonNames: [String] = []
     /// If not empty, a client certificate must contain one of these names.
     package var allowedHostNames: [String] = []
-    /// Allowed cipher suites for TLS 1.2; if empty, OpenSSL's defaults.
+    /// Allowed cipher suites for TLS 1.2; if empty, Go's defaults.
     package var cipherSuites: [String] = []
     package var tlsMinimum = "TLS1.2"
     /// If empty, the newest version that OpenSSL supports.
@@ -193,7 +193,7 @@ package struct Settings: Sendable {
     package var logOutputs: [String] = ["default"]
     /// `json` or `console`.
     package var logFormat = "json"
-    /// The name of etcd's logging library. As in etcd, only `zap` is valid.
+    /// The name of etcd's logging library. It has no effect.
     package var logger = "zap"
     /// Whether the log file is rotated when it gets large.
     package var rotatesLog = false

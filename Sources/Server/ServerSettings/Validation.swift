@@ -50,7 +50,7 @@ extension Settings {
         try validateStorage()
         try validateDebugEndpoints()
         try validateSpans()
-        try validateLogging()
+        try validateLogging(warnings: &warnings)
         try validateClientTLS(warnings: &warnings)
         try validatePeerTLS(warnings: &warnings)
         try validateTLSVersions()
@@ -246,13 +246,17 @@ extension Settings {
         }
     }
 
-    private func validateLogging() throws(SettingsError) {
-        if logger != "zap" { throw SettingsError("unknown logger option \"\(logger)\"") }
-        if !["json", "console"].contains(logFormat) {
+    private func validateLogging(warnings: inout [String]) throws(SettingsError) {
+        switch logger {
+        case "zap": break
+        case "capnslog": warnings.append("etcd 3.5 has removed --logger=capnslog. Use --log-format=console instead.")
+        default: throw SettingsError("unknown logger option \"\(logger)\"")
+        }
+        if !["", "json", "console"].contains(logFormat) {
             throw SettingsError("unknown log format \"\(logFormat)\", supported values json, console")
         }
         let streams = ["default", "stderr", "stdout", "systemd/journal"]
-        if rotatesLog, logOutputs.count != 1 || streams.contains(logOutputs[0]) {
+        if rotatesLog, logOutputs.count(where: { !streams.contains($0) }) != 1 {
             throw SettingsError("--log-outputs requires a single file path when --log-rotate-config-json is defined")
         }
     }

@@ -24,8 +24,7 @@ extension Bootstrap.InitialMember {
     /// Parses the value of `--initial-cluster`. Items that share a name become one member with several peer URLs.
     package static func list(_ text: String) throws(InitialMembersError) -> [Bootstrap.InitialMember] {
         var members: [Bootstrap.InitialMember] = []
-        for part in text.split(separator: ",") {
-            let item = part.drop { $0 == " " }
+        for item in text.split(separator: ",").map(\.trimmingWhitespace) where !item.isEmpty {
             let words = item.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             guard words.count == 2 else {
                 throw InitialMembersError(
@@ -48,7 +47,7 @@ extension Bootstrap.InitialMember {
     }
 
     /// Suggests a replacement for an item that has no `=`.
-    private static func correction(of item: Substring) -> String {
+    private static func correction(of item: String) -> String {
         let parts = item.split(separator: ":", maxSplits: 1)
         let meaning = ", where NAME is the --name of the member at that URL"
 

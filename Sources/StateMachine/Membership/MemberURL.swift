@@ -37,9 +37,9 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
     /// The part after `://`.
     package let address: String
 
-    /// Parses a URL, dropping leading spaces and lowercasing the scheme.
+    /// Parses a URL, dropping surrounding whitespace and lowercasing the scheme.
     package init(_ text: String) throws(MemberURLError) {
-        let trimmed = text.drop { $0 == " " }
+        let trimmed = text.trimmingWhitespace
         guard let colon = trimmed.firstIndex(of: ":"), trimmed[colon...].hasPrefix("://"),
             let scheme = Scheme(rawValue: trimmed[..<colon].lowercased())
         else {
@@ -109,4 +109,14 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
     package static func == (left: MemberURL, right: MemberURL) -> Bool { left.bytes == right.bytes }
     package static func < (left: MemberURL, right: MemberURL) -> Bool { left.bytes < right.bytes }
     package func hash(into hasher: inout Hasher) { hasher.combine(bytes) }
+}
+
+extension StringProtocol {
+    /// The text without spaces, tabs and newlines at either end. The items of a list pick these up when it's written
+    /// across several lines, as in a YAML block.
+    package var trimmingWhitespace: String {
+        var rest = drop(while: \.isWhitespace)
+        while rest.last?.isWhitespace == true { rest = rest.dropLast() }
+        return String(rest)
+    }
 }

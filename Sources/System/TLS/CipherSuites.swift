@@ -4,18 +4,17 @@
 // and in Go. OpenSSL has different names, such as ECDHE-RSA-AES128-GCM-SHA256. This file translates them. It knows
 // exactly the suites that Go knows, so it accepts the same configurations as etcd.
 //
-// TLS 1.3 has only three suites. All of them are secure and always enabled, so the list applies only to TLS 1.2.
-//
-// Go still knows some suites that OpenSSL 3 no longer supports (RC4 and 3DES). Their names are accepted but have no
-// effect. A list with only such names is an error.
+// TLS 1.3 has only three suites. All of them are secure and always enabled, so the list applies only to TLS 1.2, and
+// their names are accepted but have no effect. The same goes for the suites that Go still knows but OpenSSL 3 doesn't
+// support (RC4 and 3DES). A list with only such names allows nothing for TLS 1.2, so it leaves just TLS 1.3.
 //
 // READ NEXT  Certificate.swift
 
-/// A cipher suite for TLS 1.2.
+/// A cipher suite that `--cipher-suites` can name.
 package struct CipherSuite: Hashable, Sendable {
     /// The name in Go and in etcd's flags.
     package let name: String
-    /// Nil if OpenSSL no longer supports the suite.
+    /// Nil if the suite isn't one that OpenSSL supports for TLS 1.2.
     let openSSLName: String?
 
     /// Nil if there is no suite with this name.
@@ -25,6 +24,9 @@ package struct CipherSuite: Hashable, Sendable {
     }
 
     private static let knownSuites: [(name: String, openSSLName: String?)] = [
+        ("TLS_AES_128_GCM_SHA256", nil),
+        ("TLS_AES_256_GCM_SHA384", nil),
+        ("TLS_CHACHA20_POLY1305_SHA256", nil),
         ("TLS_RSA_WITH_RC4_128_SHA", nil),
         ("TLS_RSA_WITH_3DES_EDE_CBC_SHA", nil),
         ("TLS_RSA_WITH_AES_128_CBC_SHA", "AES128-SHA"),

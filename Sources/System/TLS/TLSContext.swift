@@ -254,7 +254,7 @@ final class LoadedContext: @unchecked Sendable {
         _ = unsafe tls_ctx_set_min_version(context, rules.minimumVersion.wireNumber)
         _ = unsafe tls_ctx_set_max_version(context, rules.maximumVersion?.wireNumber ?? 0)
 
-        // Translate the suites to OpenSSL's names, skipping any that it no longer supports.
+        // Translate the suites to OpenSSL's names, skipping any that it doesn't have for TLS 1.2.
         var names: [String] = []
         for name in rules.cipherSuites {
             guard let suite = CipherSuite.named(name) else {
@@ -263,10 +263,15 @@ final class LoadedContext: @unchecked Sendable {
             if let openSSLName = suite.openSSLName { names.append(openSSLName) }
         }
         if !rules.cipherSuites.isEmpty, names.isEmpty {
-            throw TLSError(
-                .badSetting,
-                "OpenSSL no longer supports any of the cipher suites \(rules.cipherSuites), because they are not secure"
-            )
+            guard rules.maximumVersion != .tls12 else {
+                throw TLSError(
+                    .badSetting,
+                    "OpenSSL supports none of the cipher suites \(rules.cipherSuites) for TLS1.2, the max version. "
+                        + "Add a suite such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, or allow TLS1.3")
+            }
+            // OpenSSL can't take an empty list, and its defaults would enable suites that weren't asked for.
+            _ = unsafe tls_ctx_set_min_version(context, TLSVersion.tls13.wireNumber)
+            return
         }
         let list = names.isEmpty ? CipherSuite.openSSLDefaults : names.joined(separator: ":")
         // SAFETY: OpenSSL copies the list.

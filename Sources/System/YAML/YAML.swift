@@ -13,7 +13,8 @@
 // keeps the original text and whether it was quoted, and code that needs a number does its own conversion.
 //
 // RULES    YAML-F1  Every node records its line number, for error messages.
-//          YAML-F2  A duplicate key in a map is an error, because one of the values would be silently ignored.
+//          YAML-F2  As in etcd, only the first document counts, and only the last value of a repeated key. Unlike etcd,
+//              we tell the caller what was skipped.
 //          YAML-F3  A tree has at most 100,000 nodes. An alias (`*name`) counts as all the nodes it expands to, because
 //              a short file with nested aliases can expand to billions (the "billion laughs" attack).
 //          YAML-F4  Input is limited to 64 levels of nesting and 1 MiB, which is plenty for a configuration file.
@@ -47,6 +48,12 @@ package struct YAMLNode: Hashable, Sendable {
         return entries.first { $0.key == key }?.value
     }
 
+    /// Whether the node stands for no value at all, as in `key:` or `key: null`.
+    package var isNull: Bool {
+        guard case .text(let text, isQuoted: false) = content else { return false }
+        return ["", "~", "null", "Null", "NULL"].contains(text)
+    }
+
     /// Nil if the node is not a scalar.
     package var text: String? {
         guard case .text(let text, _) = content else { return nil }
@@ -54,7 +61,7 @@ package struct YAMLNode: Hashable, Sendable {
     }
 }
 
-/// Why the text cannot be used.
+/// Why the text, or a part of it, cannot be used.
 package struct YAMLError: Error, Hashable, Sendable, CustomStringConvertible {
     /// Counted from 1.
     package let line: Int
@@ -67,15 +74,15 @@ package enum YAML {
     fileprivate static let nodeLimit = 100_000
     private static let sizeLimit = 1 << 20
 
-    /// Nil if the text contains no document, for example only comments.
-    package static func parse(_ bytes: ByteView) throws(YAMLError) -> YAMLNode? {
+    /// Nil if the text contains no document, for example only comments. Calls `warn` for each part that it skips.
+    package static func parse(_ bytes: ByteView, warn: (YAMLError) -> Void = { _ in }) throws(YAMLError) -> YAMLNode? {
         guard bytes.count <= sizeLimit else {
             throw YAMLError(
                 line: 1, reason: "the file has \(bytes.count) bytes; a configuration has at most \(sizeLimit)")
         }
         // libyaml does not accept a null pointer, which an empty view would give it.
         guard !bytes.isEmpty else { return nil }
-        return try YAMLReader(bytes).document()
+        return try YAMLReader(bytes).document(warn: warn)
     }
 }
 
@@ -106,6 +113,7 @@ private struct YAMLReader: ~Copyable {
         var anchors: [String: (node: YAMLNode, size: Int)] = [:]
         /// The number of nodes so far, with aliases expanded.
         var nodeCount = 0
+        var warnings: [YAMLError] = []
     }
 
     private let parser: UnsafeMutablePointer<yaml_parser_t>
@@ -165,16 +173,26 @@ private struct YAMLReader: ~Copyable {
         unsafe anchor.map { unsafe String(cString: $0) } ?? ""
     }
 
-    /// Parses the only document. Returns nil if there's none, and throws if there's more than one.
-    func document() throws(YAMLError) -> YAMLNode? {
+    /// Parses the first document. Returns nil if there's none.
+    func document(warn: (YAMLError) -> Void) throws(YAMLError) -> YAMLNode? {
         guard try next().event == .documentStart else { return nil }
         var state = ParseState()
         let root = try node(try next(), depth: 0, &state)
-        let item = try next()
-        guard item.event == .end else {
-            throw YAMLError(line: item.line, reason: "a second document begins; one is expected")
+        for warning in state.warnings { warn(warning) }
+        if let line = lineOfFurtherContent() {
+            warn(YAMLError(line: line, reason: "the first YAML document has ended; the rest of the file is ignored"))
         }
         return root
+    }
+
+    /// Returns where the text continues after the first document, or nil if only empty documents follow, as after a
+    /// final `---`. The rest doesn't have to be valid YAML.
+    private func lineOfFurtherContent() -> Int? {
+        do throws(YAMLError) {
+            var item = try next()
+            while item.event == .documentStart || item.event == .text("", isQuoted: false) { item = try next() }
+            return item.event == .end ? nil : item.line
+        } catch { return error.line }
     }
 
     /// Parses the node that starts with `item`, including its children.
@@ -216,34 +234,36 @@ private struct YAMLReader: ~Copyable {
     /// Parses a map's entries, up to and including its end event.
     private func entries(_ depth: Int, _ state: inout ParseState) throws(YAMLError) -> [YAMLNode.Entry] {
         var entries: [YAMLNode.Entry] = []
-        var merged: [YAMLNode.Entry] = []
         var seenKeys: Set<String> = []
         while case let item = try next(), item.event != .mapEnd {
             guard case .text(let key, let isQuoted) = item.event else {
                 throw YAMLError(line: item.line, reason: "a key must be a plain word")
             }
-            guard seenKeys.insert(key).inserted else {
-                throw YAMLError(line: item.line, reason: "the key \"\(key)\" occurs twice in this map")
-            }
             let value = try node(try next(), depth: depth + 1, &state)
             if key == "<<", !isQuoted {
-                merged += try Self.entries(toMerge: value)
-            } else {
-                entries.append(YAMLNode.Entry(key: key, value: value))
+                entries += try Self.entries(toMerge: value)
+                continue
             }
+            if !seenKeys.insert(key).inserted {
+                let reason = "the key \(key) is repeated; its earlier value is ignored"
+                state.warnings.append(YAMLError(line: item.line, reason: reason))
+            }
+            entries.append(YAMLNode.Entry(key: key, value: value))
         }
-        // Add merged entries only for keys that we don't have yet.
-        return entries + merged.filter { seenKeys.insert($0.key).inserted }
+
+        // Keep the last entry for each key. As in etcd, a merge therefore overrides the keys that come before it.
+        var keptKeys: Set<String> = []
+        return entries.reversed().filter { keptKeys.insert($0.key).inserted }.reversed()
     }
 
-    /// Returns the entries that the merge key `<<` brings in from one or more other maps. The enclosing map's own
-    /// entries take precedence over them.
+    /// Returns the entries that the merge key `<<` brings in from one or more other maps. The first map takes
+    /// precedence, so its entries come last.
     private static func entries(toMerge value: YAMLNode) throws(YAMLError) -> [YAMLNode.Entry] {
         switch value.content {
         case .map(let entries): return entries
         case .list(let maps):
             var entries: [YAMLNode.Entry] = []
-            for map in maps { entries += try Self.entries(toMerge: map) }
+            for map in maps.reversed() { entries += try Self.entries(toMerge: map) }
             return entries
         case .text: throw YAMLError(line: value.line, reason: "map merge requires map or sequence of maps as the value")
         }

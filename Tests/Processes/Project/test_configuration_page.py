@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+import yaml
 
 from harness.generated import check_generated
 from harness.servers import CHECKOUT, program
@@ -26,6 +27,11 @@ NESTED_KEYS = {
     r"(client|peer)-cert-(allowed-.*)": r"\1-transport-security.\2",
     r"peer-(?!crl)(.*)": r"peer-transport-security.\1",
     r"socket-(.*)": r"socket-options.\1",
+    r"discovery-token": r"discovery-config.token",
+    r"discovery-(endpoints|.*-time(?:out)?)": r"discovery-config.client.\1",
+    r"discovery-(insecure-.*|cert|key|cacert)": r"discovery-config.client.secure.\1",
+    r"discovery-user": r"discovery-config.client.auth.username",
+    r"discovery-password": r"discovery-config.client.auth.password",
 }
 
 
@@ -103,16 +109,16 @@ def test_exactly_the_flags_that_go_etcd_lacks_are_marked(groups):
 
 
 def test_the_server_knows_every_file_key(groups, tmp_path):
-    sections = {}
+    tree = {}
     for key in filter(None, map(file_key, working_flags(groups))):
-        section, _, name = key.rpartition(".")
-        sections.setdefault(section, []).append(name)
-    lines = [f"{name}:" for name in sections.pop("")]
-    for section, names in sections.items():
-        lines += [f"{section}:", *(f"  {name}:" for name in names)]
+        *sections, name = key.split(".")
+        parent = tree
+        for section in sections:
+            parent = parent.setdefault(section, {})
+        parent[name] = None
 
     # The typo proves that we'd see a warning, and the invalid value makes the server exit once it has read the rest.
     file = tmp_path / "etcd.yml"
-    file.write_text("\n".join([*lines, "typo:", "enable-pprof: invalid"]))
+    file.write_text(yaml.safe_dump(tree | {"typo": None}) + "log-format: invalid")
     result = subprocess.run([program("etcd"), "--config-file", file], cwd=tmp_path, capture_output=True, text=True)
     assert re.findall(r"unknown key (\S+);", result.stderr) == ["typo"], result.stderr

@@ -134,7 +134,7 @@ def test_a_port_can_be_shared_and_used_again_at_once():
 
 def test_an_unknown_logger_is_refused(run):
     """--logger"""
-    assert "unknown logger option" in run("etcd", "--logger=capnslog").stdout
+    assert "unknown logger option" in run("etcd", "--logger=logrus").stdout
 
 
 def test_the_log_can_go_to_a_file():

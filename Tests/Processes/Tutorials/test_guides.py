@@ -421,7 +421,7 @@ def test_a_ca_bundle_admits_only_valid_certificates_but_does_not_protect_the_met
 
 @pytest.mark.parametrize("source", ["flags", "file"])
 @pytest.mark.prerelease
-def test_revocation_lists_and_cipher_suites_work_as_flags_but_go_etcd_can_ignore_them_in_a_file(reader, pki, source):
+def test_revocation_lists_and_cipher_suites_work_as_flags_but_can_be_ignored_in_a_file(reader, pki, source):
     reader.follow("revoke a client", "openssl", {"crl.pem": "revoked.crl"})
     suite = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
     (member,) = Cluster([reader.kind], credentials=credentials(pki), peer_scheme="http").members
@@ -442,7 +442,7 @@ def test_revocation_lists_and_cipher_suites_work_as_flags_but_go_etcd_can_ignore
     assert accepts(reader, member, "alice")
     assert accepts(reader, member, "revoked") == is_ignored
     assert handshake("-tls1_2 -cipher ECDHE-ECDSA-AES128-GCM-SHA256").status == 0
-    assert (handshake("-tls1_2 -cipher ECDHE-ECDSA-AES256-GCM-SHA384").status == 0) == is_ignored
+    assert (handshake("-tls1_2 -cipher ECDHE-ECDSA-AES256-GCM-SHA384").status == 0) == (source == "file")
     assert "alert protocol version" in handshake("-tls1_1 -cipher DEFAULT@SECLEVEL=0").errors
 
 

@@ -162,7 +162,11 @@ struct HandshakeTests {
                 $0.minimumVersion = .tls13
                 $0.maximumVersion = .tls12
             } == "min version (TLS1.3) is greater than max version (TLS1.2)")
-        #expect(rejection { $0.cipherSuites = ["TLS_RSA_WITH_RC4_128_SHA"] }.contains("not secure"))
+        #expect(
+            rejection {
+                $0.maximumVersion = .tls12
+                $0.cipherSuites = ["TLS_RSA_WITH_RC4_128_SHA", "TLS_AES_128_GCM_SHA256"]
+            }.contains("supports none of the cipher suites"))
     }
 
     @Test("missing, untrusted, expired, revoked or wrongly named client certificates are rejected")

@@ -89,8 +89,8 @@ struct YAMLTests {
     @Test(
         "invalid configurations are rejected with the line number",
         arguments: [
-            ("a: 1\nb: [1\n", 3, "expected"), ("a: 1\na: 2\n", 2, "twice"), ("x: 1\ny: *n\n", 2, "unknown anchor"),
-            ("a: 1\n---\nb: 2\n", 2, "second document"), ("? [a]\n: b\n", 1, "plain word"), ("\ta: 1\n", 1, "token"),
+            ("a: 1\nb: [1\n", 3, "expected"), ("x: 1\ny: *n\n", 2, "unknown anchor"),
+            ("? [a]\n: b\n", 1, "plain word"), ("\ta: 1\n", 1, "token"),
         ])
     func errorsHaveLineNumbers(text: String, line: Int, part: String) {
         do {
@@ -101,6 +101,19 @@ struct YAMLTests {
         } catch {
             Issue.record(error)
         }
+    }
+
+    @Test(
+        "later documents and the earlier values of a repeated key are skipped with a warning",
+        arguments: [
+            ("a: 0\na: 1\n", [2]), ("a: 1\n---\na: 2\n", [3]), ("a: 1\n---\n@\n", [3]), ("a: 1\n---\n---\n", []),
+        ])
+    func skippedPartsAreReported(text: String, lines: [Int]) throws {
+        let bytes = ByteSlice(utf8: text)
+        var warnedLines: [Int] = []
+        let tree = try YAML.parse(bytes.view) { warnedLines.append($0.line) }
+        #expect(tree?["a"]?.text == "1")
+        #expect(warnedLines == lines)
     }
 
     @Test("nesting and size are limited")
