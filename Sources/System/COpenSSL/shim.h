@@ -38,7 +38,6 @@ static inline void tls_bio_no_retry(BIO *bio) { BIO_clear_retry_flags(bio); }
 static inline int tls_error_library(unsigned long code) { return ERR_GET_LIB(code); }
 static inline int tls_error_reason(unsigned long code) { return ERR_GET_REASON(code); }
 
-static inline void tls_names_free(GENERAL_NAMES *names) { GENERAL_NAMES_free(names); }
 static inline EVP_PKEY *tls_generate_p521(void) { return EVP_EC_gen("P-521"); }
 
 /// The length of an RSA key's public exponent in bits, or 0 if it has none.

@@ -111,14 +111,20 @@ package final class Certificate: @unchecked Sendable {
         return unsafe X509_get_key_usage(x509) & UInt32(KU_DIGITAL_SIGNATURE) == 0
     }
 
-    /// Every entry of the SAN.
-    var generalNames: [GeneralName] {
-        // SAFETY: we own the returned list until it is freed below.
-        guard let raw = unsafe X509_get_ext_d2i(x509, NID_subject_alt_name, nil, nil) else { return [] }
-        let names = OpaquePointer(raw)
-        defer { unsafe tls_names_free(names) }
-        return unsafe mapStack(names) { unsafe GeneralName(UnsafePointer($0)) }
+    /// The content of an extension, given by its OpenSSL number (NID). Nil if the certificate doesn't have it.
+    func value(of kind: Int32) -> DER? {
+        // SAFETY: the extension and its data belong to the certificate, and we copy the data.
+        guard let entry = unsafe X509_get_ext(x509, X509_get_ext_by_NID(x509, kind, -1)) else { return nil }
+        let data = unsafe X509_EXTENSION_get_data(entry)
+        let bytes = unsafe UnsafeBufferPointer(start: ASN1_STRING_get0_data(data), count: Int(ASN1_STRING_length(data)))
+        return DER(unsafe Array(bytes))
     }
+
+    /// The entries of an extension that holds a list.
+    func items(in kind: Int32) -> [DER] { value(of: kind)?.children ?? [] }
+
+    /// Every entry of the SAN.
+    var generalNames: [GeneralName] { items(in: NID_subject_alt_name).map(GeneralName.init) }
 
     /// The host names in the SAN.
     package var dnsNames: [String] {
@@ -131,7 +137,7 @@ package final class Certificate: @unchecked Sendable {
             switch name {
             case .dns(let bytes): String(decoding: bytes, as: UTF8.self)
             case .address(let bytes): Self.addressText(bytes)
-            case .email, .uri, .other: nil
+            case .email, .uri, .other, .malformed: nil
             }
         }
     }
@@ -166,6 +172,12 @@ package final class Certificate: @unchecked Sendable {
         return unsafe String(cString: text).lowercased()
     }
 
+    /// Whether this machine's clock is within the validity period.
+    var isCurrent: Bool {
+        // SAFETY: the times belong to the certificate.
+        unsafe X509_cmp_timeframe(nil, X509_get0_notBefore(x509), X509_get0_notAfter(x509)) == 0
+    }
+
     /// Why the certificate is not valid at `now`, in seconds since 1970. Nil if it is valid.
     package func problem(at now: Int) -> String? {
         var now = time_t(now)
@@ -178,33 +190,11 @@ package final class Certificate: @unchecked Sendable {
     }
 }
 
-/// An entry in a SAN or in a CA's name constraints.
-enum GeneralName: Hashable {
-    case dns([UInt8])
-    case address([UInt8])
-    case email([UInt8])
-    case uri([UInt8])
-    /// A type of name that Go doesn't interpret.
-    case other
-
-    /// SAFETY: `name` must exist during the call. Its type says which member of the union is valid.
-    @unsafe
-    init(_ name: UnsafePointer<GENERAL_NAME>) {
-        let value = unsafe name.pointee.d
-        switch unsafe name.pointee.type {
-        case GEN_DNS: self = .dns(unsafe copyBytes(of: value.dNSName))
-        case GEN_IPADD: self = .address(unsafe copyBytes(of: value.iPAddress))
-        case GEN_EMAIL: self = .email(unsafe copyBytes(of: value.rfc822Name))
-        case GEN_URI: self = .uri(unsafe copyBytes(of: value.uniformResourceIdentifier))
-        default: self = .other
-        }
+extension Certificate: Equatable {
+    package static func == (left: Certificate, right: Certificate) -> Bool {
+        // SAFETY: only reads the certificates.
+        unsafe X509_cmp(left.x509, right.x509) == 0
     }
-}
-
-/// SAFETY: `string` must exist during the call.
-@unsafe
-func copyBytes(of string: UnsafePointer<ASN1_STRING>?) -> [UInt8] {
-    unsafe [UInt8](UnsafeBufferPointer(start: ASN1_STRING_get0_data(string), count: Int(ASN1_STRING_length(string))))
 }
 
 /// Transforms each element of a stack, which is OpenSSL's array type. A nil stack is empty.

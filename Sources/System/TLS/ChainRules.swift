@@ -1,38 +1,61 @@
 // ChainRules.swift: what Go requires of certificates beyond OpenSSL's checks.
 //
 // OpenSSL knows more algorithms and extensions than Go's crypto/x509, and it forgives more mistakes. A certificate that
-// relied on that would work here, and then fail on a Go member or client. The rules in this file close the gap.
+// relied on that would work here, and then fail on a Go member or client. The rules in this file narrow the gap.
 //
 // They can only refuse, and most are lists of what's allowed. Where Go's exact rule is intricate and rarely matters,
-// ours is simpler and stricter (Tutorials/reference/differences.md). A first-time reader can skip this file.
+// ours is simpler and stricter. Tutorials/reference/differences.md lists those cases, and the few encoding errors that
+// we still tolerate. A first-time reader can skip this file.
+//
+// Certificates are public, so a stranger can send a trusted one along with any others. The peer only proves that it has
+// the key after these checks, which is why they must take linear time.
 //
 // SHOWN BY  Tests/Processes/Server/test_certificate_verdicts.py
-// READ NEXT  HostName.swift
+// READ NEXT  GeneralName.swift
 
 import Bytes
 internal import COpenSSL
 
 /// Each function returns the first reason to refuse, or nil.
 enum ChainRules {
-    /// Checks the certificates that a peer sent, whether or not its chain needs them.
-    static func problem(withSent certificates: [Certificate]) -> String? {
-        for certificate in certificates {
-            if let problem = certificate.formatProblem { return "\(certificate.commonName) \(problem)" }
-            if certificate.keyBits > 8192 { return "\(certificate.commonName) has a key of more than 8192 bits" }
+    /// Checks the keys that a peer sent, before OpenSSL uses them. An unusual key can make a signature slow to verify.
+    static func problem(withKeysOf sent: [Certificate]) -> String? {
+        for certificate in sent {
+            if let problem = certificate.keyProblem { return "\(certificate.commonName) \(problem)" }
         }
         return nil
     }
 
-    /// Checks a chain that OpenSSL has verified. It starts with the peer's certificate and ends with a trusted one.
-    static func problem(withChain chain: [Certificate]) -> String? {
+    /// Checks a chain that OpenSSL has verified, from the peer's certificate to the first trusted one. Go also has to
+    /// read everything that the peer `sent`, whether or not the chain needs it.
+    static func problem(withChain chain: [Certificate], sent: [Certificate]) -> String? {
+        let unsent = chain.filter { !sent.contains($0) }
+        if let problem = problem(withKeysOf: unsent) { return problem }
+        for certificate in sent + unsent {
+            if let problem = certificate.formatProblem { return "\(certificate.commonName) \(problem)" }
+        }
         for position in chain.indices.dropFirst() {
             let authority = chain[position]
             let below = Array(chain[..<position])
-            let problem =
-                authority.formatProblem ?? authority.signingProblem(below) ?? authority.nameConstraintProblem(below)
+            let problem = authority.signingProblem(below) ?? authority.nameConstraintProblem(below)
             if let problem { return "its CA \(authority.commonName) \(problem)" }
         }
-        return nil
+        return policyProblem(chain.dropLast())
+    }
+
+    /// A certificate can list the policies that it was issued under. They only matter if a certificate below the
+    /// trusted one requires a policy. Go then follows wildcards and mappings, while we want one that they all list.
+    private static func policyProblem(_ chain: [Certificate]) -> String? {
+        let anyPolicy = DER(tag: 6, content: [0x55, 0x1d, 0x20, 0])
+        let mapped = Set(chain.flatMap { $0.items(in: NID_policy_mappings) }.flatMap(\.children))
+        if mapped.contains(anyPolicy) { return "its chain has a policy mapping for anyPolicy" }
+
+        let requireExplicitPolicy: UInt8 = 0x80
+        let constraints = chain.flatMap { $0.items(in: NID_policy_constraints) }
+        guard constraints.contains(where: { $0.tag == requireExplicitPolicy }) else { return nil }
+        var shared = Set(chain[0].policies).subtracting(mapped).subtracting([anyPolicy])
+        for authority in chain.dropFirst() { shared.formIntersection(authority.policies) }
+        return shared.isEmpty ? "its chain requires a policy (requireExplicitPolicy), but shares no unmapped one" : nil
     }
 }
 
@@ -70,6 +93,8 @@ extension Certificate {
         return nil
     }
 
+    fileprivate var policies: [DER] { items(in: NID_certificate_policies).map { $0.children.first ?? $0 } }
+
     private func hasSameKey(as other: Certificate) -> Bool {
         // SAFETY: the keys belong to the certificates, and are only read.
         unsafe EVP_PKEY_eq(X509_get0_pubkey(x509), X509_get0_pubkey(other.x509)) == 1
@@ -98,22 +123,18 @@ extension Certificate {
     /// A CA can limit the names in the certificates below it. OpenSSL has enforced those limits, so here we only refuse
     /// the names for which it's more lenient than Go.
     fileprivate func nameConstraintProblem(_ below: [Certificate]) -> String? {
-        guard let constraints = nameConstraints else { return nil }
+        guard let constraints = NameConstraints(of: self) else { return nil }
         // OpenSSL exempts an intermediate CA that has its issuer's name.
         if below.dropFirst().contains(where: { $0.isSelfIssued && !$0.generalNames.isEmpty }) {
             return "has name constraints, which we can't apply to an intermediate CA with its issuer's name"
         }
+        if constraints.hasAmbiguousRanges { return "permits an IP range whose address has bits outside its mask" }
         for name in below.flatMap(\.generalNames) {
-            switch name {
-            case .address, .other: continue
-            case .email, .uri: return "has name constraints, under which we don't support email addresses or URIs"
-            case .dns(let bytes):
-                // Both `secret.example.` and `*.example` would slip past a constraint that excludes `secret.example`.
-                let host = HostName(bytes)
-                let coversExcluded = constraints.excluded.compactMap(\.hostName).contains { $0.parent == host.parent }
-                if host.isWellFormed || (host.isWildcard && !coversExcluded) { continue }
-                return "has name constraints that don't allow \(ByteSlice(bytes))"
+            guard name.isValidUnderConstraints else {
+                return "has name constraints, so a SAN can't have a malformed name, an IPv4 address in IPv6 form or a "
+                    + "URI without a host name"
             }
+            if let problem = constraints.problem(with: name) { return problem }
         }
         return nil
     }
@@ -122,17 +143,49 @@ extension Certificate {
         // SAFETY: only reads the certificate.
         unsafe X509_get_extension_flags(x509) & UInt32(EXFLAG_SI) != 0
     }
+}
 
-    private var nameConstraints: (all: [GeneralName], excluded: [GeneralName])? {
-        // SAFETY: we own the decoded extension until it's freed, and copy the names out of it.
-        guard let raw = unsafe X509_get_ext_d2i(x509, NID_name_constraints, nil, nil) else { return nil }
-        let constraints = unsafe raw.assumingMemoryBound(to: NAME_CONSTRAINTS.self)
-        defer { unsafe NAME_CONSTRAINTS_free(constraints) }
-        func names(in subtrees: OpaquePointer?) -> [GeneralName] {
-            unsafe mapStack(subtrees) { unsafe GeneralName(UnsafePointer<GENERAL_SUBTREE>($0).pointee.base) }
+/// The parts of a CA's name constraints on which OpenSSL and Go can disagree.
+private struct NameConstraints {
+    private(set) var all: [GeneralName] = []
+    private var excludedParents: Set<HostName> = []
+    private var excludesEmail = false
+    private var limitsURIs = false
+    private var permittedRanges: [[UInt8]] = []
+
+    init?(of authority: Certificate) {
+        guard let lists = authority.value(of: NID_name_constraints)?.children else { return nil }
+        for list in lists {
+            let isExcluded = list.tag == 0xa1
+            for name in list.children.map({ GeneralName($0.children.first ?? $0) }) {
+                all.append(name)
+                switch name {
+                case .dns(let bytes) where isExcluded: excludedParents.insert(HostName(bytes).parent)
+                case .email where isExcluded: excludesEmail = true
+                case .uri: limitsURIs = true
+                case .address(let bytes) where !isExcluded: permittedRanges.append(bytes)
+                default: break
+                }
+            }
         }
-        let excluded = unsafe names(in: constraints.pointee.excludedSubtrees)
-        return (unsafe names(in: constraints.pointee.permittedSubtrees) + excluded, excluded)
+    }
+
+    /// Go finds a range by binary search, which can miss one that's written as 10.0.0.5/8 if there are others.
+    var hasAmbiguousRanges: Bool {
+        permittedRanges.count > 1
+            && permittedRanges.contains { range in
+                zip(range, range.suffix(range.count / 2)).contains { address, mask in address & ~mask != 0 }
+            }
+    }
+
+    func problem(with name: GeneralName) -> String? {
+        switch name {
+        case .dns(let bytes) where bytes.first == UInt8(ascii: "*") && excludedParents.contains(HostName(bytes).parent):
+            "excludes a name that \(ByteSlice(bytes)) would cover"
+        case .email where excludesEmail: "excludes some email addresses, so we don't support any in a SAN"
+        case .uri where limitsURIs: "has name constraints for URIs, so we don't support any in a SAN"
+        default: nil
+        }
     }
 }
 
@@ -146,15 +199,13 @@ extension Certificate {
         if unsafe ASN1_STRING_type(X509_get0_serialNumber(x509)) == V_ASN1_NEG_INTEGER {
             return "has a negative serial number"
         }
-        guard hasSupportedKey else {
-            return "has an unsupported key: use RSA with at least 2048 bits, ECDSA on a named NIST curve, or Ed25519"
+        guard Self.isReadable(name: subject), Self.isReadable(name: issuer) else {
+            return "has a subject or issuer with an oversized OID, or characters that its string type doesn't allow"
         }
-        guard unsafe Self.isReadable(X509_get_subject_name(x509)), unsafe Self.isReadable(X509_get_issuer_name(x509))
-        else { return "has a subject or issuer with characters that its string type doesn't allow" }
         guard generalNames.allSatisfy(\.isValidAlternativeName) else {
             return "has a malformed or unsupported subject alternative name (SAN)"
         }
-        if let all = nameConstraints?.all, all.isEmpty || !all.allSatisfy(\.isValidConstraint) {
+        if let all = NameConstraints(of: self)?.all, all.isEmpty || !all.allSatisfy(\.isValidConstraint) {
             return "has a malformed name constraint"
         }
         return extensionProblem
@@ -165,7 +216,13 @@ extension Certificate {
         unsafe X509_get_version(x509) == X509_VERSION_3
     }
 
-    fileprivate var keyBits: Int32 {
+    fileprivate var keyProblem: String? {
+        if keyBits > 8192 { return "has a key of more than 8192 bits" }
+        if hasSupportedKey { return nil }
+        return "has an unsupported key: use RSA with at least 2048 bits, ECDSA on a named NIST curve, or Ed25519"
+    }
+
+    private var keyBits: Int32 {
         // SAFETY: the key belongs to the certificate. OpenSSL returns 0 if there is none.
         unsafe EVP_PKEY_get_bits(X509_get0_pubkey(x509))
     }
@@ -187,15 +244,37 @@ extension Certificate {
         let version = unsafe X509_get_version(x509)
         let count = unsafe X509_get_ext_count(x509)
         guard isVersion3 || (version == X509_VERSION_1 && count == 0) else { return "has an unsupported X.509 version" }
+        var seen: Set<DER> = []
         for position in 0..<count {
             let entry = unsafe X509_get_ext(x509, position)
-            let identifier = unsafe X509_EXTENSION_get_object(entry)
-            if unsafe X509_get_ext_by_OBJ(x509, identifier, position) >= 0 { return "has the same extension twice" }
-            if unsafe X509_EXTENSION_get_critical(entry) == 1 && !mayBeCritical(OBJ_obj2nid(identifier)) {
+            let object = unsafe X509_EXTENSION_get_object(entry)
+            let bytes = unsafe UnsafeBufferPointer(start: OBJ_get0_data(object), count: OBJ_length(object))
+            let identifier = DER(tag: 6, content: unsafe ArraySlice(bytes))
+            guard seen.insert(identifier).inserted else { return "has the same extension twice" }
+            guard identifier.isSmallIdentifier, isReadable(extension: unsafe OBJ_obj2nid(object)) else {
+                return "has an extension that is malformed or has an oversized OID"
+            }
+            if unsafe X509_EXTENSION_get_critical(entry) == 1 && !mayBeCritical(OBJ_obj2nid(object)) {
                 return "has an unsupported critical extension"
             }
         }
         return nil
+    }
+
+    /// Checks the extensions that Go parses and OpenSSL either skips or parses more leniently.
+    private func isReadable(extension kind: Int32) -> Bool {
+        switch kind {
+        case NID_ext_key_usage: items(in: kind).allSatisfy(\.isSmallIdentifier)
+        case NID_info_access: items(in: kind).allSatisfy { $0.children.first?.isSmallIdentifier == true }
+        case NID_certificate_policies: policies.allSatisfy(\.isIdentifier) && Set(policies).count == policies.count
+        case NID_policy_mappings: items(in: kind).allSatisfy { $0.children.map(\.isIdentifier) == [true, true] }
+        case NID_policy_constraints: items(in: kind).allSatisfy { $0.tag == 0x80 || $0.tag == 0x81 }
+        case NID_inhibit_any_policy: value(of: kind)?.tag == UInt8(V_ASN1_INTEGER)
+        case NID_crl_distribution_points:
+            // If a distribution point has a name (a0), it must be a full one (a0 again) rather than a relative one.
+            items(in: kind).flatMap(\.children).allSatisfy { $0.tag != 0xa0 || $0.children.first?.tag == 0xa0 }
+        default: true
+        }
     }
 
     /// Whether Go understands an extension. It has to refuse a certificate if it doesn't understand a critical one.
@@ -205,90 +284,24 @@ extension Certificate {
             NID_certificate_policies, NID_policy_constraints, NID_policy_mappings, NID_inhibit_any_policy:
             true
         case NID_subject_alt_name: generalNames.contains { $0 != .other }
-        case NID_name_constraints: nameConstraints?.all.contains(.other) == false
+        case NID_name_constraints: NameConstraints(of: self)?.all.contains(.other) == false
         default: false
         }
     }
 
-    /// Whether each part of a subject or issuer sticks to the characters of its ASN.1 string type.
-    ///
-    /// SAFETY: `name` must exist during the call. It owns its entries.
-    @unsafe
-    private static func isReadable(_ name: OpaquePointer?) -> Bool {
-        unsafe (0..<X509_NAME_entry_count(name)).allSatisfy { position in
-            let text = unsafe X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, position))
-            let bytes = unsafe copyBytes(of: text)
-            return switch unsafe ASN1_STRING_type(text) {
+    /// Whether each part of a subject or issuer has a small OID, and sticks to the characters of its string type.
+    private static func isReadable(name: [UInt8]) -> Bool {
+        DER(name).children.flatMap(\.children).map(\.children).allSatisfy { pair in
+            guard pair.count == 2, pair[0].isSmallIdentifier else { return false }
+            let text = pair[1].content
+            return switch Int32(pair[1].tag) {
             // OpenSSL has already decoded these.
             case V_ASN1_UTF8STRING, V_ASN1_T61STRING, V_ASN1_BMPSTRING: true
-            case V_ASN1_IA5STRING: bytes.allSatisfy(\.isASCII)
-            case V_ASN1_PRINTABLESTRING: bytes.allSatisfy { $0.isAlphanumeric(or: " '()+,-./:=?*&") }
-            case V_ASN1_NUMERICSTRING: bytes.allSatisfy("0123456789 ".utf8.contains)
+            case V_ASN1_IA5STRING: text.allSatisfy(\.isASCII)
+            case V_ASN1_PRINTABLESTRING: text.allSatisfy { $0.isAlphanumeric(or: " '()+,-./:=?*&") }
+            case V_ASN1_NUMERICSTRING: text.allSatisfy("0123456789 ".utf8.contains)
             default: false
             }
         }
     }
-}
-
-extension GeneralName {
-    fileprivate var hostName: HostName? {
-        if case .dns(let bytes) = self { HostName(bytes) } else { nil }
-    }
-
-    fileprivate var isValidAlternativeName: Bool {
-        switch self {
-        case .dns(let bytes), .email(let bytes): bytes.allSatisfy(\.isASCII)
-        case .address(let bytes): bytes.count == 4 || bytes.count == 16
-        case .uri(let bytes): Self.isPlainURI(bytes)
-        case .other: true
-        }
-    }
-
-    fileprivate var isValidConstraint: Bool {
-        switch self {
-        case .dns(let bytes): return Self.isDomainConstraint(bytes)
-        case .uri(let bytes):
-            return Self.isDomainConstraint(bytes) && IPAddress(String(decoding: bytes, as: UTF8.self)) == nil
-        case .email(let bytes):
-            // This is a domain, or a whole address.
-            let parts = bytes.split(separator: UInt8(ascii: "@"), maxSplits: 1, omittingEmptySubsequences: false)
-            return parts.count == 1 ? Self.isDomainConstraint(bytes) : parts.allSatisfy { HostName($0).isWellFormed }
-        case .address(let bytes):
-            // An address is followed by its mask, in which no one bit may come after a zero bit.
-            let mask = bytes.suffix(bytes.count / 2).flatMap { byte in (0..<8).map { byte << $0 >= 0x80 } }
-            return (bytes.count == 8 || bytes.count == 32) && !mask.drop { $0 }.contains(true)
-        case .other: return true
-        }
-    }
-
-    /// Accepts `example.com`, `.example.com` (only its subdomains) and the empty name (every domain).
-    private static func isDomainConstraint(_ bytes: [UInt8]) -> Bool {
-        bytes.isEmpty || HostName(bytes.dropFirst(bytes[0] == UInt8(ascii: ".") ? 1 : 0)).isWellFormed
-    }
-
-    /// Accepts URIs such as "urn:uuid:1234" and "spiffe://example.com:443/a%20b", which Go is sure to parse.
-    private static func isPlainURI(_ bytes: [UInt8]) -> Bool {
-        let escapes = bytes.split(separator: UInt8(ascii: "%"), omittingEmptySubsequences: false).dropFirst()
-        guard bytes.allSatisfy({ (0x20..<0x7f).contains($0) }),
-            escapes.allSatisfy({ $0.prefix(2).count(where: "0123456789abcdefABCDEF".utf8.contains) == 2 })
-        else { return false }
-
-        // The scheme starts with a letter and ends at a colon.
-        let scheme = bytes.prefix { $0.isAlphanumeric(or: "+-.") }
-        let rest = bytes.dropFirst(scheme.count)
-        guard scheme.first?.isLetter == true, rest.first == UInt8(ascii: ":") else { return false }
-        guard rest.starts(with: "://".utf8) else { return true }
-
-        let authority = rest.dropFirst(3).prefix { !"/?#".utf8.contains($0) }
-        let host = authority.prefix { $0 != UInt8(ascii: ":") }
-        let port = authority.dropFirst(host.count + 1)
-        return authority.isEmpty || (HostName(host).isWellFormed && port.allSatisfy(\.isDigit))
-    }
-}
-
-extension UInt8 {
-    fileprivate var isASCII: Bool { self < 0x80 }
-    fileprivate var isDigit: Bool { ("0"..."9").contains(Unicode.Scalar(self)) }
-    fileprivate var isLetter: Bool { isASCII && Unicode.Scalar(self).properties.isAlphabetic }
-    fileprivate func isAlphanumeric(or others: String) -> Bool { isLetter || isDigit || others.utf8.contains(self) }
 }

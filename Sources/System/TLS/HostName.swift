@@ -39,7 +39,7 @@ package struct HostName: Hashable, Sendable {
     }
 
     /// Whether this is `*.` followed by a well-formed name.
-    var isWildcard: Bool { labels.first == [UInt8(ascii: "*")] && parent.isWellFormed }
+    private var isWildcard: Bool { labels.first == [UInt8(ascii: "*")] && parent.isWellFormed }
 
     /// Whether this name from a certificate is valid for `host`.
     func covers(_ host: HostName) -> Bool {
@@ -65,6 +65,8 @@ struct IPAddress: Hashable {
 
     init(bytes: [UInt8]) { self.bytes = bytes.count == 4 ? Self.ipv4Prefix + bytes : bytes }
 
+    var isIPv4: Bool { bytes.starts(with: Self.ipv4Prefix) }
+
     /// Nil unless `text` is an address, optionally in brackets.
     init?(_ text: String) {
         let bare = text.hasPrefix("[") && text.hasSuffix("]") ? String(text.dropFirst().dropLast()) : text
@@ -84,7 +86,7 @@ extension Certificate {
             switch name {
             case .address(let bytes): IPAddress(bytes: bytes) == address
             case .dns(let bytes): address == nil && HostName(bytes).covers(HostName(host.utf8))
-            case .email, .uri, .other: false
+            case .email, .uri, .other, .malformed: false
             }
         }
     }

@@ -3,9 +3,9 @@
 // Our members share clusters and CAs with Go etcd, so we should accept the certificates that it accepts, and never one
 // that it refuses. OpenSSL's defaults differ from Go's in both directions, so the work is divided:
 //
-//     1. format       every certificate that was sent is one that Go can read             ChainRules.swift
+//     1. limits       the peer sent few certificates, with keys that Go knows             ChainRules.swift
 //     2. chain        the signatures lead to a trusted certificate, and none has expired  OpenSSL
-//     3. Go's rules   the CAs were allowed to sign, and the chain allows this use         ChainRules.swift
+//     3. Go's rules   the format is valid, the CAs may sign, this use is allowed          ChainRules.swift
 //     4. host         a server's certificate is valid for the host that we dialed         HostName.swift
 //     5. revocation   no certificate is revoked                                           RevocationList.swift
 //     6. allow lists  the common name or a host name is among the allowed ones
@@ -49,20 +49,18 @@ struct PeerVerification {
     @unsafe
     static func configure(_ context: OpaquePointer) -> Bool {
         // Any certificate in the trusted CA file can end a chain, even an intermediate CA or the peer's own. By
-        // default, only a self-signed one can. Go also enforces a CA's policy constraints, while accepting any policy.
+        // default, only a self-signed one can.
         let parameters = unsafe SSL_CTX_get0_param(context)
-        let flags = UInt(X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_POLICY_CHECK)
-        guard unsafe X509_VERIFY_PARAM_set_flags(parameters, flags) == 1,
-            unsafe X509_VERIFY_PARAM_add0_policy(parameters, OBJ_nid2obj(NID_any_policy)) == 1
-        else { return false }
+        guard unsafe X509_VERIFY_PARAM_set_flags(parameters, UInt(X509_V_FLAG_PARTIAL_CHAIN)) == 1 else { return false }
 
         // OpenSSL picks an issuer by its name and identifiers, and gives up if the signature then turns out not to
-        // match. That fails for a renewed CA, or for two CAs with one name. So we pick by signature. OpenSSL still
-        // verifies every signature in the finished chain.
+        // match. That fails for a renewed CA, or for two CAs with one name. So we pick by signature, and skip expired
+        // copies of a CA. OpenSSL still verifies every signature and date in the finished chain.
         // SAFETY: OpenSSL passes two certificates that exist during the call.
         unsafe X509_STORE_set_check_issued(SSL_CTX_get_cert_store(context)) { _, subject, issuer in
             guard let subject = unsafe subject, let issuer = unsafe issuer else { return 0 }
-            return unsafe Certificate(retaining: subject).isSigned(by: Certificate(retaining: issuer)) ? 1 : 0
+            let candidate = unsafe Certificate(retaining: issuer)
+            return unsafe candidate.isCurrent && Certificate(retaining: subject).isSigned(by: candidate) ? 1 : 0
         }
 
         // OpenSSL's purpose check also looks at extensions that Go ignores. Step 3 replaces it.
@@ -79,14 +77,21 @@ struct PeerVerification {
         guard let peer = sent.first, sent.count <= Self.maxSentCertificates else {
             throw refusal("it came in a chain of \(sent.count), and the limit is \(Self.maxSentCertificates)")
         }
-        if let problem = ChainRules.problem(withSent: sent) { throw refusal(problem) }
+        if let problem = ChainRules.problem(withKeysOf: sent) { throw refusal(problem) }
 
-        // SAFETY: see above.
+        // A certificate that is itself in the trusted CA file is a whole chain. OpenSSL would still add the issuers
+        // that were sent with it, which anyone could have made up.
+        // SAFETY: see above. The connection owns the list that we take away.
+        let isPinned = authorities.contains(peer)
+        if isPinned { unsafe X509_STORE_CTX_set0_untrusted(store, nil) }
         let isVerified = unsafe X509_verify_cert(store) == 1
-        let chain = unsafe mapStack(X509_STORE_CTX_get0_chain(store)) { unsafe Certificate(retaining: $0) }
-        guard isVerified else { throw chainRefusal(unsafe X509_STORE_CTX_get_error(store), top: chain.last ?? peer) }
+        let built = unsafe mapStack(X509_STORE_CTX_get0_chain(store)) { unsafe Certificate(retaining: $0) }
+        let chain = isPinned ? [peer] : built
+        guard isVerified else {
+            throw chainRefusal(unsafe X509_STORE_CTX_get_error(store), top: chain.last ?? peer, sent: sent)
+        }
 
-        if let problem = ChainRules.problem(withChain: chain) { throw refusal(problem) }
+        if let problem = ChainRules.problem(withChain: chain, sent: sent) { throw refusal(problem) }
         guard chain.allSatisfy({ $0.mayBeUsed(by: side == .server ? .client : .server) }) else {
             throw refusal(
                 "its extended key usage, or its CA's, does not allow this use (servers need serverAuth, clients "
@@ -128,7 +133,7 @@ struct PeerVerification {
     // MARK: Explaining a refusal
 
     /// Explains why OpenSSL rejected a chain. `top` is the last certificate that it could add to it.
-    private func chainRefusal(_ code: Int32, top: Certificate) -> Refusal {
+    private func chainRefusal(_ code: Int32, top: Certificate, sent: [Certificate]) -> Refusal {
         switch code {
         case X509_V_ERR_CERT_HAS_EXPIRED:
             refusal("it is expired, or this machine's clock is ahead", code: code)
@@ -139,7 +144,7 @@ struct PeerVerification {
             refusal("it has the same subject as its CA, so OpenSSL takes it for a root: change its subject", code: code)
         case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
             X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-            refusal(whyUntrusted(top), code: code, kind: .untrustedIssuer)
+            untrustedRefusal(code, top: top, sent: sent)
         case X509_V_ERR_EE_KEY_TOO_SMALL, X509_V_ERR_CA_KEY_TOO_SMALL:
             refusal("its key, or its CA's, is too short for OpenSSL: use RSA with at least 2048 bits", code: code)
         default:
@@ -153,10 +158,17 @@ struct PeerVerification {
     }
 
     /// Explains why a chain ends at `top`, without reaching a trusted certificate.
-    private func whyUntrusted(_ top: Certificate) -> String {
-        let unsigned = "no CA in the trusted CA file signed it"
-        guard authorities.contains(where: { $0.subject == top.issuer }) else { return unsigned }
-        return "\(unsigned), although one has the right name: its key is different"
+    private func untrustedRefusal(_ code: Int32, top: Certificate, sent: [Certificate]) -> Refusal {
+        if let skipped = (authorities + sent.dropFirst()).first(where: { !$0.isCurrent && top.isSigned(by: $0) }) {
+            return refusal(
+                "its CA \(skipped.commonName) is expired or not valid yet, or this machine's clock is wrong",
+                code: X509_V_ERR_CERT_HAS_EXPIRED)
+        }
+        var reason = "no CA in the trusted CA file signed it"
+        if authorities.contains(where: { $0.subject == top.issuer }) {
+            reason += ", although one has the right name: its key is different"
+        }
+        return refusal(reason, code: code, kind: .untrustedIssuer)
     }
 
     /// Explains how to fix a certificate that isn't valid for `host`.

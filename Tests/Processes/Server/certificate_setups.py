@@ -24,6 +24,8 @@ NEVER = frozenset()
 HOST = "m1.etcd.ns"
 #: The names of 127.0.0.1 in /etc/hosts.
 LOCAL_NAMES = ["localhost", HOST, f"{HOST}.", "m1.etcd", "m_1.etcd.ns", "a.m1.etcd.ns", "etcd.ns"]
+#: An OID made from a UUID. Its last number is too large for Go, except as a policy.
+UUID = "2.25.329800735698586629295641978511506172918"
 
 
 @dataclass
@@ -65,9 +67,9 @@ class Edited:
         return path
 
 
-def issued(accepted, stricter="", **options):
+def issued(accepted, stricter="", fixed_in_newer_go=False, **options):
     """A certificate with these options, from an ordinary root."""
-    return Setup(leaf(root(), **options), accepted, stricter=stricter)
+    return Setup(leaf(root(), **options), accepted, stricter=stricter, fixed_in_newer_go=fixed_in_newer_go)
 
 
 def below(accepted, **options):
@@ -106,6 +108,12 @@ def trust():
     pinned, expired = leaf(root()), leaf(root(), is_expired=True)
     yield "pinned leaf", Setup(pinned, ALWAYS, trusted=[pinned])
     yield "pinned leaf has expired", Setup(expired, NEVER, trusted=[expired])
+    orphan = leaf(intermediate(root(), is_expired=True))
+    yield "pinned leaf sent with its expired CA", Setup(orphan, ALWAYS, trusted=[orphan])
+    forged = intermediate(
+        root(), name=pinned.issuer.name, key=pinned.issuer, nameConstraints="permitted;IP:10.0.0.0/255.0.0.0"
+    )
+    yield "pinned leaf sent with a made-up CA", Setup(pinned, ALWAYS, trusted=[pinned], sent=[forged])
     yield "signed by a pinned leaf", Setup(leaf(pinned), NEVER, trusted=[pinned])
     yield "namesake of a pinned leaf", Setup(leaf(pinned.issuer, name=pinned.name), NEVER, trusted=[pinned])
     yield "pinned self-signed", Setup(leaf(None), ALWAYS)
@@ -114,6 +122,9 @@ def trust():
     old = root(is_expired=True)
     renewed = root(name=old.name, key=old)
     yield "renewed CA", Setup(leaf(old, authorityKeyIdentifier="keyid,issuer:always"), ALWAYS, trusted=[old, renewed])
+    old = intermediate(root(), is_expired=True)
+    renewed = intermediate(old.issuer, name=old.name, key=old)
+    yield "renewed intermediate, expired one trusted", Setup(leaf(renewed), ALWAYS, trusted=old.chain)
     twins = [root(name="twin"), root(name="twin")]
     for position, twin in enumerate(twins):
         yield f"two CAs with one name, {position}", Setup(leaf(twin, authorityKeyIdentifier="none"), ALWAYS, twins)
@@ -143,10 +154,27 @@ def authorities():
     yield "within pathlen", Setup(leaf(short), ALWAYS)
     yield "beyond pathlen", Setup(leaf(intermediate(short)), NEVER)
     yield "beyond pathlen, with the root's name", Setup(leaf(intermediate(short, name=short.name)), NEVER)
+
+
+def policies():
     policy = intermediate(root(), policyConstraints="requireExplicitPolicy:0", certificatePolicies="1.2.3")
     yield "required policy", Setup(leaf(policy, certificatePolicies="1.2.3"), ALWAYS)
     yield "required policy is missing", Setup(leaf(policy), NEVER)
+    yield "required policy differs", Setup(leaf(policy, certificatePolicies="1.2.4"), NEVER)
+    required = {"policyConstraints": "requireExplicitPolicy:0", "certificatePolicies": "1.2.3"}
+    mapping = intermediate(root(), policyMappings="1.2.3:1.2.4", **required)
+    yield "required policy was mapped away", Setup(leaf(mapping, certificatePolicies="1.2.3"), NEVER)
+    mapped = leaf(mapping, certificatePolicies="1.2.4")
+    yield "required policy is mapped", Setup(mapped, ALWAYS, stricter="requires a policy")
+    yield "mapping of anyPolicy", below(NEVER, certificatePolicies="1.2.3", policyMappings="anyPolicy:1.2.3")
+    yield "repeated policy", issued(NEVER, certificatePolicies="1.2.3,1.2.3", fixed_in_newer_go=True)
+    yield "UUID as a policy", issued(ALWAYS, certificatePolicies=UUID)
+    statement = "DER:3017301506022a03300f300d06082b060105050702010c0161"
+    yield "policy statement as a UTF8String", below(ALWAYS, certificatePolicies=statement)
+    yield "empty policy constraints", below(ALWAYS, policyConstraints="DER:3000")
 
+
+def name_constraints():
     yield "permitted name", constrained("critical,permitted;DNS:etcd.ns", "DNS:*.etcd.ns", ALWAYS)
     yield "name isn't permitted", constrained("permitted;DNS:etcd.ns", "DNS:other.ns", NEVER)
     yield "excluded name", constrained("excluded;DNS:a.ns", "DNS:a.ns", NEVER)
@@ -156,7 +184,25 @@ def authorities():
     yield "malformed mask in a constraint", constrained("permitted;IP:127.0.0.0/255.0.255.0", "DNS:a.ns", NEVER)
     yield "unknown critical constraint", constrained("critical,excluded;RID:1.2.3", "DNS:a.ns", NEVER)
     yield "excluded email address", constrained("excluded;email:a.ns", "email:me@b.a.ns", NEVER)
-    yield "URI under constraints", constrained("permitted;DNS:ns", "URI:spiffe://ns/a", ALWAYS, stricter="or URIs")
+    yield "permitted email address", constrained("permitted;email:a.ns", "email:me@a.ns", ALWAYS)
+    yield "email address isn't permitted", constrained("permitted;email:a.ns", "email:me@b.ns", NEVER)
+    yield "constraints on URIs", constrained("permitted;URI:ns", "URI:spiffe://ns/a", ALWAYS, stricter="for URIs")
+    yield "unusual constraints", constrained("permitted;DNS:*.ns,permitted;email:a+b@ns", "IP:127.0.0.2", ALWAYS)
+    for name in ["URI:spiffe://ns/a", "email:a+b@c.d", "DNS:system:admin.ns", "DNS:etcd-*.ns"]:
+        yield f"{name} under DNS constraints", constrained("permitted;DNS:ns", name, ALWAYS)
+    for name in ["URI:urn:a:b", "URI:https://10.0.0.1:1", "URI:https://[::1]"]:
+        yield f"{name} under DNS constraints", constrained("permitted;DNS:ns", name, NEVER, fixed_in_newer_go=True)
+    for name in ["email:nobody", "email:a..b@ns"]:
+        yield f"{name} under DNS constraints", constrained("permitted;DNS:ns", name, NEVER)
+    local = "permitted;IP:127.0.0.0/255.0.0.0"
+    empty = leaf(intermediate(root(), nameConstraints=local), subjectAltName="DER:3008820087047f000001")
+    yield "empty name under IP constraints", Setup(empty, ALWAYS)
+    sloppy = "permitted;IP:127.0.0.5/255.0.0.0"
+    yield "range with host bits", constrained(sloppy, "DNS:a.ns", ALWAYS)
+    two_ranges = f"permitted;IP:10.0.0.0/255.0.0.0,{sloppy}"
+    yield "second range with host bits", constrained(two_ranges, "DNS:a.ns", NEVER, fixed_in_newer_go=True)
+    mapped = constrained(f"{local},permitted;IP:::/::", "IP:::ffff:10.0.0.1", NEVER, fixed_in_newer_go=True)
+    yield "IPv4 address in an IPv6 range", mapped
 
 
 def usages():
@@ -227,12 +273,28 @@ def formats():
     yield "unknown critical extension", issued(NEVER, **{"1.2.3": "critical,DER:0500"})
     yield "critical nsCertType", issued(NEVER, nsCertType="critical,client,server")
     yield "name that isn't ASCII", issued(NEVER, subjectAltName="IP:127.0.0.1,DNS:é.ns")
-    yield "malformed URI", issued(NEVER, subjectAltName="IP:127.0.0.1,URI:https://a:port/")
+    for uri in ["*", "/etcd/a", "etcd-0", "https://[::1]:2379", "https://*.etcd.ns"]:
+        yield f"URI {uri}", issued(ALWAYS, subjectAltName=f"IP:127.0.0.1,URI:{uri}")
+    for uri in ["https://a:port/", "//a:port", "1a:b", ":a", "https://a..b", "https://[::1", "/%zz"]:
+        yield f"URI {uri}", issued(NEVER, subjectAltName=f"IP:127.0.0.1,URI:{uri}")
+    yield "empty URI", issued(ALWAYS, subjectAltName="DER:3008860087047f000001")
+    yield "URI with a user", issued(ALWAYS, subjectAltName="IP:127.0.0.1,URI:a://u@b", stricter="unsupported subject")
+    yield "address in BER", issued(AS_CLIENT, subjectAltName="DER:3008a70604047f000001", stricter="has a malformed or")
+    yield "UUID as an extension", issued(NEVER, **{UUID: "DER:0500"})
+    yield "UUID as a usage", issued(NEVER, extendedKeyUsage=f"serverAuth,clientAuth,{UUID}")
+    yield (
+        "CRL and CA locations",
+        issued(ALWAYS, crlDistributionPoints="URI:http://a", authorityInfoAccess="OCSP;URI:http://a"),
+    )
+    yield "relative CRL location", issued(NEVER, crlDistributionPoints="DER:3010300ea00ca10a300806035504030c0161")
+    yield "malformed CA location", issued(NEVER, authorityInfoAccess="DER:0500")
 
     # The chain doesn't need these extra certificates, but Go still has to parse them.
     yield "unrelated certificate sent along", Setup(leaf(root()), ALWAYS, sent=[root()])
     printable = Edited(root(name="a_b"), b"\x0c\x03a_b", b"\x13\x03a_b")
     yield "underscore in a PrintableString", Setup(leaf(root()), NEVER, sent=[printable])
+    oversized = Edited(root(name="abcd"), b"\6\3\x55\4\3\x0c\4abcd", b"\6\6\x55\x88\x80\x80\x80\0\x0c\1a")
+    yield "oversized OID in a subject", Setup(leaf(root()), NEVER, sent=[oversized])
     repeated = Edited(root(**{"1.2.3.4": "DER:0500", "1.2.3.5": "DER:0500"}), b"\3\x2a\3\5", b"\3\x2a\3\4")
     yield "repeated extension", Setup(leaf(root()), NEVER, sent=[repeated])
 
@@ -252,4 +314,6 @@ def revocations():
     yield "revoked serial number from another CA", issued(AS_SERVER, serial=REVOKED)
 
 
-SETUPS = dict([*trust(), *authorities(), *usages(), *names(), *formats(), *revocations()])
+SETUPS = dict(
+    [*trust(), *authorities(), *policies(), *name_constraints(), *usages(), *names(), *formats(), *revocations()]
+)
