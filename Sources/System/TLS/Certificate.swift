@@ -35,15 +35,19 @@ package final class Certificate: @unchecked Sendable {
 
     deinit { unsafe X509_free(x509) }
 
-    /// All certificates of a PEM file. Throws if it does not contain any.
-    package static func load(_ path: String) throws(TLSError) -> [Certificate] {
+    /// All certificates of a PEM file. Throws if it does not contain any. Like Go, we ignore a last one that's cut off,
+    /// unless the file `mustBeComplete`.
+    package static func load(_ path: String, mustBeComplete: Bool = false) throws(TLSError) -> [Certificate] {
         let file = try PEMFile(path, expecting: "a certificate")
         var certificates: [Certificate] = []
         // SAFETY: the file is open, and we own each returned X509 object.
         while let x509 = unsafe PEM_read_bio_X509(file.bio, nil, nil, nil) {
             certificates.append(unsafe Certificate(owning: x509))
         }
-        OpenSSLErrors.clear()
+        let isComplete = OpenSSLErrors.drain().isEndOfPEMFile
+        guard isComplete || !mustBeComplete else {
+            throw TLSError(.malformedFile, "certificate \(certificates.count + 1) in \(path) is corrupt or incomplete")
+        }
         guard !certificates.isEmpty else {
             throw TLSError(
                 .malformedFile,
@@ -226,6 +230,15 @@ struct PEMFile: ~Copyable {
     }
 
     deinit { _ = unsafe BIO_free(bio) }
+
+    /// Reads the rest of the file.
+    func readBytes() -> [UInt8] {
+        var bytes: [UInt8] = []
+        var chunk = [UInt8](repeating: 0, count: 4096)
+        // SAFETY: OpenSSL writes at most as many bytes as `chunk` has.
+        while case let count = unsafe BIO_read(bio, &chunk, 4096), count > 0 { bytes += chunk.prefix(Int(count)) }
+        return bytes
+    }
 }
 
 /// A private key, or only a public one for checking signatures.

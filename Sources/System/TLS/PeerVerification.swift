@@ -37,9 +37,10 @@ struct PeerVerification {
     let rules: TLSPolicy
     /// For a client, the name or address that the server's certificate must be valid for.
     let host: String
-    /// The contents of the trusted CA file. We only use them to explain a refusal.
+    /// The contents of the trusted CA file. OpenSSL has its own copy for step 2.
     let authorities: [Certificate]
-    let revocationLists: Result<[RevocationList], TLSError>
+    /// Returns the lists as they are now. A revoked client may have connected earlier and delayed its handshake.
+    let revocationLists: () -> Result<[RevocationList], TLSError>
     /// Returns a further reason to refuse the peer's certificate, or nil.
     let problem: @Sendable (Certificate) -> String?
 
@@ -104,17 +105,33 @@ struct PeerVerification {
     }
 
     private func checkRevocation(of peer: Certificate, sent: [Certificate], chain: [Certificate]) throws(Refusal) {
-        switch revocationLists {
+        switch revocationLists() {
         case .failure(let error):
             // The list that we can't read may be the one that revokes this peer.
             throw Refusal(because: "no certificate is accepted until the revocation list can be loaded: \(error)")
         case .success(let lists):
+            guard !lists.isEmpty else { return }
+            let chain = extendedThroughAuthorities(chain)
             for list in lists {
                 guard let revoked = list.firstRevoked(sent: sent, chain: chain) else { continue }
                 throw Refusal(
                     because: "certificate serial \(revoked.serialNumber) revoked (in the chain of \(peer.summary))")
             }
         }
+    }
+
+    /// A verified chain stops at the first trusted certificate, but the CA file may also hold a revoked CA above that
+    /// one. This adds those CAs, each at most once.
+    private func extendedThroughAuthorities(_ verified: [Certificate]) -> [Certificate] {
+        var chain = verified
+        while let top = chain.last {
+            let issuers = authorities.filter(top.isSigned(by:))
+            guard let issuer = issuers.first(where: \.isCurrent) ?? issuers.first, !chain.contains(issuer) else {
+                break
+            }
+            chain.append(issuer)
+        }
+        return chain
     }
 
     private func checkAllowLists(_ peer: Certificate) throws(Refusal) {

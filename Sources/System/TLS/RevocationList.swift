@@ -3,7 +3,7 @@
 // A certificate revocation list (CRL) names its issuer and lists serial numbers. Serial numbers are only unique per
 // issuer, but etcd ignores the issuer and refuses a peer if any certificate that it sent has a listed number. We do the
 // same. On its own, that rule would let a peer hide a revoked intermediate CA by not sending it, if the CA is also in
-// our trusted CA file. So we check the verified chain too, and there the issuer has to match:
+// our trusted CA file. So we also check the chain, as far up as that file goes. There the issuer has to match:
 //
 //     certificate                           is revoked if
 //     sent by the peer                      its serial number is listed
@@ -34,22 +34,30 @@ final class RevocationList: @unchecked Sendable {
 
     deinit { unsafe X509_CRL_free(crl) }
 
-    /// Reads every list in a PEM file, or the one in a DER file. An empty path means that there are none.
+    /// Reads every list in a PEM or DER file. An empty path means that there are none.
     static func load(_ path: String) throws(TLSError) -> [RevocationList] {
         guard !path.isEmpty else { return [] }
         let contents = "a certificate revocation list"
         let derFile = try PEMFile(path, expecting: contents)
-        // SAFETY: the file is open, and we own the returned list.
-        if let crl = unsafe d2i_X509_CRL_bio(derFile.bio, nil) { return unsafe [RevocationList(owning: crl)] }
+        var lists: [RevocationList] = []
+        // SAFETY: the file is open, and we own each returned list.
+        while let crl = unsafe d2i_X509_CRL_bio(derFile.bio, nil) { lists.append(unsafe RevocationList(owning: crl)) }
+        OpenSSLErrors.clear()
+        guard lists.isEmpty else { return lists }
 
         let pemFile = try PEMFile(path, expecting: contents)
-        var lists: [RevocationList] = []
         // SAFETY: as above.
         while let crl = unsafe PEM_read_bio_X509_CRL(pemFile.bio, nil, nil, nil) {
             lists.append(unsafe RevocationList(owning: crl))
         }
-        // Reading must have stopped at the end of the file, not at a corrupt or half-written list.
-        guard OpenSSLErrors.drain().isEndOfPEMFile, !lists.isEmpty else {
+        // Reading must have stopped at the end of the file, not at a corrupt or half-written list. OpenSSL also skips
+        // whatever lacks a proper BEGIN line, so we look for a leftover END line, and for a byte that's in every DER
+        // list but not in text.
+        let isAtEnd = OpenSSLErrors.drain().isEndOfPEMFile
+        let lines = try PEMFile(path, expecting: contents).readBytes().split(separator: UInt8(ascii: "\n"))
+        let hasSkippedPEM = lines.count { $0.starts(with: "-----END X509 CRL".utf8) } != lists.count
+        let hasSkippedDER = lines.contains { $0.contains(UInt8(V_ASN1_OBJECT)) }
+        guard isAtEnd, !hasSkippedPEM, !hasSkippedDER, !lists.isEmpty else {
             throw TLSError(.malformedFile, "\(path) is not \(contents) in PEM or DER format, or it is incomplete")
         }
         return lists

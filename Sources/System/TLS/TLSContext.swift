@@ -3,7 +3,7 @@
 // OpenSSL keeps certificates and rules in an object called SSL_CTX, and creates connections from it. Certificates are
 // renewed every few weeks, and a database should not have to restart for that. Servers and clients call `refresh`
 // before each new connection, which loads any files that have changed (WatchedFiles.swift). Existing connections keep
-// what they started with.
+// what they started with, except that a handshake looks at the revocation list again when it checks a certificate.
 //
 // The files form three groups, which are reloaded separately so that a broken key can't hold up a revocation:
 //
@@ -12,7 +12,7 @@
 //     trusted CAs            keep the old CAs
 //     revocation list        refuse every certificate, as etcd does. The old list might let a revoked client in
 //
-// COST     One `stat` per file for each new connection, a few microseconds.
+// COST     One `stat` per file for each new connection and one more for the revocation list, a few microseconds.
 // RULES    TLS-X1  A context may be used by several threads. A lock protects the part that changes.
 //          TLS-X2  A session keeps the same SSL_CTX from beginning to end.
 // READ NEXT  WatchedFiles.swift
@@ -101,6 +101,8 @@ package final class TLSContext: @unchecked Sendable {
         var revocationFile: WatchedFiles
         var loaded: LoadedContext
         var revocationLists: Result<[RevocationList], TLSError>
+        /// The time of the last `refresh`. Sessions have no clock of their own.
+        var refreshTime: UInt64 = 0
 
         init(_ side: Side, _ files: TLSFiles, _ rules: TLSPolicy) throws(TLSError) {
             keyPairFiles = WatchedFiles(files.certificate, files.key)
@@ -134,28 +136,42 @@ package final class TLSContext: @unchecked Sendable {
 
     /// Loads the files that have changed, and retries those that failed. `now` is in nanoseconds on a monotonic clock.
     package func refresh(at now: UInt64) {
-        let (keyPair, authorities, revocation) = current.withLock { current in
+        let outcomes = current.withLock { current in
+            current.refreshTime = now
             let keyPair = current.keyPairFiles.reloadIfNeeded(at: now) { () throws(TLSError) in
                 current.loaded = try LoadedContext(side, KeyPair(files), current.loaded.authorities, rules)
             }
             let authorities = current.trustedCAFile.reloadIfNeeded(at: now) { () throws(TLSError) in
-                let authorities = try Certificate.load(files.trustedCA)
+                // A half-written file would lock out the clients of the CAs that it still lacks.
+                let authorities = try Certificate.load(files.trustedCA, mustBeComplete: true)
                 current.loaded = try LoadedContext(side, current.loaded.keyPair, authorities, rules)
             }
-            let revocation = current.revocationFile.reloadIfNeeded(at: now) { () throws(TLSError) in
-                // Unlike above, a failure replaces what we had.
-                current.revocationLists = Result { () throws(TLSError) in try RevocationList.load(files.revocationList)
-                }
-                _ = try current.revocationLists.get()
-            }
-            return (keyPair, authorities, revocation)
+            return [keyPair, authorities]
         }
-        for (outcome, failure) in [(keyPair, Reload.kept), (authorities, Reload.kept), (revocation, Reload.refusing)] {
-            switch outcome {
-            case .success: report(.reloaded)
-            case .failure(let error): report(failure(error))
-            case nil: break
+        for outcome in outcomes { report(outcome, failure: Reload.kept) }
+        _ = latestRevocationLists()
+    }
+
+    /// Loads the revocation lists if their file has changed. Unlike with other files, a failure replaces what we had.
+    private func latestRevocationLists() -> Result<[RevocationList], TLSError> {
+        let (outcome, lists) = current.withLock { current in
+            var lists = current.revocationLists
+            let outcome = current.revocationFile.reloadIfNeeded(at: current.refreshTime) { () throws(TLSError) in
+                lists = Result { () throws(TLSError) in try RevocationList.load(files.revocationList) }
+                _ = try lists.get()
             }
+            current.revocationLists = lists
+            return (outcome, lists)
+        }
+        report(outcome, failure: Reload.refusing)
+        return lists
+    }
+
+    private func report(_ outcome: Result<Void, TLSError>?, failure: (TLSError) -> Reload) {
+        switch outcome {
+        case .success: report(.reloaded)
+        case .failure(let error): report(failure(error))
+        case nil: break
         }
     }
 
@@ -165,10 +181,10 @@ package final class TLSContext: @unchecked Sendable {
     package func makeSession(
         host: String = "", findingProblems problem: @escaping @Sendable (Certificate) -> String? = { _ in nil }
     ) throws(TLSError) -> TLSSession {
-        let (loaded, revocationLists) = current.withLock { ($0.loaded, $0.revocationLists) }
+        let loaded = current.withLock { $0.loaded }
         let verification = PeerVerification(
             side: side, rules: rules, host: host.isEmpty ? "localhost" : host, authorities: loaded.authorities,
-            revocationLists: revocationLists, problem: problem)
+            revocationLists: latestRevocationLists, problem: problem)
         return try TLSSession(loaded, verification: verification)
     }
 

@@ -1,7 +1,9 @@
-"""test_certificate_reloads.py: what a running server does with certificate files that it can't load at first."""
+"""test_certificate_reloads.py: what a running server does when its certificate files change or can't be loaded."""
 
 import os
 import shutil
+import socket
+import ssl
 import subprocess
 import time
 from pathlib import Path
@@ -44,8 +46,11 @@ class Secured:
         done = subprocess.run(command, input="", capture_output=True, text=True, timeout=PATIENCE)
         return path.read_text() in done.stdout
 
+    def log(self):
+        return Path(self.server.log).read_text()
+
     def warnings(self):
-        return Path(self.server.log).read_text().count(WARNING)
+        return self.log().count(WARNING)
 
 
 @pytest.fixture
@@ -77,8 +82,10 @@ def test_a_deleted_or_half_written_revocation_list_refuses_everyone(is_proxy):
     secured = Secured(Proxy([Server("ours").start()]) if is_proxy else Server("ours"))
     lists = [secured.authority.revoke(), secured.authority.revoke(secured.mallory.serial)]
     der = lists[1].read_bytes()
-    both = b"".join(path.with_suffix(".pem").read_bytes() for path in lists)
-    for whole, broken in [(der, None), (der, b""), (der, der[:-10]), (both, both[:-100])]:
+    first, second = (path.with_suffix(".pem").read_bytes() for path in lists)
+    both = first + second
+    cases = [(der, None), (der, b""), (der, der[:-10]), (both, both[:-100]), (both, first + second[1:])]
+    for whole, broken in [*cases, (lists[0].read_bytes() + der, first + der)]:
         secured.crl.unlink()
         if broken is not None:
             secured.crl.write_bytes(broken)
@@ -115,6 +122,57 @@ def test_a_revoked_intermediate_is_refused_even_if_the_client_leaves_it_out(secu
     shutil.copy(secured.authority.issuer.revoke(secured.authority.serial), secured.crl)
     assert not secured.accepts(secured.alice)
     assert secured.accepts(leaf(secured.authority.issuer))
+
+
+def test_a_revoked_ca_is_noticed_above_the_first_trusted_one(secured):
+    lower = intermediate(secured.authority)
+    client = leaf(lower)
+    shutil.copy(bundle(lower.chain), secured.trusted)
+    assert secured.accepts(client)
+    shutil.copy(secured.authority.issuer.revoke(secured.authority.serial), secured.crl)
+    assert not secured.accepts(client)
+
+
+def test_a_revocation_applies_to_a_client_that_has_connected_but_not_sent_its_certificate(secured):
+    context = ssl.create_default_context(cafile=secured.trusted)
+    context.verify_flags = ssl.VERIFY_DEFAULT
+    context.load_cert_chain(secured.mallory.path, secured.mallory.key_path)
+    with socket.create_connection(("127.0.0.1", secured.port), PATIENCE) as early:
+        # Connections are accepted in order, so this shows that the server has accepted the early one.
+        assert secured.accepts(secured.mallory)
+        shutil.copy(secured.authority.revoke(secured.mallory.serial), secured.crl)
+        with pytest.raises((ssl.SSLError, ConnectionError)):
+            with context.wrap_socket(early, server_hostname="127.0.0.1") as connection:
+                connection.sendall(b"GET /version HTTP/1.0\r\n\r\n")
+                connection.recv(1)
+    wait_for(lambda: "revoked" in secured.log(), "the reason in the log")
+
+
+def test_a_half_written_ca_file_does_not_replace_the_old_one(secured):
+    newcomer = leaf(root())
+    whole = bundle([newcomer.issuer, secured.authority]).read_bytes()
+    secured.trusted.write_bytes(whole[:-100])
+    assert secured.accepts(secured.alice) and not secured.accepts(newcomer)
+    wait_for(secured.warnings, "a warning")
+
+    # At startup there are no old CAs to keep, so we use the complete ones, as Go etcd does.
+    secured.server.kill()
+    secured.server.start()
+    assert secured.accepts(newcomer) and not secured.accepts(secured.alice)
+
+
+def test_a_stranger_is_refused_before_its_extensions_are_examined(secured):
+    """Otherwise anyone could make the server work through thousands of them."""
+    assert not secured.accepts(leaf(root(), **{"1.2.3": "critical,DER:0500"}))
+    wait_for(lambda: "no CA in the trusted CA file" in secured.log(), "the reason in the log")
+
+
+def test_the_log_names_an_expired_ca(secured):
+    expired = intermediate(secured.authority, name="outdated", is_expired=True)
+    shutil.copy(bundle(expired.chain), secured.trusted)
+    client = leaf(expired)
+    wait_for(lambda: not secured.accepts(client), "the CA to expire")
+    wait_for(lambda: r"CA \"outdated\" is expired" in secured.log(), "the reason in the log")
 
 
 def test_etcdctl_does_not_send_the_certificates_in_its_ca_file(secured):
