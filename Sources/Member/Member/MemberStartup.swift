@@ -57,6 +57,7 @@ extension Member {
             throw StopReason(error.description, fault: snapshot?.data.isEmpty == true ? .logMissing : .logCorrupt)
         }
         try reading(members.limitLearners(to: maxLearners, after: backend))
+        if let snapshot, !snapshot.data.isEmpty { try check(snapshot.metadata.confState) }
 
         // A restored member's snapshot has no cluster version, and a Go leader may never announce one
         // (StoredMembership.swift).
@@ -72,6 +73,15 @@ extension Member {
         logged.readAttributes(in: entries)
         if logged.version == nil, ClusterVersion.supported.contains(stored) { return members }
         throw StopReason("invalid downgrade; server version is lower than determined cluster version: \(objection)")
+    }
+
+    /// Throws if a snapshot's configuration has no voter or contradicts itself, which Raft treats as a bug (Raft-O1).
+    private static func check(_ confState: ConfState) throws(StopReason) {
+        do {
+            try Raft.ProgressTracker(confState, next: 1, emptyInflights: Raft.Inflights(maxMessages: 1)).validate()
+        } catch {
+            throw StopReason("the snapshot's Raft configuration is invalid: \(error)", fault: .logCorrupt)
+        }
     }
 
     /// Restores a member from its files. Call `start` next.

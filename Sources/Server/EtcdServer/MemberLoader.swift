@@ -13,6 +13,7 @@
 //   - A hole in the fsynced part of the WAL. Acknowledged entries may be missing (WriteAheadLog/Recovery.swift).
 //   - A database without its WAL. The member has forgotten its vote, so it could vote twice in one term.
 //     `--force-new-cluster` overrides this.
+//   - A database from another cluster, unless `--force-new-cluster` is set.
 //   - A cluster version newer than this binary or `--cluster-version` allows. The cluster may rely on its features.
 //   - Data that differs from the majority's, if that check's feature gate is on (InitialCorruptionCheck.swift).
 //
@@ -69,7 +70,7 @@ struct MemberLoader {
 
         return try StartupError.wrapping(dataDirectory: settings.directory) { () throws in
             var storage = try openStorage(bootstrap, isFirstStart: isFirstStart)
-            try rebuildLostSnapshot(&storage)
+            try rebuildLostSnapshot(&storage, isFirstStart: isFirstStart)
             if settings.forceNewCluster { try forceNewCluster(&storage, isFirstStart: isFirstStart) }
             return try makeComponents(from: &storage)
         }
@@ -132,13 +133,25 @@ struct MemberLoader {
     }
 
     /// Plans to replace a snapshot that the Raft log has lost, if there is one (RebuiltSnapshot.swift).
-    private func rebuildLostSnapshot(_ storage: inout MemberStorage<FileSystem>) throws {
+    private func rebuildLostSnapshot(_ storage: inout MemberStorage<FileSystem>, isFirstStart: Bool) throws {
         let membership = try storage.membershipAtLogStart(settings)
-        let rebuilt = try RebuiltSnapshot(
-            at: storage.lostSnapshot, storage.persistentState, membership, storage.database.backend())
+        let backend = try storage.database.backend()
+
+        // Only --force-new-cluster gets past here with a database that belongs to another WAL, or to none. That amounts
+        // to a restore, so it needs a snapshot too.
+        let isForeign = try membership.isForeign(backend, after: storage.persistentState.entries)
+        if isForeign, !settings.forceNewCluster {
+            try Member.checkLogCoversDatabase(storage.persistentState, backend.applied)
+            throw StorageError(
+                "\(settings.directory)/member/snap/db does not list member \(storage.owner.nodeID), so it comes from "
+                    + "another cluster than the WAL. If it is a backup, restore it with `etcdutl snapshot restore`.")
+        }
+        let lost = isFirstStart || isForeign ? backend.applied.index : storage.lostSnapshot
+
+        let rebuilt = try RebuiltSnapshot(at: lost, storage.persistentState, membership, backend)
         guard let rebuilt else { return }
         storage.append(rebuilt.snapshot, [], leadingTo: rebuilt.persistentState)
-        log.warn("a snapshot file is missing or corrupt; rebuilding it from the WAL") {
+        log.warn("rebuilding a missing or unusable snapshot file from the WAL") {
             $0.text("path", storage.snapshotPath)
         }
     }

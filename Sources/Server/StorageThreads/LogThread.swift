@@ -60,10 +60,12 @@ package final class LogThread: Sendable {
 
 /// The thread's main loop, and the state it shares with the event loop.
 private final class LogWork: Sendable {
+    typealias PurgeRequest = (logs: Int, snapshots: Int, applied: LogIndex)
+
     /// Work that has been submitted but not yet picked up by the thread.
     struct Waiting: ~Copyable, Sendable {
         var writes = LogWrites()
-        var purge: (logs: Int, snapshots: Int, applied: LogIndex)?
+        var purge: PurgeRequest?
         var isStopping = false
     }
 
@@ -107,20 +109,19 @@ private final class LogWork: Sendable {
 
                 // Write before purging, since clients may be waiting for the writes.
                 if !writes.isEmpty { try write(&writes, to: &log) }
-                if let purge { try self.purge(log, keepingLogs: purge.logs, snapshots: purge.snapshots, purge.applied) }
+                if let purge { try deleteObsoleteFiles(purge, of: log) }
             }
         } catch { report(.failed("\(error)")) }
     }
 
     /// Deletes obsolete files and reports them.
-    private func purge(
-        _ log: borrowing LogWriter<FileSystem>, keepingLogs logs: Int, snapshots: Int, _ applied: LogIndex
-    ) throws(DiskError) {
+    private func deleteObsoleteFiles(_ purge: PurgeRequest, of log: borrowing LogWriter<FileSystem>) throws(DiskError) {
         do {
-            let removed = try log.purge(keepingLogs: logs, snapshots: snapshots, applied: applied)
+            let removed = try log.purge(keepingLogs: purge.logs, snapshots: purge.snapshots, applied: purge.applied)
             if !removed.isEmpty { report(.purged(removed)) }
         } catch {
-            // An old file that belongs to another user only wastes space, so that's no reason to stop the member.
+            // An old WAL segment may belong to another user. Newer ones then pile up behind it, but nothing is lost,
+            // so like etcd, we only warn.
             guard error.kind == .notPermitted else { throw error }
             report(.purgeDenied("\(error)"))
         }

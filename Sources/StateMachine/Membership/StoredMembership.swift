@@ -60,6 +60,15 @@ extension Membership {
         loadedAt = backend.applied.index
     }
 
+    /// Whether the database comes from another cluster: it has applied some of `entries`, which follow this membership,
+    /// and should list this member by then, but doesn't. Before storage version 3.6, its list proves nothing.
+    package func isForeign(_ backend: borrowing Backend, after entries: [Entry]) throws(BoltError) -> Bool {
+        let index = backend.applied.index
+        let applied = Array(entries.prefix { $0.index <= index })
+        guard try Self.storageVersion(in: backend) ?? .v3_5 >= .v3_6, !applied.isEmpty else { return false }
+        return try !isStored(in: backend) && after(applied).own != nil
+    }
+
     private mutating func readBuckets(of backend: borrowing Backend) throws(MembershipError) {
         for key in try Self.reading(Self.keys(of: .members, in: backend)) {
             let json = try Self.reading(backend.get(key.view, in: .members))

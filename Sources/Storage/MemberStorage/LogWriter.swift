@@ -201,9 +201,11 @@ package struct LogWriter<Store: Disk>: ~Copyable {
     package func purge(keepingLogs logs: Int, snapshots: Int, applied: LogIndex) throws(DiskError) -> [String] {
         let disk = directory.disk
         let snapDirectory = directory.snapshotDirectory
-        return try Purge.segments(keeping: logs, in: directory.logDirectory, on: disk)
-            + Purge.snapshots(keeping: snapshots, in: snapDirectory, on: disk)
+
+        // The WAL comes last, so that a segment we aren't allowed to lock doesn't hold up the other files.
+        return try Purge.snapshots(keeping: snapshots, in: snapDirectory, on: disk)
             + Purge.receivedDatabases(upTo: applied, in: snapDirectory, on: disk)
+            + Purge.segments(keeping: logs, in: directory.logDirectory, on: disk)
     }
 
     /// Preallocates the next WAL segment. Call it when the writer is idle.

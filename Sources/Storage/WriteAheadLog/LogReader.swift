@@ -258,7 +258,10 @@ private struct Replayer {
             // etcd doesn't apply the rule during replay. If a member crashes right after receiving such a snapshot, it
             // restarts with a log whose terms decrease, and compares candidates' logs against an entry it had already
             // discarded.
-            if start.index > .zero, termAtStart != start.term { entries.removeAll() }
+            //
+            // The WAL may also have no entry at that index. `etcdutl backup` writes only the entries after the
+            // snapshot, and puts its record last.
+            if let termAtStart, termAtStart != start.term { entries.removeAll() }
 
             // From here on, the log agrees with the snapshot. Remember that, because the same snapshot may be recorded
             // again later, and its second record must not discard the entries in between.

@@ -56,8 +56,7 @@ package struct SnapshotFileError: Error, Hashable, Sendable, CustomStringConvert
             case .notASnapshot(let reason): "the content is not a snapshot: \(reason)"
             case .wrongName(let position): "the file contains the snapshot at \(position), so it was renamed"
             }
-        return "\(file): \(what). An older snapshot is used if there is one; otherwise remove this member and add it "
-            + "again with an empty directory."
+        return "\(file): \(what)"
     }
 }
 
@@ -161,9 +160,14 @@ package enum SnapshotFiles {
         // have crashed halfway through saving such a snapshot, so we can't count on the WAL continuing from it. If a
         // file is corrupt, fall back to the next older one, which is why we keep several.
         for position in present where known.contains(position) {
-            switch try read(position, in: directory, on: disk) {
-            case .success(let snapshot): return snapshot
-            case .failure(let error): reportCorruption(error)
+            do throws(LogError) {
+                switch try read(position, in: directory, on: disk) {
+                case .success(let snapshot): return snapshot
+                case .failure(let error): reportCorruption(error)
+                }
+            } catch {
+                // A file that belongs to another user is as good as missing.
+                guard case .disk(let cause, _) = error, cause.kind == .notPermitted else { throw error }
             }
         }
         return nil

@@ -92,10 +92,10 @@ def purged(*flags):
     return Directory(cluster, state_of(member))
 
 
-def restored(tool="ours", writes=0):
+def restored(tool="ours", writes=0, saved_writes=3):
     """A directory that was restored from a backup. With `writes`, its member has run since."""
     source = Server("ours").start()
-    write(source, 3)
+    write(source, saved_writes)
     backup = os.path.join(folder(), "backup.db")
     must(PROGRAMS["ours"] + "ctl", f"--endpoints={source.address}", "--dial-timeout=60s", "snapshot", "save", backup)
     state = state_of(source)
@@ -178,3 +178,39 @@ def test_a_restored_database_without_a_wal_is_passed_on_after_forcing_a_new_clus
     assert not directory.starts() and "--force-new-cluster" in directory.member.tail(1)
     directory.member.flags = ["--force-new-cluster"]
     assert directory.starts(), directory.member.tail(2)
+
+
+def test_a_database_from_another_cluster_is_refused_unless_a_new_cluster_is_forced():
+    directory = ordinary(flags=[])
+    other = Server("ours").start()
+    ask(other, "Put", key=b"other")
+    other.stop()
+    (database,) = directory.files("db")
+    shutil.copy(Path(other.directory, "member/snap/db"), database)
+    assert not directory.starts() and f"{database} does not list member" in directory.member.tail(1)
+
+    # The rest of the WAL is replayed on top of that database, so we don't know what state to expect.
+    directory.member.flags = ["--force-new-cluster"]
+    state = state_of(directory.member.start())
+    assert state_of(directory.cluster.add("ours")) == state
+
+
+def test_a_database_with_more_revisions_than_the_wal_has_writes_is_passed_on():
+    """The member list gives nothing away here, because the restored member has the same ID as the WAL's."""
+    directory = restored(writes=1, saved_writes=10)
+    member = directory.member
+    shutil.rmtree(member.directory)
+    write(member.start(), 1)
+    member.stop()
+    shutil.copy(directory.original / "member/snap/db", Path(member.directory, "member/snap/db"))
+    assert directory.starts(), member.tail(2)
+
+
+@pytest.mark.etcd
+def test_a_member_starts_from_the_copy_that_go_etcdutl_backup_makes():
+    directory = ordinary("real", ["--snapshot-count=20"])
+    member = directory.member
+    shutil.rmtree(member.directory)
+    must("real", "backup", "--with-v3", f"--data-dir={directory.original}", f"--backup-dir={member.directory}")
+    member.flags = ["--force-new-cluster"]
+    assert state_of(member.start()) == directory.state

@@ -95,18 +95,19 @@ def write_several_segments(server):
 def test_files_that_another_user_left_behind_are_purged_or_replaced():
     server = server_with_old_files()
     member = Path(server.directory, "member")
-    snapshot = min(member.glob("snap/*.snap"))
-    for path in (snapshot, member / "wal/0.tmp", member / "wal/1.tmp"):
+    snapshots = list(member.glob("snap/*.snap"))
+    for path in (*snapshots, member / "wal/0.tmp", member / "wal/1.tmp"):
         path.touch()
         path.chmod(0)
     write_several_segments(server.start())
-    wait_for(lambda: not snapshot.exists(), "the old snapshot to be purged")
+    wait_for(lambda: not any(path.exists() for path in snapshots), "the old snapshots to be purged")
 
 
 def test_an_old_wal_segment_that_cannot_be_purged_is_only_a_warning():
     server = server_with_old_files()
     segment = min(Path(server.directory).glob("member/wal/*.wal"))
     segment.chmod(0o400)
+    snapshot = min(Path(server.directory).glob("member/snap/*.snap"))
     write_several_segments(server.start())
     wait_for(lambda: "failed to remove an obsolete file" in server.tail(100), "the warning")
-    assert str(segment) in server.tail(100)
+    assert str(segment) in server.tail(100) and not snapshot.exists()

@@ -20,6 +20,7 @@ import BoltFile
 import Bytes
 import EtcdAPI
 package import Identifiers
+import MVCC
 package import Membership
 import Protobuf
 package import Raft
@@ -32,15 +33,19 @@ package struct RebuiltSnapshot: Sendable {
     /// The resulting log and hard state, which Raft starts from.
     package private(set) var persistentState: Raft.PersistentState
 
-    /// Rebuilds the snapshot at `lost`, the index of a WAL record whose file is unusable. Returns nil if the log is
-    /// fine as it is. `membership` is the one at the start of the log.
+    /// Rebuilds the snapshot at `lost`, if the caller knows that one belongs there. Otherwise returns nil, unless the
+    /// database shows that one is missing. `membership` is the one at the start of the log.
     package init?(
         at lost: LogIndex?, _ persistentState: Raft.PersistentState, _ membership: Membership,
         _ backend: borrowing Backend
     ) throws(StopReason) {
-        let unrecorded = try reading(Self.unrecordedRestore(persistentState, backend))
-        guard let index = lost ?? unrecorded, let last = persistentState.entries.first(where: { $0.index == index })
-        else { return nil }
+        var index = lost
+        if index == nil, persistentState.snapshot.index == .zero,
+            try Self.hasUnloggedData(backend, persistentState.entries)
+        {
+            index = backend.applied.index
+        }
+        guard let index, let last = persistentState.entries.first(where: { $0.index == index }) else { return nil }
 
         let members = try Self.replay(persistentState.entries.filter { $0.index <= index }, onto: membership)
         snapshot.data = members.snapshotData
@@ -56,24 +61,28 @@ package struct RebuiltSnapshot: Sendable {
         self.persistentState.confState = members.confState
     }
 
-    /// Returns the database's applied index if it has data that the log can't have put there.
+    /// Whether the database evidently has data that `entries`, the whole Raft log, can't have put there.
     ///
-    /// That's a restored database whose WAL doesn't even have the snapshot's record, because the WAL was truncated, or
-    /// was lost and `--force-new-cluster` is creating a new one.
-    private static func unrecordedRestore(_ persistentState: Raft.PersistentState, _ backend: borrowing Backend)
-        throws(BoltError) -> LogIndex?
-    {
+    /// That's a restored database whose WAL doesn't even have the snapshot's record, because the WAL was truncated or
+    /// the database was copied in by hand. Only replaying the log could rule this out, so we settle for two signs.
+    private static func hasUnloggedData(_ backend: borrowing Backend, _ entries: [Entry]) throws(StopReason) -> Bool {
         let index = backend.applied.index
-        let applied = persistentState.entries.prefix { $0.index <= index }
-        guard persistentState.snapshot.index == .zero, applied.allSatisfy({ $0.type == .confChange }) else {
-            return nil
+        let applied = entries.prefix { $0.index <= index }
+
+        // A store starts at revision 1, and each write adds at most one.
+        var highestRevision: Int64 = 1
+        for entry in applied {
+            if [.put, .deleteRange, .txn, .leaseRevoke].contains(try Command(entry).kind) { highestRevision += 1 }
         }
-        for bucket in [BackendBucket.key, .lease, .authUsers, .authRoles] {
-            var cursor = try backend.tree(bucket).cursor()
-            try cursor.first()
-            if cursor.isValid { return index }
+        if try reading(Store.storedRevision(in: backend)).rawValue > highestRevision { return true }
+
+        // Membership changes alone don't create leases, alarms or users.
+        guard applied.allSatisfy({ $0.type == .confChange }) else { return false }
+        for bucket in [BackendBucket.lease, .alarm, .authUsers, .authRoles] {
+            var cursor = try reading(backend.tree(bucket).cursor())
+            if try reading(cursor.first()) { return true }
         }
-        return nil
+        return false
     }
 
     /// Returns the membership after `entries`, with the members' names and the cluster version.

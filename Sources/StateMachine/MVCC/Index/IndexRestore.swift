@@ -17,7 +17,7 @@
 // READ NEXT  TxnTracing.swift: a transaction's trace events.
 
 package import Backend
-import BoltFile
+package import BoltFile
 import Bytes
 import Containers
 import EtcdAPI
@@ -128,6 +128,14 @@ extension Store {
 }
 
 extension Store {
+    /// Returns a database's current revision, without the cost of rebuilding its store.
+    package static func storedRevision(in backend: borrowing Backend) throws(BoltError) -> Revision {
+        var cursor = try backend.tree(.key).cursor()
+        let newest = try cursor.last() ? StoredKey(cursor.key)?.revision.main : nil
+        let compacted = try backend.get(Compaction.scheduledMark, in: .meta).flatMap { StoredKey($0)?.revision.main }
+        return max(newest ?? 1, compacted ?? 1)
+    }
+
     /// Bumps a restored database's revision by `amount` (`--bump-revision`) and returns the new revision.
     ///
     /// A snapshot may be older than what clients have already seen. Say it's at revision 500, and a client resumes its

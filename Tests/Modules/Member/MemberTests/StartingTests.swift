@@ -137,6 +137,18 @@ struct StartingTests {
         }
     }
 
+    @Test(
+        "a snapshot with an impossible Raft configuration is refused before it reaches Raft",
+        arguments: [ConfState(), ConfState(voters: [1], learners: [1]), ConfState(voters: [1], autoLeave: true)])
+    func impossibleConfiguration(state: ConfState) throws {
+        let disks = MemoryDisks(initialMembers: 1)
+        let members = Membership(clusterID: TestShell.cluster, ownID: 1).after(disks.entries)
+        let snapshot = Snapshot(
+            data: members.snapshotData, metadata: SnapshotMetadata(confState: state, index: 1, term: 1))
+        let owner = Metadata(nodeID: 1, clusterID: TestShell.cluster)
+        #expect(throws: StopReason.self) { try Member.checkedMembership(of: owner, snapshot, [], disks.openDatabase()) }
+    }
+
     @Test("if the member list comes from the database, Raft counts those voters and not the older snapshot's")
     func votersFromDatabase() throws {
         let disks = MemoryDisks(initialMembers: 3)

@@ -120,8 +120,9 @@ extension OnRealFiles {
             }
             thread.purge(keepingLogs: 2, snapshots: 1, applied: 349)
             let removed: [String] = try inbox.wait { if case .purged(let names) = $0 { names } else { nil } }
-            #expect(removed.count > 3 && removed[0] == "0000000000000000-0000000000000000.wal")
-            #expect(removed.last == "000000000000015d.snap.db", "our own database contains entry 349")
+            #expect(removed.count > 3 && removed.contains("0000000000000000-0000000000000000.wal"))
+            let databases = removed.filter { $0.hasSuffix(".snap.db") }
+            #expect(databases == ["000000000000015d.snap.db"], "our own database contains entry 349")
             thread.stop()
             let opened = try scratch.directory(segmentBytes: 4096).open()
             #expect(opened.snapshot == snapshot)

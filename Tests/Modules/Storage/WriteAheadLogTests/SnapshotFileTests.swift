@@ -44,6 +44,18 @@ struct SnapshotFileTests {
         #expect(throws: LogError.self) { try SnapshotFiles.newest(among: [], in: directory, on: disk) }
     }
 
+    @Test("a file that we aren't allowed to read is skipped, but a disk error isn't")
+    func unreadableFile() throws {
+        let disk = try LogFixture.disk()
+        try disk.createDirectories(directory)
+        try SnapshotFiles.write(snapshot(5, term: 1), in: directory, on: disk)
+        let recorded = [LogFixture.position(5, 1)]
+        disk.fail(DiskFault(.open, of: ".snap", kind: .notPermitted))
+        #expect(try SnapshotFiles.newest(among: recorded, in: directory, on: disk) == nil)
+        disk.fail(DiskFault(.open, of: ".snap"))
+        #expect(throws: LogError.self) { try SnapshotFiles.newest(among: recorded, in: directory, on: disk) }
+    }
+
     @Test("the newest snapshot that's recorded in the WAL is used")
     func newestRecordedSnapshotIsUsed() throws {
         let disk = try LogFixture.disk()
