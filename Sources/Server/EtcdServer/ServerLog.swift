@@ -114,12 +114,12 @@ package struct ServerLog: Sendable {
     private let usesConsoleFormat: Bool
     private var outputs: [(output: Output, queue: LogQueue?)] = []
 
-    /// Writes to standard error. Without a queue, every line waits for the reader, however long that takes.
-    package init(level: Level = .info, usesQueue: Bool = true) {
+    /// Writes to standard error.
+    package init(level: Level = .info) {
         threshold = level
         usesConsoleFormat = false
         let output = Output.stream(.error)
-        outputs = [(output, usesQueue ? makeQueue(for: output) : nil)]
+        outputs = [(output, makeQueue(for: output))]
     }
 
     /// Uses the format and outputs in `settings`. Throws if an output can't be opened.

@@ -126,6 +126,9 @@ extension Kernel {
         switch call {
         case .open, .open64, .__open64_2, .stat, .mkdir, .rename, .unlink, .rmdir, .opendir:
             return try executeOnPath(call, arguments)
+        // Standard error never blocks here, so it passes for a regular file.
+        case .fstat where arguments.int(0) == STDERR_FILENO:
+            arguments.store(stat(FileStatus(size: 0, isDirectory: false, permissions: .private)), 1)
         case .pread, .pwrite, .pwritev, .fstat, .fsync, .fdatasync, .ftruncate, .fallocate, .mmap, .fcntl, .fcntl64:
             return try executeOnFile(call, arguments)
         case .pthread_create, .pthread_join, .sem_post, .sem_wait, .sem_clockwait, .sched_yield, .kill, ._exit:

@@ -155,7 +155,7 @@ extension Kernel {
 }
 
 extension stat {
-    fileprivate init(_ status: FileStatus) {
+    init(_ status: FileStatus) {
         self.init()
         st_size = status.size
         st_mode = status.permissions.rawValue | (status.isDirectory ? S_IFDIR : S_IFREG)

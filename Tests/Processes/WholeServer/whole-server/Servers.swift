@@ -130,8 +130,7 @@ final class Server {
         guard case .start(let settings) = FlagParser.read(arguments: flags, environment: [], warnings: &warnings)
         else { fail("\(name) rejects its flags") }
         do throws(StartupError) {
-            // The simulated kernel reads the lines, and never blocks.
-            let server = try EtcdServer.start(settings, log: ServerLog(usesQueue: false), with: .withV2API)
+            let server = try EtcdServer.start(settings, log: ServerLog(), with: .withV2API)
             if server.member.lastEntry < durable {
                 fail(
                     .recoveryKeepsWhatWasSynced,
