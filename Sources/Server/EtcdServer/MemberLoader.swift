@@ -137,8 +137,8 @@ struct MemberLoader {
         let membership = try storage.membershipAtLogStart(settings)
         let backend = try storage.database.backend()
 
-        // Only --force-new-cluster gets past here with a database that belongs to another WAL, or to none. That amounts
-        // to a restore, so it needs a snapshot too.
+        // Replaying our WAL onto another cluster's database would mix their data. If the two don't even line up, that
+        // error has the better advice.
         let isForeign = try membership.isForeign(backend, after: storage.persistentState.entries)
         if isForeign, !settings.forceNewCluster {
             try Member.checkLogCoversDatabase(storage.persistentState, backend.applied)
@@ -146,8 +146,10 @@ struct MemberLoader {
                 "\(settings.directory)/member/snap/db does not list member \(storage.owner.nodeID), so it comes from "
                     + "another cluster than the WAL. If it is a backup, restore it with `etcdutl snapshot restore`.")
         }
-        let lost = isFirstStart || isForeign ? backend.applied.index : storage.lostSnapshot
 
+        // With --force-new-cluster, we accept a database that belongs to another WAL, or to none. That amounts to a
+        // restore, so it needs a snapshot too.
+        let lost = isFirstStart || isForeign ? backend.applied.index : storage.lostSnapshot
         let rebuilt = try RebuiltSnapshot(at: lost, storage.persistentState, membership, backend)
         guard let rebuilt else { return }
         storage.append(rebuilt.snapshot, [], leadingTo: rebuilt.persistentState)

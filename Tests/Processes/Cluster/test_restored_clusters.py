@@ -143,7 +143,7 @@ def test_a_late_member_can_still_lower_the_version_after_catching_up_from_a_snap
 def test_a_killed_member_that_etcd_3_4_restored_gets_advice_that_works():
     # etcd 3.4 leaves the backup's term in the database. Restarts make that term higher than the new cluster's.
     source = Server("real").start()
-    for _ in range(3):
+    for _ in range(5):
         source.stop()
         source.start()
     ask(source, "Put", key=b"restored")
