@@ -110,6 +110,7 @@ struct StartingTests {
         let behind = MemoryDisks(initialMembers: 1)
         behind.snapshot.metadata.index = 5
         behind.snapshot.metadata.term = 1
+        behind.snapshot.metadata.confState.voters = [1]
         behind.hardState.commit = 5
         behind.snapshot.data = Membership(clusterID: TestShell.cluster, ownID: 1).snapshotData
         let message = rejection(behind)
