@@ -111,12 +111,19 @@ final class LogQueue: Sendable {
 
     private func writeForever() {
         while true {
-            workAdded.wait()
-            while let bytes = state.withLock({ $0.writes.first }) {
-                write(bytes.view)
-                finishWrite(of: bytes)
-            }
+            if !writeNext() { workAdded.wait() }
         }
+    }
+
+    /// Does the first write in the queue, or returns false if there is none.
+    ///
+    /// If this is inlined into the loop above, Swift 6.3's optimizer never finishes (LoopInvariantCodeMotion).
+    @inline(never)
+    private func writeNext() -> Bool {
+        guard let bytes = state.withLock({ $0.writes.first }) else { return false }
+        write(bytes.view)
+        finishWrite(of: bytes)
+        return true
     }
 
     private func finishWrite(of bytes: ByteSlice) {
