@@ -537,7 +537,7 @@ def test_the_leader_answers_changes_of_members_as_a_server_does(browser):
     ], "the replies"
     added, removed = outputs(browser.run(["add", "remove n4"], gap=9000))
     assert "n4 has caught up and is now a voter" in added and "n4 was removed" in removed, f"{added} {removed}"
-    browser.visit("sandbox&do=0:timeout+n1&do=6000:add&do=6000:add&at=7000")
+    browser.visit("sandbox&do=0:timeout+n1&do=6000:add&do=6000:add&at=8000")
     labels = browser.evaluate("site.sandbox.scene.members[0].entries.map(({ label }) => label)")
     assert [label == "" for label in labels] == [True, False, False, False], "the crowns in the log of n1"
 
