@@ -254,6 +254,7 @@ extension Certificate {
             guard identifier.isSmallIdentifier, isReadable(extension: unsafe OBJ_obj2nid(object)) else {
                 return "has an extension that is malformed or has an oversized OID"
             }
+            // SAFETY: as above, these calls only read the extension.
             if unsafe X509_EXTENSION_get_critical(entry) == 1 && !mayBeCritical(OBJ_obj2nid(object)) {
                 return "has an unsupported critical extension"
             }
