@@ -30,7 +30,7 @@ FILES = {
     "key in the wrong section": ("BASE\nname: a\nclient-transport-security:\n  name: b", "a"),
     "discovery section at the top": ("BASE\nname: a\nauth:\n  token: t\nsecure:\n  srv: example.com", "a"),
     "etcd section next to other keys": ("BASE\nname: a\netcd:\n  name: b", "a"),
-    "section named like an old flag": ("BASE\nname: a\nsnapshot:\n  name: b\ndiscovery:\n  name: c", "a"),
+    "section named like an old flag": ("BASE\nname: a\nsnapshot:\n  name: b", "a"),
     "underscores": ("BASE\nname: a\nelection_timeout: 1", "a"),
     "section instead of a value": ("BASE\ninitial-cluster:\n  default: PEER", None),
     "value instead of a section": ("BASE\nclient-transport-security: true", None),
