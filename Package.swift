@@ -2,411 +2,662 @@
 //
 // Package.swift: all modules, from the lowest layer to the highest.
 //
+// The file has three parts: the compiler settings, the modules, and the package that collects them.
+//
 // A module may only import its declared dependencies, and they must come before it in this file.
-// Tests/Modules/Architecture checks both rules. Tutorials/reference/modules.md says what each module is for.
+// Tests/Modules/ArchitectureTests checks both rules. Tutorials/reference/modules.md says what each module is for.
 //
 // Everything comes from the toolchain and from C libraries found with pkg-config. No Swift package is fetched.
 //
-// There are two build configurations, whose settings are at the end of this file (Tutorials/project/building.md):
-//
 //     swift build               the debug build, for learning and development
 //     swift build -c release    the release build, for production and benchmarks
+//
+// Tutorials/project/building.md compares the two builds, and lists what each compiler flag below saves.
 
 import PackageDescription
 
-/// Saves compile time by skipping the optimizer even in release builds. For code that only runs for milliseconds.
-let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+// MARK: Settings for every Swift module
+
+var commonSettings: [SwiftSetting] = [
+    .swiftLanguageMode(.v6),
+    .strictMemorySafety(),
+    .enableUpcomingFeature("ExistentialAny"),
+    .enableUpcomingFeature("InternalImportsByDefault"),
+    .enableUpcomingFeature("MemberImportVisibility"),
+    .enableExperimentalFeature("Lifetimes"),
+
+    // This Swift 6.3 optimizer pass can free a value that's still in use (Tutorials/project/contributing.md).
+    .unsafeFlags(["-Xllvm", "-sil-disable-pass=copy-to-borrow-optimization"]),
+
+    // Debug information is slow to generate. The debug build only has it for the modules that are `debuggable`, and
+    // the release build only has the line numbers for a crash report.
+    .unsafeFlags(["-Xfrontend", "-gnone"], .when(platforms: [.linux], configuration: .debug)),
+    .unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(platforms: [.linux], configuration: .release)),
+]
+
+// A newer compiler may add warnings. They should fail our CI on Linux, but not a user's build.
+if Context.environment["CI", default: ""] != "" {
+    commonSettings.append(.treatAllWarnings(as: .error, .when(platforms: [.linux])))
+}
+
+// The debug build is much quicker if it compiles whole modules instead of single files. Despite its name, the first
+// flag doesn't turn on the optimizer. This only works with SwiftPM's native build system, and not with Swift Build,
+// which is the default from Swift 6.4 on. A manifest can't see which one is in use, so Swift 6.3 has to be told.
+#if !compiler(>=6.4)
+    if Context.environment["USE_SWIFT_BUILD"] != "1" {
+        let flags = [
+            "-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode", "-no-emit-module-separately-wmo",
+        ]
+        commonSettings.append(.unsafeFlags(flags, .when(platforms: [.linux], configuration: .debug)))
+    }
+#endif
+
+// MARK: Settings that a module can add
+
+/// For the core, which readers step through in a debugger. The debug build describes its variables and types.
+let debuggable = SwiftSetting.unsafeFlags(["-Xfrontend", "-g"], .when(configuration: .debug))
+
+/// For code that parses megabytes of text, and would be too slow in the debug build.
+let alwaysOptimized = SwiftSetting.unsafeFlags(["-O"], .when(platforms: [.linux], configuration: .debug))
+
+/// For code that only runs for milliseconds, where optimizing would just slow down the release build.
+let neverOptimized = SwiftSetting.unsafeFlags(["-Onone"], .when(configuration: .release))
+
+/// For classes on the request and tracing paths. Swift's runtime checks for overlapping property accesses would make a
+/// request up to 50% slower, so only the debug build keeps them.
+let uncheckedExclusivity = SwiftSetting.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))
+
+// MARK: Kinds of module
+
+/// Every module is named after its directory.
+func name(of path: String) -> String {
+    String(path.split(separator: "/").last!)
+}
+
+@MainActor func module(
+    _ path: String, dependencies: [Target.Dependency] = [], exclude: [String] = [], settings: [SwiftSetting] = []
+) -> Target {
+    .target(
+        name: name(of: path), dependencies: dependencies, path: path, exclude: exclude,
+        swiftSettings: commonSettings + settings)
+}
+
+@MainActor func executable(
+    _ path: String, dependencies: [Target.Dependency], settings: [SwiftSetting] = [],
+    linkerSettings: [LinkerSetting] = []
+) -> Target {
+    .executableTarget(
+        name: name(of: path), dependencies: dependencies, path: path, swiftSettings: commonSettings + settings,
+        linkerSettings: linkerSettings)
+}
+
+/// Most tests just call the code under test, so they aren't worth optimizing. The others pass their own `settings`.
+@MainActor func testSuite(
+    _ path: String, dependencies: [Target.Dependency], exclude: [String] = [],
+    settings: [SwiftSetting] = [neverOptimized]
+) -> Target {
+    .testTarget(
+        name: name(of: path), dependencies: dependencies, path: path, exclude: exclude,
+        swiftSettings: commonSettings + settings)
+}
+
+/// Our own C code.
+func cModule(_ path: String, settings: [CSetting] = []) -> Target {
+    .target(name: name(of: path), path: path, cSettings: settings)
+}
+
+/// A C library that's installed on the system. If it's missing, SwiftPM suggests installing one of the `providers`.
+func systemLibrary(_ path: String, pkgConfig: String? = nil, providers: [SystemPackageProvider]? = nil) -> Target {
+    .systemLibrary(name: name(of: path), path: path, pkgConfig: pkgConfig, providers: providers)
+}
 
 // MARK: The pure layers: no clock, randomness, thread or I/O
 
 let base: [Target] = [
-    .target(name: "CChecksum", path: "Sources/Base/CChecksum"),
-    .target(name: "Bytes", dependencies: ["CChecksum"], path: "Sources/Base/Bytes"),
-    .target(name: "Work", path: "Sources/Base/Work"),
-    .target(name: "Containers", dependencies: ["Bytes", "Work"], path: "Sources/Base/Containers"),
-    .target(name: "Identifiers", path: "Sources/Base/Identifiers"),
-    .target(name: "ProjectVersion", path: "Sources/Base/ProjectVersion", swiftSettings: unoptimized),
-    .target(name: "JSON", dependencies: ["Bytes"], path: "Sources/Base/JSON"),
-    .target(name: "GoText", dependencies: ["Bytes", "JSON"], path: "Sources/Base/GoText"),
-    .target(name: "RandomGenerator", dependencies: ["Bytes"], path: "Sources/Base/RandomGenerator"),
-    .target(name: "Disk", dependencies: ["Bytes"], path: "Sources/Base/Disk"),
-    .target(
-        name: "Trace", dependencies: ["Bytes", "Identifiers", "JSON"], path: "Sources/Base/Trace",
-        exclude: ["Protos", "Generated/Events.md"]),
+    cModule("Sources/Base/CChecksum"),
+    module("Sources/Base/Bytes", dependencies: ["CChecksum"], settings: [alwaysOptimized]),
+    module("Sources/Base/Work"),
+    module("Sources/Base/Containers", dependencies: ["Bytes", "Work"], settings: [alwaysOptimized]),
+    module("Sources/Base/Identifiers"),
+    module("Sources/Base/ProjectVersion", settings: [neverOptimized]),
+    module("Sources/Base/JSON", dependencies: ["Bytes"], settings: [alwaysOptimized]),
+    module("Sources/Base/GoText", dependencies: ["Bytes", "JSON"]),
+    module("Sources/Base/RandomGenerator", dependencies: ["Bytes"]),
+    module("Sources/Base/Disk", dependencies: ["Bytes"]),
+    module(
+        "Sources/Base/Trace", dependencies: ["Bytes", "Identifiers", "JSON"],
+        exclude: ["Protos", "Generated/Events.md"], settings: [alwaysOptimized, uncheckedExclusivity]),
 ]
 
 let wire: [Target] = [
-    .target(
-        name: "Protobuf", dependencies: ["Bytes", "Identifiers"], path: "Sources/Wire/Protobuf", exclude: ["Protos"]),
-    .target(
-        name: "RaftMessages", dependencies: ["Bytes", "Identifiers", "Protobuf"], path: "Sources/Wire/RaftMessages",
-        exclude: ["Protos"]),
-    .target(
-        name: "EtcdAPI", dependencies: ["Bytes", "Identifiers", "JSON", "Protobuf"], path: "Sources/Wire/EtcdAPI",
-        exclude: ["Protos"]),
-    .target(
-        name: "Kubernetes", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Protobuf", "Trace"],
-        path: "Sources/Wire/Kubernetes", exclude: ["list-types"]),
+    module("Sources/Wire/Protobuf", dependencies: ["Bytes", "Identifiers"], exclude: ["Protos"]),
+    module("Sources/Wire/RaftMessages", dependencies: ["Bytes", "Identifiers", "Protobuf"], exclude: ["Protos"]),
+    module("Sources/Wire/EtcdAPI", dependencies: ["Bytes", "Identifiers", "JSON", "Protobuf"], exclude: ["Protos"]),
+    module(
+        "Sources/Wire/Kubernetes",
+        dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Protobuf", "Trace"],
+        exclude: ["list-types"]),
 ]
 
 let consensus: [Target] = [
-    .target(
-        name: "Raft",
+    module(
+        "Sources/Consensus/Raft",
         dependencies: ["Bytes", "Containers", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Trace"],
-        path: "Sources/Consensus/Raft")
+        settings: [debuggable])
 ]
 
 let storage: [Target] = [
-    .target(name: "BoltFile", dependencies: ["Bytes", "Containers", "Work"], path: "Sources/Storage/BoltFile"),
-    .target(
-        name: "Backend",
+    module("Sources/Storage/BoltFile", dependencies: ["Bytes", "Containers", "Work"], settings: [debuggable]),
+    module(
+        "Sources/Storage/Backend",
         dependencies: ["BoltFile", "Bytes", "Containers", "Identifiers", "JSON", "RaftMessages", "Work"],
-        path: "Sources/Storage/Backend"),
-    .target(
-        name: "WriteAheadLog", dependencies: ["Bytes", "Disk", "Identifiers", "Protobuf", "RaftMessages", "Work"],
-        path: "Sources/Storage/WriteAheadLog"),
-    .target(
-        name: "MemberStorage",
+        settings: [debuggable]),
+    module(
+        "Sources/Storage/WriteAheadLog",
+        dependencies: ["Bytes", "Disk", "Identifiers", "Protobuf", "RaftMessages", "Work"], settings: [debuggable]),
+    module(
+        "Sources/Storage/MemberStorage",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Disk", "Identifiers", "Protobuf", "Raft", "RaftMessages", "WriteAheadLog",
-        ], path: "Sources/Storage/MemberStorage"),
+        ], settings: [debuggable]),
 ]
 
 let stateMachine: [Target] = [
-    .target(
-        name: "MVCC",
+    module(
+        "Sources/StateMachine/MVCC",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Protobuf", "Trace", "Work",
-        ], path: "Sources/StateMachine/MVCC"),
-    .target(
-        name: "Watch",
+        ], settings: [debuggable]),
+    module(
+        "Sources/StateMachine/Watch",
         dependencies: [
             "Backend", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "Trace", "Work",
-        ], path: "Sources/StateMachine/Watch"),
-    .target(
-        name: "Membership",
+        ], settings: [debuggable]),
+    module(
+        "Sources/StateMachine/Membership",
         dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Protobuf", "RaftMessages"],
-        path: "Sources/StateMachine/Membership"),
-    .target(
-        name: "Alarms", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
-        path: "Sources/StateMachine/Alarms"),
-    .target(
-        name: "Auth",
+        settings: [debuggable]),
+    module(
+        "Sources/StateMachine/Alarms",
+        dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
+        settings: [debuggable]),
+    module(
+        "Sources/StateMachine/Auth",
         dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace", "Work"],
-        path: "Sources/StateMachine/Auth"),
-    .target(
-        name: "Leases",
+        settings: [debuggable]),
+    module(
+        "Sources/StateMachine/Leases",
         dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
-        path: "Sources/StateMachine/Leases"),
-    .target(
-        name: "StateMachine",
+        settings: [debuggable]),
+    module(
+        "Sources/StateMachine/StateMachine",
         dependencies: [
             "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC",
             "Membership", "Protobuf", "RaftMessages", "Trace", "Work",
-        ], path: "Sources/StateMachine/StateMachine"),
+        ], settings: [debuggable]),
 ]
 
 let member: [Target] = [
-    .target(
-        name: "Member",
+    module(
+        "Sources/Member/Member",
         dependencies: [
             "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC",
             "Membership", "Protobuf", "Raft", "RaftMessages", "StateMachine", "Trace", "Watch", "Work",
-        ], path: "Sources/Member/Member")
+        ], settings: [debuggable])
 ]
 
 let simulation: [Target] = [
-    .target(
-        name: "Simulation",
+    module(
+        "Sources/Simulation/Simulation",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Containers", "Disk", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member",
             "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine",
             "Trace", "Watch", "Work", "WriteAheadLog",
-        ], path: "Sources/Simulation/Simulation"),
-    .target(
-        name: "Course",
-        dependencies: ["Bytes", "Identifiers", "JSON", "Raft", "RandomGenerator", "Simulation", "Trace"],
-        path: "Sources/Simulation/Course"),
-    .target(
-        name: "MemoryShell",
+        ], settings: [debuggable]),
+    module(
+        "Sources/Simulation/Course",
+        dependencies: ["Bytes", "Identifiers", "JSON", "Raft", "RandomGenerator", "Simulation", "Trace"]),
+    module(
+        "Sources/Simulation/MemoryShell",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Containers", "Identifiers", "Member", "Membership", "Raft", "RaftMessages",
             "Trace",
-        ], path: "Sources/Simulation/MemoryShell"),
-    .target(
-        name: "Disasters",
+        ]),
+    module(
+        "Sources/Simulation/Disasters",
         dependencies: [
             "Backend", "Bytes", "EtcdAPI", "Identifiers", "Member", "Membership", "MemoryShell", "Protobuf", "Raft",
             "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "Watch",
-        ], path: "Sources/Simulation/Disasters"),
+        ]),
 ]
 
 let recovery: [Target] = [
-    .target(
-        name: "Salvage",
+    module(
+        "Sources/Recovery/Salvage",
         dependencies: [
             "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "GoText", "Identifiers", "Leases", "MVCC",
             "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "StateMachine", "Trace", "WriteAheadLog",
-        ], path: "Sources/Recovery/Salvage")
+        ])
 ]
 
 // MARK: The shell: the layers that connect the pure ones to the operating system
 
 let system: [Target] = [
-    .target(name: "SystemLibc", path: "Sources/System/SystemLibc"),
-    .target(name: "CFiles", path: "Sources/System/CFiles"),
-    .systemLibrary(
-        name: "COpenSSL", path: "Sources/System/COpenSSL", pkgConfig: "openssl",
+    module("Sources/System/SystemLibc"),
+    cModule("Sources/System/CFiles"),
+    systemLibrary(
+        "Sources/System/COpenSSL", pkgConfig: "openssl",
         providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"]), .brew(["openssl@3"])]),
-    .systemLibrary(
-        name: "CZlib", path: "Sources/System/CZlib", pkgConfig: "zlib",
-        providers: [.apt(["zlib1g-dev"]), .yum(["zlib-devel"])]),
-    .systemLibrary(
-        name: "CYAML", path: "Sources/System/CYAML", pkgConfig: "yaml-0.1",
+    systemLibrary("Sources/System/CZlib", pkgConfig: "zlib", providers: [.apt(["zlib1g-dev"]), .yum(["zlib-devel"])]),
+    systemLibrary(
+        "Sources/System/CYAML", pkgConfig: "yaml-0.1",
         providers: [.apt(["libyaml-dev"]), .yum(["libyaml-devel"]), .brew(["libyaml"])]),
-    .systemLibrary(
-        name: "CCrypt", path: "Sources/System/CCrypt", pkgConfig: "libxcrypt",
+    systemLibrary(
+        "Sources/System/CCrypt", pkgConfig: "libxcrypt",
         providers: [.apt(["libcrypt-dev"]), .yum(["libxcrypt-devel"]), .brew(["libxcrypt"])]),
-    .systemLibrary(
-        name: "CUV", path: "Sources/System/CUV", pkgConfig: "libuv",
+    systemLibrary(
+        "Sources/System/CUV", pkgConfig: "libuv",
         providers: [.apt(["libuv1-dev"]), .yum(["libuv-devel"]), .brew(["libuv"])]),
-    .systemLibrary(name: "CResolver", path: "Sources/System/CResolver"),
-    .systemLibrary(
-        name: "CNGHTTP2", path: "Sources/System/CNGHTTP2", pkgConfig: "libnghttp2",
+    systemLibrary("Sources/System/CResolver"),
+    systemLibrary(
+        "Sources/System/CNGHTTP2", pkgConfig: "libnghttp2",
         providers: [.apt(["libnghttp2-dev"]), .yum(["libnghttp2-devel"]), .brew(["libnghttp2"])]),
-    .systemLibrary(
-        name: "CCiphers", path: "Sources/System/CCiphers", pkgConfig: "libcrypto",
+    systemLibrary(
+        "Sources/System/CCiphers", pkgConfig: "libcrypto",
         providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"]), .brew(["openssl@3"])]),
-    .target(
-        name: "Files", dependencies: ["Bytes", "CFiles", "Disk", "SystemLibc"], path: "Sources/System/Files"),
-    .target(name: "Faults", dependencies: ["Files", "Identifiers"], path: "Sources/System/Faults"),
-    .target(name: "TLS", dependencies: ["Bytes", "COpenSSL", "SystemLibc"], path: "Sources/System/TLS"),
-    .target(name: "GzipCoding", dependencies: ["Bytes", "CZlib"], path: "Sources/System/GzipCoding"),
-    .target(name: "YAML", dependencies: ["Bytes", "CYAML"], path: "Sources/System/YAML"),
-    .target(name: "Crypt", dependencies: ["Bytes", "CCrypt"], path: "Sources/System/Crypt"),
-    .target(name: "Ciphers", dependencies: ["Bytes", "CCiphers"], path: "Sources/System/Ciphers"),
-    .target(
-        name: "EventLoop",
+    module(
+        "Sources/System/Files", dependencies: ["Bytes", "CFiles", "Disk", "SystemLibc"],
+        settings: [uncheckedExclusivity]),
+    module("Sources/System/Faults", dependencies: ["Files", "Identifiers"], settings: [uncheckedExclusivity]),
+    module("Sources/System/TLS", dependencies: ["Bytes", "COpenSSL", "SystemLibc"], settings: [uncheckedExclusivity]),
+    module("Sources/System/GzipCoding", dependencies: ["Bytes", "CZlib"]),
+    module("Sources/System/YAML", dependencies: ["Bytes", "CYAML"]),
+    module("Sources/System/Crypt", dependencies: ["Bytes", "CCrypt"]),
+    module("Sources/System/Ciphers", dependencies: ["Bytes", "CCiphers"]),
+    module(
+        "Sources/System/EventLoop",
         dependencies: ["Bytes", "CResolver", "CUV", "Containers", "Disk", "Files", "SystemLibc", "Work"],
-        path: "Sources/System/EventLoop"),
-    .target(
-        name: "HTTP2Session", dependencies: ["Bytes", "CNGHTTP2"], path: "Sources/System/HTTP2Session"),
-    .target(
-        name: "TraceFiles", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "SystemLibc", "Trace"],
-        path: "Sources/System/TraceFiles"),
+        settings: [uncheckedExclusivity]),
+    module("Sources/System/HTTP2Session", dependencies: ["Bytes", "CNGHTTP2"], settings: [uncheckedExclusivity]),
+    module(
+        "Sources/System/TraceFiles", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "SystemLibc", "Trace"],
+        settings: [uncheckedExclusivity]),
 ]
 
 let net: [Target] = [
-    .target(
-        name: "HTTP", dependencies: ["Bytes", "Containers", "EventLoop", "HTTP2Session", "TLS", "Work"],
-        path: "Sources/Net/HTTP"),
-    .target(
-        name: "GRPC",
+    module(
+        "Sources/Net/HTTP", dependencies: ["Bytes", "Containers", "EventLoop", "HTTP2Session", "TLS", "Work"],
+        settings: [uncheckedExclusivity]),
+    module(
+        "Sources/Net/GRPC",
         dependencies: ["Bytes", "EventLoop", "GzipCoding", "HTTP", "HTTP2Session", "Protobuf", "TLS", "Work"],
-        path: "Sources/Net/GRPC"),
-    .target(
-        name: "Peers",
+        settings: [uncheckedExclusivity]),
+    module(
+        "Sources/Net/Peers",
         dependencies: [
             "Bytes", "EventLoop", "Faults", "HTTP", "HTTP2Session", "Identifiers", "Protobuf", "RaftMessages", "TLS",
             "Trace", "Work",
-        ], path: "Sources/Net/Peers"),
-    .target(
-        name: "OpenTelemetry",
+        ], settings: [uncheckedExclusivity]),
+    module(
+        "Sources/Net/OpenTelemetry",
         dependencies: ["Bytes", "EventLoop", "Files", "GRPC", "HTTP2Session", "Identifiers", "Protobuf", "Trace"],
-        path: "Sources/Net/OpenTelemetry"),
+        settings: [uncheckedExclusivity]),
 ]
 
 let client: [Target] = [
-    .target(
-        name: "EtcdCaller",
+    module(
+        "Sources/Client/EtcdCaller",
         dependencies: [
             "Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "Protobuf", "TLS",
-        ], path: "Sources/Client/EtcdCaller"),
-    .target(
-        name: "EtcdClient",
+        ]),
+    module(
+        "Sources/Client/EtcdClient",
         dependencies: [
             "Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Identifiers", "Protobuf", "TLS",
-        ], path: "Sources/Client/EtcdClient"),
+        ]),
 ]
 
 let server: [Target] = [
-    .target(
-        name: "StorageThreads",
-        dependencies: ["BoltFile", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "RaftMessages"],
-        path: "Sources/Server/StorageThreads"),
-    .target(
-        name: "ServerSettings",
+    module(
+        "Sources/Server/StorageThreads",
+        dependencies: ["BoltFile", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "RaftMessages"]),
+    module(
+        "Sources/Server/ServerSettings",
         dependencies: ["Bytes", "Crypt", "Disk", "EventLoop", "Files", "GoText", "JSON", "Membership", "YAML"],
-        path: "Sources/Server/ServerSettings", swiftSettings: unoptimized),
-    .target(
-        name: "EtcdServer",
+        settings: [neverOptimized]),
+    module(
+        "Sources/Server/EtcdServer",
         dependencies: [
             "Alarms", "Backend", "BoltFile", "Bytes", "Containers", "Crypt", "Disk", "EtcdAPI", "EtcdCaller",
             "EventLoop", "Faults", "Files", "GRPC", "GoText", "GzipCoding", "HTTP", "HTTP2Session", "Identifiers",
             "JSON", "MVCC", "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "ProjectVersion",
             "Protobuf", "Raft", "RaftMessages", "ServerSettings", "StateMachine", "StorageThreads", "TLS", "Trace",
             "TraceFiles", "Watch", "Work",
-        ], path: "Sources/Server/EtcdServer"),
+        ], settings: [uncheckedExclusivity]),
 ]
 
 let commands: [Target] = [
-    .target(name: "OptionReader", path: "Sources/Commands/OptionReader", swiftSettings: unoptimized),
-    .target(
-        name: "CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON", "ProjectVersion"],
-        path: "Sources/Commands/CommandTree",
-        swiftSettings: unoptimized),
-    .target(
-        name: "ToolConnection",
+    module("Sources/Commands/OptionReader", settings: [neverOptimized]),
+    module(
+        "Sources/Commands/CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON", "ProjectVersion"],
+        settings: [neverOptimized]),
+    module(
+        "Sources/Commands/ToolConnection",
         dependencies: ["CommandTree", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "HTTP", "Protobuf", "TLS"],
-        path: "Sources/Commands/ToolConnection", swiftSettings: unoptimized),
-    .target(
-        name: "OfflineData",
+        settings: [neverOptimized]),
+    module(
+        "Sources/Commands/OfflineData",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "CommandTree", "Crypt", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers",
             "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages",
             "Salvage", "StateMachine", "TLS", "Trace", "Work", "WriteAheadLog",
-        ], path: "Sources/Commands/OfflineData", swiftSettings: unoptimized),
+        ], settings: [neverOptimized]),
 ]
 
 let compatibility: [Target] = [
-    .target(
-        name: "V2API", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Trace"],
-        path: "Sources/Compatibility/V2API"),
-    .target(
-        name: "V2Server",
+    module(
+        "Sources/Compatibility/V2API", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Trace"]),
+    module(
+        "Sources/Compatibility/V2Server",
         dependencies: [
             "Bytes", "Containers", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP", "HTTP2Session",
             "Identifiers", "MVCC", "Member", "Membership", "Peers", "Protobuf", "ServerSettings", "V2API", "Watch",
-        ], path: "Sources/Compatibility/V2Server"),
-    .target(
-        name: "GRPCProxy",
+        ]),
+    module(
+        "Sources/Compatibility/GRPCProxy",
         dependencies: [
             "Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files",
             "GRPC", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Protobuf", "TLS", "Work",
-        ], path: "Sources/Compatibility/GRPCProxy"),
-    .target(
-        name: "V2Commands",
+        ]),
+    module(
+        "Sources/Compatibility/V2Commands",
         dependencies: [
             "Backend", "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GoText", "HTTP",
             "HTTP2Session", "Identifiers", "JSON", "Member", "MemberStorage", "Membership", "OfflineData", "Protobuf",
             "Raft", "RaftMessages", "TLS", "V2API", "WriteAheadLog",
-        ], path: "Sources/Compatibility/V2Commands", swiftSettings: unoptimized),
-    .target(
-        name: "Gateway",
+        ], settings: [neverOptimized]),
+    module(
+        "Sources/Compatibility/Gateway",
         dependencies: [
             "Bytes", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GoText", "HTTP", "ServerSettings",
             "TLS",
-        ], path: "Sources/Compatibility/Gateway"),
+        ]),
 ]
 
 let visualizer: [Target] = [
-    .target(
-        name: "TraceModel", dependencies: ["Bytes", "Disk", "Identifiers", "Trace"],
-        path: "Visualizer/History/TraceModel"),
-    .target(
-        name: "TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"],
-        path: "Visualizer/History/TLAExport", swiftSettings: unoptimized),
-    .systemLibrary(
-        name: "CGraphviz", path: "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc",
+    module("Visualizer/History/TraceModel", dependencies: ["Bytes", "Disk", "Identifiers", "Trace"]),
+    module(
+        "Visualizer/History/TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"],
+        settings: [neverOptimized]),
+    systemLibrary(
+        "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc",
         providers: [.apt(["libgraphviz-dev"]), .yum(["graphviz-devel"]), .brew(["graphviz"])]),
-    .target(
-        name: "Graphviz", dependencies: ["Bytes", "CGraphviz"], path: "Visualizer/Drawing/Graphviz",
-        swiftSettings: unoptimized),
-    .target(
-        name: "Diagrams", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"],
-        path: "Visualizer/Drawing/Diagrams"),
-    .target(
-        name: "StorageMap",
+    module("Visualizer/Drawing/Graphviz", dependencies: ["Bytes", "CGraphviz"], settings: [neverOptimized]),
+    module("Visualizer/Drawing/Diagrams", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"]),
+    module(
+        "Visualizer/Drawing/StorageMap",
         dependencies: [
             "BoltFile", "Bytes", "Diagrams", "Disk", "EtcdAPI", "GoText", "Identifiers", "MVCC", "Protobuf",
             "RaftMessages", "WriteAheadLog",
-        ], path: "Visualizer/Drawing/StorageMap"),
-    .target(name: "CEmbeddedFiles", path: "Visualizer/Page/CEmbeddedFiles"),
-    .target(
-        name: "EmbeddedFiles", dependencies: ["CEmbeddedFiles"], path: "Visualizer/Page/EmbeddedFiles",
-        swiftSettings: unoptimized),
-    .target(
-        name: "Replay",
-        dependencies: ["Bytes", "Diagrams", "EmbeddedFiles", "Identifiers", "JSON", "Trace", "TraceModel"],
-        path: "Visualizer/Page/Replay"),
-    .target(
-        name: "Prompts",
+        ]),
+    cModule("Visualizer/Page/CEmbeddedFiles"),
+    module("Visualizer/Page/EmbeddedFiles", dependencies: ["CEmbeddedFiles"], settings: [neverOptimized]),
+    module(
+        "Visualizer/Page/Replay",
+        dependencies: ["Bytes", "Diagrams", "EmbeddedFiles", "Identifiers", "JSON", "Trace", "TraceModel"]),
+    module(
+        "Visualizer/Page/Prompts",
         dependencies: ["Bytes", "Diagrams", "EtcdAPI", "GoText", "Identifiers", "Protobuf", "Trace", "TraceModel"],
-        path: "Visualizer/Page/Prompts", swiftSettings: unoptimized),
-    .target(
-        name: "Sandbox",
+        settings: [neverOptimized]),
+    module(
+        "Visualizer/Page/Sandbox",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Diagrams", "Disasters", "Disk", "EtcdAPI", "GoText", "Identifiers", "JSON",
             "MVCC", "Member", "MemberStorage", "Membership", "Prompts", "Protobuf", "Raft", "RaftMessages",
             "RandomGenerator", "Replay", "Salvage", "Simulation", "StorageMap", "Trace", "TraceModel", "Watch",
-        ], path: "Visualizer/Page/Sandbox", swiftSettings: unoptimized),
-    .target(
-        name: "Catalogue", dependencies: ["Bytes", "EmbeddedFiles"], path: "Visualizer/Incidents/Catalogue",
-        exclude: ["Messages.txt"], swiftSettings: unoptimized),
-    .target(
-        name: "Evidence",
+        ], settings: [neverOptimized]),
+    module(
+        "Visualizer/Incidents/Catalogue", dependencies: ["Bytes", "EmbeddedFiles"], exclude: ["Messages.txt"],
+        settings: [neverOptimized]),
+    module(
+        "Visualizer/Incidents/Evidence",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files",
             "GRPC", "GoText", "GzipCoding", "HTTP", "Identifiers", "JSON", "MVCC", "MemberStorage", "Membership",
             "OfflineData", "Protobuf", "RaftMessages", "StateMachine", "TLS", "Trace", "TraceModel", "WriteAheadLog",
-        ], path: "Visualizer/Incidents/Evidence"),
-    .target(
-        name: "Diagnosis",
+        ]),
+    module(
+        "Visualizer/Incidents/Diagnosis",
         dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText", "Identifiers", "Trace", "TraceModel"],
-        path: "Visualizer/Incidents/Diagnosis", swiftSettings: unoptimized),
-    .target(
-        name: "KubernetesStory",
+        settings: [neverOptimized]),
+    module(
+        "Visualizer/Kubernetes/KubernetesStory",
         dependencies: [
             "Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EmbeddedFiles", "EtcdAPI", "EtcdCaller",
             "EventLoop", "Files", "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Prompts",
             "Protobuf", "Replay", "Trace", "TraceModel",
-        ], path: "Visualizer/Kubernetes/KubernetesStory", exclude: ["Files"], swiftSettings: unoptimized),
-    .executableTarget(
-        name: "visualizer",
+        ], exclude: ["Files"], settings: [neverOptimized]),
+    executable(
+        "Visualizer/Tools/visualizer",
         dependencies: [
             "Bytes", "Catalogue", "CommandTree", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence",
             "Files", "Graphviz", "Identifiers", "KubernetesStory", "ProjectVersion", "Prompts", "Replay", "Simulation",
             "StorageMap", "TLAExport", "TLS", "Trace", "TraceModel",
-        ], path: "Visualizer/Tools/visualizer", swiftSettings: unoptimized),
+        ], settings: [neverOptimized]),
 ]
 
 let tools: [Target] = [
-    .executableTarget(
-        name: "etcd",
+    executable(
+        "Sources/Tools/etcd",
         dependencies: [
             "Bytes", "EtcdServer", "EventLoop", "Files", "GRPCProxy", "Gateway", "ServerSettings", "V2Server",
-        ], path: "Sources/Tools/etcd", swiftSettings: unoptimized),
-    .executableTarget(
-        name: "etcdctl",
+        ], settings: [neverOptimized]),
+    executable(
+        "Sources/Tools/etcdctl",
         dependencies: [
             "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "GoText", "HTTP",
             "Identifiers", "JSON", "Kubernetes", "Membership", "OfflineData", "Protobuf", "TLS", "ToolConnection",
             "V2Commands",
-        ], path: "Sources/Tools/etcdctl", swiftSettings: unoptimized),
-    .executableTarget(
-        name: "etcdutl",
+        ], settings: [neverOptimized]),
+    executable(
+        "Sources/Tools/etcdutl",
         dependencies: [
             "Bytes", "Ciphers", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText",
             "Identifiers", "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "V2Commands", "YAML",
-        ], path: "Sources/Tools/etcdutl", swiftSettings: unoptimized),
-    .executableTarget(
-        name: "examiner",
+        ], settings: [neverOptimized]),
+    executable(
+        "Sources/Tools/examiner",
         dependencies: ["Bytes", "CommandTree", "Course", "Disk", "Files", "JSON", "OptionReader", "ProjectVersion"],
-        path: "Sources/Tools/examiner", swiftSettings: unoptimized),
-    .executableTarget(
-        name: "playground",
+        settings: [neverOptimized]),
+    executable(
+        "Sources/Tools/playground",
         dependencies: [
             "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC",
             "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "KubernetesStory", "OptionReader",
             "ProjectVersion", "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd",
             "etcdctl", "etcdutl",
-        ], path: "Sources/Tools/playground", swiftSettings: unoptimized),
-    .executableTarget(
-        name: "MessageGenerator", dependencies: ["Bytes", "Disk", "Files", "Protobuf"],
-        path: "Sources/Tools/MessageGenerator", swiftSettings: unoptimized),
+        ], settings: [neverOptimized]),
+    executable(
+        "Sources/Tools/MessageGenerator", dependencies: ["Bytes", "Disk", "Files", "Protobuf"],
+        settings: [neverOptimized]),
 ]
 
 // MARK: Tests
+
+let tests: [Target] = [
+    module("Tests/Modules/TestSupport"),
+    module("Tests/Modules/ServerProcess", dependencies: ["EventLoop", "TestSupport"]),
+    module("Tests/Modules/Net/RawClient", dependencies: ["Bytes", "EventLoop"]),
+    testSuite("Tests/Modules/Base/BytesTests", dependencies: ["Bytes", "RandomGenerator"]),
+    testSuite("Tests/Modules/Base/ContainersTests", dependencies: ["Bytes", "Containers", "RandomGenerator"]),
+    testSuite("Tests/Modules/Base/IdentifiersTests", dependencies: ["Identifiers"]),
+    testSuite("Tests/Modules/Base/JSONTests", dependencies: ["Bytes", "JSON", "TestSupport"]),
+    testSuite("Tests/Modules/Base/GoTextTests", dependencies: ["Bytes", "GoText"]),
+    testSuite("Tests/Modules/Base/RandomGeneratorTests", dependencies: ["RandomGenerator"]),
+    testSuite(
+        "Tests/Modules/Base/TraceTests",
+        dependencies: ["Bytes", "Identifiers", "JSON", "RandomGenerator", "TestSupport", "Trace"]),
+    testSuite(
+        "Tests/Modules/Wire/ProtobufTests",
+        dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "TestSupport"]),
+    testSuite(
+        "Tests/Modules/Wire/RaftMessagesTests",
+        dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "TestSupport"],
+        exclude: ["Golden"]),
+    testSuite(
+        "Tests/Modules/Wire/EtcdAPITests",
+        dependencies: [
+            "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RandomGenerator", "ServerProcess", "TestSupport",
+        ], exclude: ["Golden"]),
+    testSuite(
+        "Tests/Modules/Consensus/RaftTests",
+        dependencies: ["Bytes", "Identifiers", "Raft", "RaftMessages", "RandomGenerator", "TestSupport", "Trace"],
+        exclude: ["Scripts"]),
+    testSuite(
+        "Tests/Modules/Storage/BoltFileTests",
+        dependencies: [
+            "BoltFile", "Bytes", "Containers", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation",
+            "TestSupport", "Work",
+        ]),
+    testSuite(
+        "Tests/Modules/Storage/BackendTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Identifiers", "JSON", "RaftMessages", "RandomGenerator", "ServerProcess",
+            "TestSupport", "Work",
+        ]),
+    testSuite(
+        "Tests/Modules/Storage/WriteAheadLogTests",
+        dependencies: [
+            "Bytes", "Disk", "Files", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation",
+            "TestSupport", "WriteAheadLog",
+        ], exclude: ["Golden"]),
+    testSuite(
+        "Tests/Modules/StateMachine/MVCCTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "MVCC", "Protobuf", "RandomGenerator",
+            "ServerProcess", "TestSupport", "Trace", "Work",
+        ], exclude: ["Golden"]),
+    testSuite(
+        "Tests/Modules/StateMachine/WatchTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf",
+            "RandomGenerator", "TestSupport", "Trace", "Watch", "Work",
+        ]),
+    testSuite(
+        "Tests/Modules/StateMachine/MembershipTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Membership", "Protobuf", "RaftMessages",
+            "TLS",
+        ], exclude: ["Golden"]),
+    testSuite(
+        "Tests/Modules/StateMachine/AuthTests",
+        dependencies: ["Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"]),
+    testSuite(
+        "Tests/Modules/StateMachine/StateMachineTests",
+        dependencies: [
+            "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership",
+            "Protobuf", "RaftMessages", "StateMachine", "TestSupport", "Trace", "Work",
+        ]),
+    testSuite(
+        "Tests/Modules/Recovery/SalvageTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "Identifiers", "MVCC", "Member", "MemberStorage",
+            "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Salvage", "Simulation",
+            "StateMachine", "TestSupport", "WriteAheadLog",
+        ]),
+    testSuite(
+        "Tests/Modules/Member/MemberTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member", "Membership",
+            "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "TestSupport",
+            "Trace", "Watch", "Work",
+        ]),
+    testSuite(
+        "Tests/Modules/Simulation/SimulationTests",
+        dependencies: [
+            "Bytes", "Diagrams", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator",
+            "Simulation", "TestSupport", "Trace",
+        ], exclude: ["Scenarios"]),
+    testSuite(
+        "Tests/Modules/System/FilesTests",
+        dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "Simulation", "TestSupport"]),
+    testSuite("Tests/Modules/System/TLSTests", dependencies: ["Bytes", "TLS", "TestSupport"]),
+    testSuite("Tests/Modules/System/GzipCodingTests", dependencies: ["Bytes", "GzipCoding", "TestSupport"]),
+    testSuite("Tests/Modules/System/YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"]),
+    testSuite("Tests/Modules/System/CryptTests", dependencies: ["Bytes", "Crypt"]),
+    testSuite("Tests/Modules/System/EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files", "SystemLibc"]),
+    testSuite("Tests/Modules/System/HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"]),
+    testSuite(
+        "Tests/Modules/System/TraceFilesTests",
+        dependencies: [
+            "Bytes", "Disk", "Files", "Identifiers", "RandomGenerator", "Simulation", "TestSupport", "Trace",
+            "TraceFiles",
+        ]),
+    testSuite(
+        "Tests/Modules/Net/HTTPTests", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "TLS"]),
+    testSuite(
+        "Tests/Modules/Net/GRPCTests",
+        dependencies: ["Bytes", "EventLoop", "GRPC", "GzipCoding", "HTTP", "HTTP2Session", "RawClient"]),
+    testSuite(
+        "Tests/Modules/Net/PeersTests",
+        dependencies: [
+            "Bytes", "EventLoop", "Faults", "GzipCoding", "HTTP", "HTTP2Session", "Identifiers", "Peers", "Protobuf",
+            "RaftMessages", "RandomGenerator", "RawClient", "ServerProcess", "TLS", "TestSupport", "Trace",
+        ], exclude: ["Golden"]),
+    testSuite(
+        "Tests/Modules/Client/EtcdCallerTests",
+        dependencies: [
+            "Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "GRPC", "HTTP", "Identifiers", "Protobuf", "RawClient",
+            "ServerProcess", "TLS", "TestSupport",
+        ]),
+    testSuite(
+        "Tests/Modules/Server/StorageThreadsTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "Protobuf",
+            "Raft", "RaftMessages", "RandomGenerator", "ServerProcess", "Simulation", "StorageThreads", "TestSupport",
+            "WriteAheadLog",
+        ], exclude: ["Golden"]),
+    testSuite(
+        "Tests/Modules/Server/EtcdServerTests",
+        dependencies: [
+            "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
+            "Identifiers", "Membership", "Protobuf", "RawClient", "ServerProcess", "ServerSettings", "TestSupport",
+        ]),
+    testSuite("Tests/Modules/Commands/OptionReaderTests", dependencies: ["OptionReader"]),
+    testSuite("Tests/Modules/Commands/CommandTreeTests", dependencies: ["Bytes", "CommandTree"]),
+    testSuite(
+        "Tests/Modules/Commands/OfflineDataTests",
+        dependencies: [
+            "Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Salvage", "TestSupport",
+        ], exclude: ["Golden"]),
+    testSuite("Tests/Modules/Visualizer/GraphvizTests", dependencies: ["Bytes", "Graphviz"]),
+    testSuite(
+        "Tests/Modules/Visualizer/TraceModelTests",
+        dependencies: [
+            "Bytes", "Disk", "Files", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
+            "Simulation", "TLAExport", "TestSupport", "Trace", "TraceModel",
+        ]),
+    testSuite(
+        "Tests/Modules/Visualizer/DiagramsTests",
+        dependencies: [
+            "Bytes", "Diagrams", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
+            "Simulation", "TestSupport", "Trace", "TraceModel",
+        ], exclude: ["Golden"], settings: []),
+    testSuite("Tests/Modules/Visualizer/SandboxTests", dependencies: ["RandomGenerator", "Sandbox", "TestSupport"]),
+    testSuite("Tests/Modules/Tools/MessageGeneratorTests", dependencies: ["TestSupport"]),
+    testSuite("Tests/Modules/Visualizer/visualizerTests", dependencies: ["Diagrams", "Simulation", "TestSupport"]),
+    testSuite(
+        "Tests/Modules/Benchmarks/LogBenchmarks",
+        dependencies: [
+            "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages", "StorageThreads",
+            "TestSupport", "WriteAheadLog",
+        ], settings: []),
+    testSuite(
+        "Tests/Modules/Benchmarks/StoreBenchmarks",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "TestSupport", "Work",
+        ], settings: []),
+]
 
 /// The linker redirects these functions to the simulated kernel. It can't redirect calls inside a shared library, so
 /// `whole-server` has its own copy of the Swift runtime.
@@ -414,399 +665,93 @@ let simulatedFunctions = [
     "swift_allocObject", "swift_stdlib_random", "RAND_bytes", "uv_queue_work", "uv_signal_start", "etcd_threshold",
 ]
 
-/// Binaries that the tests in Tests/Processes run. Only Tests/run.sh builds them, and only on Linux.
+/// Our linter, and the binaries that the tests in Tests/Processes run. They need Linux.
 let testPrograms: [Target] = [
-    .target(name: "AllocationCounter", path: "Tests/Processes/Benchmarks/AllocationCounter"),
-    .target(
-        name: "SystemCalls", path: "Tests/Processes/WholeServer/SystemCalls",
-        cSettings: [.unsafeFlags(["-fno-builtin"])]),
-    .target(
-        name: "SimulatedKernel",
+    testSuite("Tests/Modules/ArchitectureTests", dependencies: ["TestSupport"], settings: [alwaysOptimized]),
+    cModule("Tests/Processes/Benchmarks/AllocationCounter"),
+    cModule("Tests/Processes/WholeServer/SystemCalls", settings: [.unsafeFlags(["-fno-builtin"])]),
+    module(
+        "Tests/Processes/WholeServer/SimulatedKernel",
         dependencies: ["Bytes", "Disk", "EventLoop", "RandomGenerator", "Simulation", "SystemCalls"],
-        path: "Tests/Processes/WholeServer/SimulatedKernel"),
-    .executableTarget(
-        name: "whole-server",
+        settings: [uncheckedExclusivity]),
+    executable(
+        "Tests/Processes/WholeServer/whole-server",
         dependencies: [
             "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer",
             "EventLoop", "Files", "GRPC", "GRPCProxy", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Leases", "MVCC",
             "Member", "MemberStorage", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
             "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS", "Trace",
             "V2Server", "Work", "WriteAheadLog",
-        ], path: "Tests/Processes/WholeServer/whole-server",
+        ],
         linkerSettings: [
             .unsafeFlags(["-static-stdlib"] + simulatedFunctions.flatMap { ["-Xlinker", "--wrap=\($0)"] })
         ]),
-    .executableTarget(
-        name: "netserver",
+    executable(
+        "Tests/Processes/Net/netserver",
         dependencies: [
             "Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "OptionReader", "Protobuf",
             "TLS",
-        ], path: "Tests/Processes/Net/netserver", swiftSettings: unoptimized),
-    .executableTarget(
-        name: "own-student",
-        dependencies: ["Bytes", "Files", "Identifiers", "JSON", "Protobuf", "Raft", "RaftMessages"],
-        path: "Tests/Processes/Tutorials/own-student"),
-    .executableTarget(
-        name: "crashwriter",
+        ], settings: [neverOptimized]),
+    executable(
+        "Tests/Processes/Tutorials/own-student",
+        dependencies: ["Bytes", "Files", "Identifiers", "JSON", "Protobuf", "Raft", "RaftMessages"]),
+    executable(
+        "Tests/Modules/Server/crashwriter",
         dependencies: [
             "BoltFile", "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages",
             "StorageThreads", "WriteAheadLog",
-        ], path: "Tests/Modules/Server/crashwriter"),
-    .executableTarget(
-        name: "MessageBenchmarks",
-        dependencies: ["AllocationCounter", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RaftMessages"],
-        path: "Tests/Processes/Benchmarks/MessageBenchmarks"),
-    .executableTarget(
-        name: "fuzz",
+        ]),
+    executable(
+        "Tests/Processes/Benchmarks/MessageBenchmarks",
+        dependencies: ["AllocationCounter", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RaftMessages"]),
+    systemLibrary("Tests/Processes/Fuzzing/CLibFuzzer"),
+    executable(
+        "Tests/Processes/Fuzzing/fuzz",
         dependencies: [
-            "BoltFile", "Bytes", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "GzipCoding", "HTTP", "HTTP2Session",
-            "Identifiers", "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine",
-            "Trace", "WriteAheadLog", "YAML",
-        ], path: "Tests/Processes/Fuzzing/fuzz"),
+            "BoltFile", "Bytes", "CLibFuzzer", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "GzipCoding", "HTTP",
+            "HTTP2Session", "Identifiers", "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation",
+            "StateMachine", "Trace", "WriteAheadLog", "YAML",
+        ]),
 ]
 
-let tests: [Target] = [
-    .target(name: "TestSupport", path: "Tests/Modules/TestSupport"),
-    .target(name: "ServerProcess", dependencies: ["EventLoop", "TestSupport"], path: "Tests/Modules/ServerProcess"),
-    .target(name: "RawClient", dependencies: ["Bytes", "EventLoop"], path: "Tests/Modules/Net/RawClient"),
-    .testTarget(name: "BytesTests", dependencies: ["Bytes", "RandomGenerator"], path: "Tests/Modules/Base/BytesTests"),
-    .testTarget(
-        name: "ContainersTests", dependencies: ["Bytes", "Containers", "RandomGenerator"],
-        path: "Tests/Modules/Base/ContainersTests"),
-    .testTarget(name: "IdentifiersTests", dependencies: ["Identifiers"], path: "Tests/Modules/Base/IdentifiersTests"),
-    .testTarget(
-        name: "JSONTests", dependencies: ["Bytes", "JSON", "TestSupport"], path: "Tests/Modules/Base/JSONTests"),
-    .testTarget(name: "GoTextTests", dependencies: ["Bytes", "GoText"], path: "Tests/Modules/Base/GoTextTests"),
-    .testTarget(
-        name: "RandomGeneratorTests", dependencies: ["RandomGenerator"], path: "Tests/Modules/Base/RandomGeneratorTests"
-    ),
-    .testTarget(
-        name: "TraceTests",
-        dependencies: ["Bytes", "Identifiers", "JSON", "RandomGenerator", "TestSupport", "Trace"],
-        path: "Tests/Modules/Base/TraceTests"),
-    .testTarget(
-        name: "ProtobufTests", dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "TestSupport"],
-        path: "Tests/Modules/Wire/ProtobufTests"),
-    .testTarget(
-        name: "RaftMessagesTests",
-        dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "TestSupport"],
-        path: "Tests/Modules/Wire/RaftMessagesTests", exclude: ["Golden"]),
-    .testTarget(
-        name: "EtcdAPITests",
-        dependencies: [
-            "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RandomGenerator", "ServerProcess", "TestSupport",
-        ], path: "Tests/Modules/Wire/EtcdAPITests", exclude: ["Golden"]),
-    .testTarget(
-        name: "RaftTests",
-        dependencies: ["Bytes", "Identifiers", "Raft", "RaftMessages", "RandomGenerator", "TestSupport", "Trace"],
-        path: "Tests/Modules/Consensus/RaftTests", exclude: ["Scripts"]),
-    .testTarget(
-        name: "BoltFileTests",
-        dependencies: [
-            "BoltFile", "Bytes", "Containers", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation",
-            "TestSupport",
-            "Work",
-        ], path: "Tests/Modules/Storage/BoltFileTests"),
-    .testTarget(
-        name: "BackendTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "Identifiers", "JSON", "RaftMessages", "RandomGenerator", "ServerProcess",
-            "TestSupport", "Work",
-        ], path: "Tests/Modules/Storage/BackendTests"),
-    .testTarget(
-        name: "WriteAheadLogTests",
-        dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation",
-            "TestSupport", "WriteAheadLog",
-        ], path: "Tests/Modules/Storage/WriteAheadLogTests", exclude: ["Golden"]),
-    .testTarget(
-        name: "MVCCTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "MVCC", "Protobuf", "RandomGenerator",
-            "ServerProcess", "TestSupport", "Trace", "Work",
-        ], path: "Tests/Modules/StateMachine/MVCCTests", exclude: ["Golden"]),
-    .testTarget(
-        name: "WatchTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf",
-            "RandomGenerator", "TestSupport", "Trace", "Watch", "Work",
-        ], path: "Tests/Modules/StateMachine/WatchTests"),
-    .testTarget(
-        name: "MembershipTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Membership", "Protobuf", "RaftMessages",
-            "TLS",
-        ], path: "Tests/Modules/StateMachine/MembershipTests", exclude: ["Golden"]),
-    .testTarget(
-        name: "AuthTests",
-        dependencies: ["Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
-        path: "Tests/Modules/StateMachine/AuthTests"),
-    .testTarget(
-        name: "StateMachineTests",
-        dependencies: [
-            "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership",
-            "Protobuf", "RaftMessages", "StateMachine", "TestSupport", "Trace", "Work",
-        ], path: "Tests/Modules/StateMachine/StateMachineTests"),
-    .testTarget(
-        name: "SalvageTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "Identifiers", "MVCC", "Member", "MemberStorage",
-            "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Salvage", "Simulation",
-            "StateMachine",
-            "TestSupport", "WriteAheadLog",
-        ], path: "Tests/Modules/Recovery/SalvageTests"),
-    .testTarget(
-        name: "MemberTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member", "Membership",
-            "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "TestSupport",
-            "Trace", "Watch", "Work",
-        ], path: "Tests/Modules/Member/MemberTests"),
-    .testTarget(
-        name: "SimulationTests",
-        dependencies: [
-            "Bytes", "Diagrams", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TestSupport", "Trace",
-        ], path: "Tests/Modules/Simulation/SimulationTests", exclude: ["Scenarios"]),
-    .testTarget(
-        name: "FilesTests",
-        dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "Simulation", "TestSupport"],
-        path: "Tests/Modules/System/FilesTests"),
-    .testTarget(
-        name: "TLSTests", dependencies: ["Bytes", "TLS", "TestSupport"], path: "Tests/Modules/System/TLSTests"),
-    .testTarget(
-        name: "GzipCodingTests", dependencies: ["Bytes", "GzipCoding", "TestSupport"],
-        path: "Tests/Modules/System/GzipCodingTests"),
-    .testTarget(
-        name: "YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"], path: "Tests/Modules/System/YAMLTests"),
-    .testTarget(name: "CryptTests", dependencies: ["Bytes", "Crypt"], path: "Tests/Modules/System/CryptTests"),
-    .testTarget(
-        name: "EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files", "SystemLibc"],
-        path: "Tests/Modules/System/EventLoopTests"),
-    .testTarget(
-        name: "HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"],
-        path: "Tests/Modules/System/HTTP2SessionTests"),
-    .testTarget(
-        name: "TraceFilesTests",
-        dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "RandomGenerator", "Simulation", "TestSupport", "Trace",
-            "TraceFiles",
-        ], path: "Tests/Modules/System/TraceFilesTests"),
-    .testTarget(
-        name: "HTTPTests", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "TLS"],
-        path: "Tests/Modules/Net/HTTPTests"),
-    .testTarget(
-        name: "GRPCTests",
-        dependencies: ["Bytes", "EventLoop", "GRPC", "GzipCoding", "HTTP", "HTTP2Session", "RawClient"],
-        path: "Tests/Modules/Net/GRPCTests"),
-    .testTarget(
-        name: "PeersTests",
-        dependencies: [
-            "Bytes", "EventLoop", "Faults", "GzipCoding", "HTTP", "HTTP2Session", "Identifiers", "Peers", "Protobuf",
-            "RaftMessages", "RandomGenerator", "RawClient", "ServerProcess", "TLS", "TestSupport", "Trace",
-        ], path: "Tests/Modules/Net/PeersTests", exclude: ["Golden"]),
-    .testTarget(
-        name: "EtcdCallerTests",
-        dependencies: [
-            "Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "GRPC", "HTTP", "Identifiers", "Protobuf", "RawClient",
-            "ServerProcess", "TLS", "TestSupport",
-        ], path: "Tests/Modules/Client/EtcdCallerTests"),
-    .testTarget(
-        name: "StorageThreadsTests",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "Protobuf",
-            "Raft", "RaftMessages", "RandomGenerator", "ServerProcess", "Simulation", "StorageThreads", "TestSupport",
-            "WriteAheadLog",
-        ], path: "Tests/Modules/Server/StorageThreadsTests", exclude: ["Golden"]),
-    .testTarget(
-        name: "EtcdServerTests",
-        dependencies: [
-            "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
-            "Identifiers", "Membership", "Protobuf", "RawClient", "ServerProcess", "ServerSettings", "TestSupport",
-        ], path: "Tests/Modules/Server/EtcdServerTests"),
-    .testTarget(
-        name: "OptionReaderTests", dependencies: ["OptionReader"], path: "Tests/Modules/Commands/OptionReaderTests"),
-    .testTarget(
-        name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"],
-        path: "Tests/Modules/Commands/CommandTreeTests"),
-    .testTarget(
-        name: "OfflineDataTests",
-        dependencies: [
-            "Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Salvage", "TestSupport",
-        ],
-        path: "Tests/Modules/Commands/OfflineDataTests", exclude: ["Golden"]),
-    .testTarget(
-        name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Modules/Visualizer/GraphvizTests"),
-    .testTarget(
-        name: "TraceModelTests",
-        dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TLAExport", "TestSupport", "Trace", "TraceModel",
-        ], path: "Tests/Modules/Visualizer/TraceModelTests"),
-    .testTarget(
-        name: "DiagramsTests",
-        dependencies: [
-            "Bytes", "Diagrams", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TestSupport", "Trace", "TraceModel",
-        ], path: "Tests/Modules/Visualizer/DiagramsTests", exclude: ["Golden"]),
-    .testTarget(
-        name: "SandboxTests", dependencies: ["RandomGenerator", "Sandbox", "TestSupport"],
-        path: "Tests/Modules/Visualizer/SandboxTests"),
-    .testTarget(name: "ArchitectureTests", dependencies: ["TestSupport"], path: "Tests/Modules/Architecture"),
-    .testTarget(
-        name: "MessageGeneratorTests", dependencies: ["TestSupport"], path: "Tests/Modules/Tools/MessageGeneratorTests"),
-    .testTarget(
-        name: "visualizerTests", dependencies: ["Diagrams", "Simulation", "TestSupport"],
-        path: "Tests/Modules/Visualizer/visualizerTests"),
-    .testTarget(
-        name: "LogBenchmarks",
-        dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages", "StorageThreads",
-            "TestSupport", "WriteAheadLog",
-        ], path: "Tests/Modules/Benchmarks/LogBenchmarks"),
-    .testTarget(
-        name: "StoreBenchmarks",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "TestSupport", "Work",
-        ],
-        path: "Tests/Modules/Benchmarks/StoreBenchmarks"),
-]
-
-/// Tests/run.sh and Tests/Processes/Fuzzing/fuzz.sh set these variables.
-let fuzzingFlag = Context.environment["ETCD_FUZZING"].map { "-sanitize=\($0)" }
-let isSanitized = fuzzingFlag != nil || !Context.environment["ETCD_TEST_SANITIZE", default: ""].isEmpty
-let hasTestPrograms = fuzzingFlag != nil || Context.environment["ETCD_TEST_PROGRAMS"] != nil
+// MARK: The package
 
 let layers = [
     base, wire, consensus, storage, stateMachine, member, simulation, recovery, system, net, client, server, commands,
-    compatibility, visualizer, tools, hasTestPrograms ? testPrograms : [], tests,
+    compatibility, visualizer, tools, tests,
 ]
-// Swift's `InlineArray`, and the `span` of an array, need macOS 26.
-let package = Package(name: "etcd", platforms: [.macOS(.v26)], targets: layers.flatMap { $0 })
+var targets = layers.flatMap { $0 }
 
-// ArchitectureTests is our own linter. It's for contributors, so users shouldn't have to wait for it to compile.
-if !hasTestPrograms { package.targets.removeAll { $0.name == "ArchitectureTests" } }
-
-// A sanitizer and the simulated kernel both replace `malloc`, so they can't share a binary.
-if isSanitized { package.targets.removeAll { $0.name == "whole-server" } }
-
-// MARK: The reduced package and library products
-
-extension Target {
-    /// The dependencies declared above, without the transitive ones that are added below.
-    var imports: [String] { dependencies.compactMap { if case .byNameItem(let name, _) = $0 { name } else { nil } } }
+// Only contributors need these, so users shouldn't have to wait for them to compile. Tests/run.sh sets the variable.
+if Context.environment["ETCD_TEST_PROGRAMS"] != nil {
+    targets += testPrograms
 }
-
-let hasShell = Context.environment["ETCD_PURE_LAYERS"] == nil
-
-// The shell needs C libraries. Without it, we keep the pure layers and those of their tests that don't depend on it.
-if !hasShell {
-    let pureModules = [base, wire, consensus, storage, stateMachine, member, simulation, recovery].joined().map(\.name)
-    // The simulator's tests draw diagrams, so they need two of the visualizer's modules.
-    let portableModules = Set(pureModules + ["TraceModel", "Diagrams", "TestSupport"])
-    package.targets.removeAll { target in
-        guard target.type == .test else { return !portableModules.contains(target.name) }
-        return !pureModules.contains(String(target.name.dropLast("Tests".count)))
-            || !portableModules.isSuperset(of: target.imports)
-    }
-}
-
-// A product lists its transitive dependencies too. Otherwise, a package that uses it couldn't rename them with module
-// aliases to resolve a name clash.
-for name in hasShell ? ["EtcdClient", "Raft"] : ["Raft"] {
-    var modules = [name]
-    for target in package.targets.reversed() where modules.contains(target.name) {
-        modules += target.imports.filter { !modules.contains($0) }
-    }
-    let libraries = package.targets.filter { $0.type == .system }.map(\.name)
-    package.products.append(.library(name: name, targets: modules.filter { !libraries.contains($0) }))
-}
-
-// MARK: Transitive dependencies
-// The source labs insert their own target above this marker (Tutorials/scripts/labs/source/package.py).
 
 // SwiftPM compiles a module again only if a direct dependency has changed. But compiled code also embeds the sizes of
 // structs from transitive dependencies, and would go stale when those change. So we make every transitive dependency a
 // direct one. The module still isn't allowed to import it.
-var reached: [String: Set<String>] = [:]
-for target in package.targets {
-    let indirect = Set(target.imports.flatMap { reached[$0] ?? [] }).subtracting(target.imports)
-    reached[target.name] = indirect.union(target.imports)
-    target.dependencies += indirect.sorted().map { .target(name: $0) }
+var allDependencies: [String: Set<String>] = [:]
+for target in targets {
+    var direct: Set<String> = []
+    for case .byNameItem(let name, _) in target.dependencies {
+        direct.insert(name)
+    }
+    let all = direct.union(direct.flatMap { allDependencies[$0, default: []] })
+    allDependencies[target.name] = all
+    target.dependencies += all.subtracting(direct).sorted().map { .target(name: $0) }
 }
 
-// MARK: Settings for all targets
-
-let commonSettings: [SwiftSetting] = [
-    .swiftLanguageMode(.v6), .strictMemorySafety(),
-    .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
-    .enableUpcomingFeature("MemberImportVisibility"), .enableExperimentalFeature("Lifetimes"),
-    // This Swift 6.3 optimizer pass can free a value that's still in use (Tests/Processes/Project/test_builds.py).
-    .unsafeFlags(["-Xllvm", "-sil-disable-pass=copy-to-borrow-optimization"]),
-]
-
-/// The debug build compiles whole modules instead of single files, which cuts build time by more than a third. Despite
-/// its name, the first flag doesn't turn on the optimizer. The second keeps the object files that SwiftPM expects.
-let wholeModuleFlags = [
-    "-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode", "-no-emit-module-separately-wmo",
-    "-index-ignore-system-modules",
-]
-/// These parse megabytes of text, so they're optimized even in debug builds. A diagram would otherwise take five
-/// seconds.
-let alwaysOptimized = ["Bytes", "Containers", "JSON", "Trace", "ArchitectureTests"]
-/// Tests that do heavy computation themselves. The others mostly call the code under test, so we don't optimize them.
-let computeHeavyTests = ["ArchitectureTests", "DiagramsTests", "LogBenchmarks", "StoreBenchmarks"]
-/// These need to be fast, but aren't on the server's key-value request path. `-Osize` cuts their compile time by a
-/// fifth.
-let optimizedForSize = [
-    "Kubernetes", "Membership", "Simulation", "Course", "Disasters", "Salvage", "V2API", "V2Server", "GRPCProxy",
-    "Gateway", "TraceModel", "Diagrams", "StorageMap", "Replay", "Evidence",
-]
-/// These modules have classes on the request and tracing paths. Swift's runtime checks for overlapping property
-/// accesses cost up to a tenth of a request's time, so we only keep them in debug builds.
-let withoutExclusivityChecks = [
-    "Trace", "Files", "Faults", "TLS", "EventLoop", "HTTP2Session", "TraceFiles", "HTTP", "GRPC", "Peers",
-    "OpenTelemetry",
-    "EtcdServer", "SimulatedKernel",
-]
-
-/// The modules that have line numbers and variables in the debug build.
-let debuggable = (consensus + storage + stateMachine + member).map(\.name) + ["Simulation"]
-
-/// A newer compiler may add warnings. They should fail our CI on Linux, but not a user's build.
-let isCI = !Context.environment["CI", default: ""].isEmpty
-
-let cTargets = ["CChecksum", "CFiles", "CEmbeddedFiles", "AllocationCounter", "SystemCalls"]
-for target in package.targets where target.type != .system && !cTargets.contains(target.name) {
-    var settings = commonSettings + (target.swiftSettings ?? [])
-    if isCI { settings.append(.treatAllWarnings(as: .error, .when(platforms: [.linux]))) }
-    let debugFlags = alwaysOptimized.contains(target.name) ? wholeModuleFlags + ["-O"] : wholeModuleFlags
-    settings.append(.unsafeFlags(debugFlags, .when(platforms: [.linux], configuration: .debug)))
-    if target.type == .test, !computeHeavyTests.contains(target.name) { settings += unoptimized }
-    if optimizedForSize.contains(target.name) {
-        settings.append(.unsafeFlags(["-Osize"], .when(configuration: .release)))
-    }
-    if withoutExclusivityChecks.contains(target.name) {
-        settings.append(.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)))
-    }
-    // Debug information for every module would slow the build by up to a seventh, so only the core gets it, and only
-    // in the debug build (Tutorials/project/building.md). Backtraces still name the other modules' functions.
-    if !isSanitized {
-        let isCore = debuggable.contains(target.name)
-        let condition: BuildSettingCondition =
-            isCore ? .when(platforms: [.linux], configuration: .release) : .when(platforms: [.linux])
-        settings.append(.unsafeFlags(["-Xfrontend", "-gnone"], condition))
-    }
-    if let fuzzingFlag { settings.append(.unsafeFlags([fuzzingFlag])) }
-    target.swiftSettings = settings
-    if target.type == .executable, isSanitized {
-        target.linkerSettings = [.unsafeFlags(["-Xlinker", "--export-dynamic"])]
-    }
+/// A library for other packages. It lists all of its modules, or a package that uses it couldn't rename them with
+/// module aliases to resolve a name clash.
+@MainActor func library(_ name: String) -> Product {
+    let modules = targets.filter { $0.type != .system && allDependencies[name, default: []].contains($0.name) }
+    return .library(name: name, targets: [name] + modules.map(\.name))
 }
 
-if let fuzzingFlag, let fuzz = package.targets.first(where: { $0.name == "fuzz" }) {
-    package.targets.append(.systemLibrary(name: "CLibFuzzer", path: "Tests/Processes/Fuzzing/CLibFuzzer"))
-    fuzz.dependencies.append("CLibFuzzer")
-    fuzz.swiftSettings?.append(.define("LIBFUZZER"))
-    fuzz.linkerSettings = [.unsafeFlags([fuzzingFlag, "-use-ld=lld"])]
-}
+let package = Package(
+    name: "etcd",
+    // Swift's `InlineArray`, and the `span` of an array, need macOS 26.
+    platforms: [.macOS(.v26)],
+    products: [library("EtcdClient"), library("Raft")],
+    targets: targets
+)

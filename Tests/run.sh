@@ -4,7 +4,8 @@
 #     bash Tests/run.sh               the essential tests: the modules, a cluster under kill -9 and the first seven tutorials
 #     bash Tests/run.sh debug         what CI runs next, with the same debug build: linters, generated files, the rest of the book
 #     bash Tests/run.sh ci            what CI runs last, with the release build: faults, etcd, recipes, labs, a browser
-#     bash Tests/run.sh all [PART]    the pre-release check, or one part of it: modules, server, tools, book, recipes, release, platforms, workflow
+#     bash Tests/run.sh all [PART]    the pre-release check, or one part of it: modules, server, tools, book, recipes, release,
+#                                     platforms, swiftbuild, workflow
 #     bash Tests/run.sh refresh       regenerates the checked-in golden files, diagrams, excerpts and reference pages
 #     bash Tests/run.sh night HOURS   more seeds, the fuzzer, sanitizers and timed benchmarks (Tests/long.sh)
 #
@@ -12,6 +13,7 @@
 #
 # ENVIRONMENT  ETCD_TEST_SANITIZE=X   builds in .build/X with the sanitizer X, which is `thread` or `address`
 #              ETCD_TEST_SLOWER=N     multiplies all timeouts
+#              USE_SWIFT_BUILD=1      builds with Swift Build, as Swift 6.4 does (Tutorials/scripts/build.sh)
 #              POISON_STALE_VIEWS=1   overwrites expired bytes (Poison.swift); the default with the debug build
 # READ NEXT    README.md
 set -euo pipefail
@@ -30,12 +32,13 @@ declare -A parts=(
     [recipes]='Recipes'
     [release]='Release'
     [platforms]='Platforms/test_debian_12.py Platforms/test_debian_13.py'
+    [swiftbuild]='Platforms/test_swift_build.py'
     [workflow]='Platforms/test_workflow.py'
 )
 paths=(Tests/Processes)
 
 begin() { printf '\n== %s (%d:%02d)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
-usage() { sed -n 4,11p Tests/run.sh >&2; exit 2; }
+usage() { sed -n 4,12p Tests/run.sh >&2; exit 2; }
 
 install() {
     begin install
@@ -45,16 +48,18 @@ install() {
 # build CONFIGURATION [FLAG...]: builds the package and points the tests at its binaries.
 build() {
     begin "build ($1)"
-    local flags=(-c "$@")
+    local flags=(-c "$@") scratch=.build
     if [[ -n ${ETCD_TEST_SANITIZE:-} ]]; then
+        scratch=.build/$ETCD_TEST_SANITIZE
         # The default linker fails with the sections that AddressSanitizer adds. The toolchain's own linker, lld, works.
-        flags+=("--sanitize=$ETCD_TEST_SANITIZE" --scratch-path ".build/$ETCD_TEST_SANITIZE" -Xswiftc -use-ld=lld)
+        flags+=("--sanitize=$ETCD_TEST_SANITIZE" --scratch-path "$scratch" -Xswiftc -use-ld=lld)
+        # A sanitizer's report should name functions and lines in every module.
+        flags+=(-Xswiftc -Xfrontend -Xswiftc -g -Xlinker --export-dynamic)
         # Leak detection needs permissions that containers usually do not have.
         export ASAN_OPTIONS=detect_leaks=0
     fi
-    swift build "${flags[@]}" 2>&1 | grep --line-buffered -v '^remark: Incremental compilation has been disabled'
-    ETCD_PROGRAMS=$(swift build "${flags[@]}" --show-bin-path)
-    export ETCD_PROGRAMS
+    bash Tutorials/scripts/build.sh "${flags[@]}"
+    export ETCD_PROGRAMS=$PWD/$scratch/$1
 }
 
 # run_tests MARKS [ARGUMENT...]: runs the tests that match a pytest mark expression.
@@ -129,12 +134,12 @@ case $tier in
             for path in ${parts[$1]}; do paths+=("Tests/Processes/$path"); done
             shift
         else
-            echo 'With pytest arguments but no part, `platforms` and `workflow` are left out.'
+            echo 'With pytest arguments but no part, `platforms`, `swiftbuild` and `workflow` are left out.'
         fi
         install all
         case $tier in
             all | all-modules) build release --build-tests ;;
-            all-platforms | all-workflow) ;; # A fresh system does its own build.
+            all-platforms | all-swiftbuild | all-workflow) ;; # A fresh system does its own build.
             *) build release ;;
         esac
         run_tests 'not night' "$@"

@@ -78,8 +78,8 @@ elif [[ -e Package.swift && -z ${ETCD_PROGRAMS:-} ]]; then
     is_macos || PATH=$PWD/.toolchain/usr/bin:$PATH
     chapter 'build: about three minutes the first time'
     echo "Meanwhile, open $PWD/Visualizer/Pictures/cluster.html in a browser. It runs the same code, and needs no build."
-    # The compiler repeats this harmless remark for each module (project/building.md).
-    show swift build 2>&1 | grep --line-buffered -v '^remark: Incremental compilation has been disabled' \
+    echo '$ swift build'
+    bash Tutorials/scripts/build.sh \
         || fail 'the build failed. To use a container instead, open this directory in VS Code and choose "Reopen in Container".
 Tutorials/tutorials/01-install.md has the steps.'
 fi

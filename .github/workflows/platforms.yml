@@ -1,9 +1,12 @@
-# Tests the other systems. These jobs have not run yet, so their failures don't fail the workflow or hold up a release.
+# Tests the other systems and the newest Swift. These jobs have not run yet, so their failures don't fail the workflow or hold up a release.
 name: platforms
 on:
   push:
     branches: [main]
   pull_request:
+  # A new toolchain can break us without any change of ours.
+  schedule:
+    - cron: "43 2 * * 1"
 permissions:
   contents: read
 jobs:
@@ -16,9 +19,6 @@ jobs:
       - uses: actions/checkout@v6
       - run: bash Tutorials/quickstart.sh
       - run: bash Tests/run.sh
-      # The pure layers don't need Homebrew, so they should work even if the steps above don't.
-      - if: failure()
-        run: ETCD_PURE_LAYERS=1 swift test
 
   arm64:
     runs-on: ubuntu-24.04-arm
@@ -32,3 +32,18 @@ jobs:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
       - run: bash Tests/run.sh
+
+  # The image's `latest` tag is the newest released toolchain, and install.sh keeps any that is new enough.
+  newest-swift:
+    runs-on: ubuntu-24.04
+    continue-on-error: true
+    timeout-minutes: 60
+    container:
+      image: swift:latest
+      options: --privileged --init
+    steps:
+      - run: apt-get update && apt-get install -y ca-certificates git
+      - uses: actions/checkout@v6
+      # Build as a user would. With `CI` set, a new warning would stop the job before we learned whether anything works.
+      - run: CI= bash Tutorials/quickstart.sh
+      - run: CI= bash Tests/run.sh

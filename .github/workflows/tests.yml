@@ -66,7 +66,7 @@ jobs:
       fail-fast: false
       matrix:
         # release.yml runs the `release` part itself, once per architecture.
-        part: [modules, server, tools, book, recipes, platforms, workflow]
+        part: [modules, server, tools, book, recipes, platforms, swiftbuild, workflow]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:

@@ -46,7 +46,7 @@ if [[ $(realpath -m "${ETCD_PROGRAMS:-.build/release}") == "$(realpath -m .build
     commit=$(git rev-parse --short=12 HEAD)
     [[ -z $(git status --porcelain -- Package.swift Sources Visualizer) ]] || commit+=-dirty
     # Binaries left over from an older commit must not claim this one.
-    swift build -c release >&2
+    bash Tutorials/scripts/build.sh -c release >&2
 fi
 programs=$(Tutorials/scripts/programs.sh --optimized)
 machine=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')

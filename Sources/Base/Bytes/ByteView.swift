@@ -21,7 +21,7 @@
 //          Bytes-V3  Don't store a view in anything that outlives the call that received it, unless that file's header
 //              names the owner and explains why the view stays valid.
 //          Bytes-V4  Keep the owner in a named variable. In `ByteSlice(a).view` the slice is a temporary, which Swift
-//              may free before the view is read. Tests/Modules/Architecture rejects such expressions.
+//              may free before the view is read. Tests/Modules/ArchitectureTests rejects such expressions.
 //          Bytes-V5  Only modules that may use unsafe code (listed in Bytes.swift) create views from pointers.
 // READ NEXT  ByteSlice.swift, for bytes that several owners share.
 

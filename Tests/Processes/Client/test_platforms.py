@@ -1,10 +1,9 @@
 """test_platforms.py: the portability checks for macOS and arm64 that can run without either.
 
-Tests/Modules/Architecture checks that the pure layers import no platform modules. No Swift is cross-compiled here.
+Tests/Modules/ArchitectureTests checks that the pure layers import no platform modules. No Swift is cross-compiled here.
 """
 
 import json
-import os
 import re
 import subprocess
 from pathlib import Path
@@ -31,24 +30,6 @@ def clang(target, *arguments):
         cwd=work_directory(),
         check=True,
     )
-
-
-def test_the_reduced_manifest_has_the_pure_layers_and_tests_that_need_nothing_else():
-    command = ["swift", "package", "--package-path", TOP, "--scratch-path", work_directory(), "dump-package"]
-    package = json.loads(subprocess.check_output(command, env={**os.environ, "ETCD_PURE_LAYERS": "1"}))
-    targets = {target["name"]: target for target in package["targets"]}
-    assert [product["name"] for product in package["products"]] == ["Raft"]
-    assert [platform["platformName"] for platform in package["platforms"]] == ["macos"]
-    pure = {directory.name for layer in PURE for directory in TOP.glob(f"Sources/{layer}/*/")}
-    libraries = {name for name, target in targets.items() if target["type"] != "test"}
-    assert libraries == pure | {"TraceModel", "Diagrams", "TestSupport"}
-    assert {"RaftTests", "BoltFileTests", "StateMachineTests", "MemberTests", "SimulationTests"} <= targets.keys()
-
-    # No remaining target may import a module that was left out.
-    for target in targets.values():
-        for file in (TOP / target["path"]).rglob("*.swift"):
-            imported = set(re.findall(r"(?m)^(?:\w+ )?import (\w+)", file.read_text()))
-            assert imported <= {*targets, "Foundation", "Synchronization", "Testing"}, file
 
 
 @pytest.mark.parametrize("target", ["arm64-apple-macos26", "x86_64-apple-macos26"])

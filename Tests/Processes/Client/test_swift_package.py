@@ -120,14 +120,17 @@ def built(package):
     # Otherwise the package manager would reuse the plan of the package that it has built before.
     flags = ["--disable-build-manifest-caching", "--disable-dependency-cache", "--disable-index-store", *sanitizer]
     paths = ["--package-path", copy_as_dependent(package), "--scratch-path", SCRATCH]
-    run("nice", "-n2", "swift", "build", "-c", MODE, *paths, *flags)
+    run("nice", "-n2", TOP / "Tutorials/scripts/build.sh", "-c", MODE, *paths, *flags)
     return SCRATCH / MODE / package.name
 
 
 def modules(package):
-    """The modules that a program consists of, except its own."""
-    objects = (built(package).parent / f"{package.name}.product/Objects.LinkFileList").read_text()
-    return {*re.findall(r"(\w+)\.build/", objects)} - {package.name.replace("-", "_"), "Files", "JSON"}
+    """Those of our modules that a program has code from, under their aliases."""
+    ours = {directory.name for directory in [*TOP.glob("Sources/*/*/"), *TOP.glob("Visualizer/*/*/")]}
+    symbols = run("nm", "--defined-only", built(package))
+    # A Swift symbol starts with `$s`, the length of its module's name, and that name. `Files` and `JSON` are the
+    # program's own.
+    return {name for name in ours | {"EtcdFiles", "EtcdJSON"} if f" $s{len(name)}{name}" in symbols} - {"Files", "JSON"}
 
 
 class Program:

@@ -28,7 +28,7 @@ export LC_ALL=C.UTF-8
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.." || exit 1
 # Leak detection needs permissions that containers usually do not have. Swift's own backtraces are off, because they
 # would interfere with those of the fuzzer.
-export SWIFT_BACKTRACE=enable=no ASAN_OPTIONS=detect_leaks=0:quarantine_size_mb=32 ETCD_FUZZING=fuzzer,address
+export SWIFT_BACKTRACE=enable=no ASAN_OPTIONS=detect_leaks=0:quarantine_size_mb=32
 
 seconds=${1:-3}
 shift $(($# > 0 ? 1 : 0))
@@ -39,7 +39,9 @@ trap 'rm -rf "$temporary"' EXIT
 # An input has at most 64 KiB. Exceeding any of the other limits counts as a bug.
 limits=(-max_len=65536 -timeout=5 -malloc_limit_mb=64 -rss_limit_mb=2048)
 
-if ! swift build -c release --scratch-path "$scratch" --product fuzz >"$temporary/build.log" 2>&1; then
+# The default linker fails with the sections that AddressSanitizer adds. The toolchain's own linker, lld, works.
+options=(-c release --scratch-path "$scratch" --product fuzz -Xswiftc -sanitize=fuzzer,address -Xswiftc -DLIBFUZZER -Xswiftc -use-ld=lld)
+if ! ETCD_TEST_PROGRAMS=1 bash Tutorials/scripts/build.sh "${options[@]}" >"$temporary/build.log" 2>&1; then
     grep -E 'error' "$temporary/build.log" || tail -n 20 "$temporary/build.log"
     echo 'Could not build the program `fuzz`.'
     echo '0 passed, 1 failed'

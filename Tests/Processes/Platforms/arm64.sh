@@ -63,15 +63,14 @@ for flag in "${flags[@]}"; do options+=(-Xswiftc "$flag"); done
 binaries=$work/debug # The tests recognize a debug build by this name.
 mkdir -p "$binaries"
 for product in "${products[@]}"; do
-    ETCD_TEST_PROGRAMS=1 swift build "${options[@]}" --product "$product" 2>&1 \
-        | grep --line-buffered -v '^remark: Incremental compilation has been disabled'
+    ETCD_TEST_PROGRAMS=1 bash Tutorials/scripts/build.sh "${options[@]}" --product "$product"
 
     # A wrapper script starts each binary in QEMU, so we don't have to register QEMU with the kernel (binfmt_misc).
     # Both go in one directory, because `playground` looks for `etcd` next to its own binary.
     command=("${qemu[@]}")
     # Without this variable, whole-server would set it and re-execute itself, bypassing the wrapper.
     if [[ $product == whole-server ]]; then command+=(-E SWIFT_DETERMINISTIC_HASHING=1); fi
-    ln -f "$work/build/$triple/debug/$product" "$binaries/$product.arm64"
+    ln -f "$work/build/debug/$product" "$binaries/$product.arm64"
     printf '#!/bin/sh\nexec %s -0 "$0" %s "$@"\n' "${command[*]@Q}" "${binaries@Q}/$product.arm64" >"$binaries/$product"
     chmod +x "$binaries/$product"
 done

@@ -16,8 +16,8 @@ from harness.servers import CHECKOUT, FIND_PROGRAMS, IS_DEBUG_BUILD, Server, wor
 pytestmark = pytest.mark.compilers
 
 #: The manifest makes products of two modules, so the tiny ones have their names.
-TARGETS = """[.target(name: "Raft"), .target(name: "EtcdClient", dependencies: ["Raft"]),
-              .executableTarget(name: "tiny", dependencies: ["EtcdClient"])]"""
+TARGETS = """[module("Sources/Raft"), module("Sources/EtcdClient", dependencies: ["Raft"]),
+              executable("Sources/tiny", dependencies: ["EtcdClient"])]"""
 
 #: Copies a field out of a noncopyable struct and then consumes the struct. Prints "freed" if the optimizer wrongly
 #: releases the copy along with it, and "alive" otherwise.
@@ -61,11 +61,12 @@ def write(path, text):
     return file
 
 
-def output_of_tiny_program(configuration):
-    write("Package.swift", Path(CHECKOUT, "Package.swift").read_text().replace("layers.flatMap { $0 }", TARGETS))
-    done = run("swift", "run", "-c", configuration, "tiny")
-    assert done.returncode == 0, done.stderr
-    return done.stdout.strip()
+def output_of_tiny_program(configuration, **variables):
+    manifest = Path(CHECKOUT, "Package.swift").read_text()
+    write("Package.swift", manifest.replace("layers.flatMap { $0 }", TARGETS).replace("+= testPrograms", "+= []"))
+    built = run(f"{CHECKOUT}/Tutorials/scripts/build.sh", "-c", configuration, **variables)
+    assert built.returncode == 0, built.stdout + built.stderr
+    return run(f".build/{configuration}/tiny").stdout.strip()
 
 
 @pytest.fixture
@@ -86,6 +87,24 @@ def test_a_new_private_field_reaches_the_modules_that_depend_on_it_indirectly(lo
     # Adding an Int grows `Outer` by 8 bytes and moves `last`. A stale main.swift would still use the old layout.
     write("Sources/Raft/Inner.swift", "package struct Inner { private var first = 1, second = 2; package init() {} }")
     assert output_of_tiny_program(configuration) == "7 24"
+
+
+@pytest.mark.prerelease
+@pytest.mark.parametrize("configuration", ["debug", "release"])
+def test_swift_build_accepts_our_flags_and_leaves_the_binaries_in_the_usual_place(lower_modules, configuration):
+    write("Sources/tiny/main.swift", "import EtcdClient\nprint(Outer().last)")
+    assert output_of_tiny_program(configuration, USE_SWIFT_BUILD="1") == "7"
+    assert "/out/Products/" in os.path.realpath(f"{work_directory()}/.build/{configuration}")
+
+
+@pytest.mark.parametrize(("first_run", "runs", "status"), [("kill -SEGV $$", 2, 0), ("exit 1", 1, 1)])
+def test_a_build_is_repeated_if_the_package_manager_crashes_but_not_after_an_error(first_run, runs, status):
+    swift = write("bin/swift", f"#!/bin/sh\necho >>runs\nif [ $(wc -l <runs) = 1 ]; then {first_run}; fi\n")
+    swift.chmod(0o755)
+    built = run(
+        f"{CHECKOUT}/Tutorials/scripts/build.sh", PATH=f"{swift.parent}:{os.environ['PATH']}", USE_SWIFT_BUILD=""
+    )
+    assert (Path(work_directory(), "runs").read_text().count("\n"), built.returncode) == (runs, status)
 
 
 def test_the_optimizer_does_not_free_a_copy_together_with_its_original(lower_modules):

@@ -24,7 +24,7 @@ def test_the_swift_tests_pass(module, record_property):
     # The B+tree manages its own memory. With this variable, `free` overwrites a block, so that a later read of it is
     # noticed.
     variables = {"MALLOC_PERTURB_": "165"} if module == "BoltFileTests" else {}
-    printed = run_swift_tests(rf"^{module}\.", **variables)
+    printed = run_swift_tests(module, **variables)
 
     # conftest.py adds these up for the summary. Swift's own total includes the tests that it skipped.
     total = int(re.search(r"Test run with (\d+) test", printed)[1])
@@ -45,4 +45,4 @@ PLATFORM_SENSITIVE = {"EventLoopTests", "FilesTests", "ProtobufTests", "TraceFil
     ],
 )
 def test_the_swift_tests_pass_with_a_macs_limits(module, like_macos):
-    run_swift_tests(rf"^{module}\.")
+    run_swift_tests(module)

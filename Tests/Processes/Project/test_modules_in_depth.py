@@ -21,4 +21,4 @@ def test_the_swift_tests_with_other_programs_pass(module):
 
 def test_simulated_clusters_keep_their_guarantees_with_a_thousand_seeds():
     seeds = os.environ.get("ETCD_TEST_SEEDS", "1000")
-    run_swift_tests(r"^SimulationTests\.(RandomFaultTests/(rules|versions)\(|CorruptLogTests)", ETCD_TEST_SEEDS=seeds)
+    run_swift_tests("SimulationTests", r"(RandomFaultTests/(rules|versions)\(|CorruptLogTests)", ETCD_TEST_SEEDS=seeds)

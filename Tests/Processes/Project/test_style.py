@@ -1,4 +1,4 @@
-"""test_style.py: the rules for the text of the code. Tests/Modules/Architecture has those that are our own."""
+"""test_style.py: the rules for the text of the code. Tests/Modules/ArchitectureTests has those that are our own."""
 
 import re
 import subprocess

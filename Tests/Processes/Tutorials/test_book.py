@@ -435,9 +435,9 @@ def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
     assert files
     output(tool_path("actionlint"), "-shellcheck=", "-pyflakes=", *files)
     tested = (
-        r"bash (\.ci/run|Tests/run\.sh|Tutorials/(quickstart|scripts/install|project/release)\.sh)"
+        r"(CI= )?bash (\.ci/run|Tests/run\.sh|Tutorials/(quickstart|scripts/install|project/release)\.sh)"
         r"|python3 Tutorials/(scripts/book/build|reference/package/document)"
-        r"|(ETCD_PURE_LAYERS=1 )?swift test|apt-get update && apt-get install"
+        r"|apt-get update && apt-get install"
     )
     steps = [(file, command) for file in files for command in re.findall(r"(?m)^[ -]*run: (.*)", file.read_text())]
     assert steps

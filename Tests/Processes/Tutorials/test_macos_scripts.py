@@ -77,7 +77,7 @@ def test_a_toolchain_that_the_dev_container_left_in_the_checkout_is_ignored(stan
     # Build a minimal checkout around the real script. Its setup scripts have nothing to install.
     for directory in ".toolchain/usr/bin", "Tests", "Tutorials/scripts":
         (tmp_path / directory).mkdir(parents=True)
-    for file in script, "Tutorials/scripts/macos.sh":
+    for file in script, "Tutorials/scripts/macos.sh", "Tutorials/scripts/build.sh":
         shutil.copy(TUTORIALS.parent / file, tmp_path / file)
     for file in "Package.swift", "Tests/install.sh", "Tutorials/scripts/install.sh":
         (tmp_path / file).touch()

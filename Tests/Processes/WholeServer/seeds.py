@@ -15,7 +15,7 @@ def build(folder, *flags):
     """Builds the whole-server binary and returns its path."""
     print(f"Building the simulators in {os.path.relpath(folder)} ...", flush=True)
     paths = ["--package-path", CHECKOUT, "--scratch-path", folder]
-    command = ["swift", "build", "-c", "release", "--product", "whole-server", *paths]
+    command = [f"{CHECKOUT}/Tutorials/scripts/build.sh", "-c", "release", "--product", "whole-server", *paths]
     done = subprocess.run([*command, *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
         sys.exit(done.stdout)

@@ -14,10 +14,8 @@ from harness.servers import BUILT, CHECKOUT, program
 
 #: The directory of each test target.
 MODULES = {
-    name: Path(CHECKOUT, directory)
-    for name, directory in re.findall(
-        r'(?s)\.testTarget\(\s*name: "(\w+)".*?path: "(.*?)"', Path(CHECKOUT, "Package.swift").read_text()
-    )
+    Path(directory).name: Path(CHECKOUT, directory)
+    for directory in re.findall(r'testSuite\(\s*"(.*?)"', Path(CHECKOUT, "Package.swift").read_text())
 }
 assert MODULES, "found no test targets in Package.swift"
 
@@ -26,14 +24,23 @@ def files_that_mention(pattern, module):
     return [file.name for file in MODULES[module].glob("*.swift") if re.search(pattern, file.read_text())]
 
 
-def run_swift_tests(pattern, *options, **variables):
-    """Runs the tests whose IDs match, and returns their output."""
+def runner_of(module):
+    """The command that runs a module's tests."""
     if sys.platform == "darwin":
-        runner = ["swift", "test", "--skip-build", "--disable-xctest"]
-    else:
-        runner = [program("etcdPackageTests.xctest"), "--testing-library", "swift-testing"]
+        return ["swift", "test", "--skip-build", "--disable-xctest"]
+
+    # Swift Build makes a binary for each module, while the native build system puts all tests in one.
+    binary = program(f"{module}-test-runner")
+    if not os.path.exists(binary):
+        binary = program("etcdPackageTests.xctest")
+    return [binary, "--testing-library", "swift-testing"]
+
+
+def run_swift_tests(module, selection="", **variables):
+    """Runs a module's tests, and returns their output. `selection` is a pattern for the rest of their IDs."""
+    pattern = rf"^{module}\.{selection}"
     done = subprocess.run(
-        [*runner, "--filter", pattern, *options],
+        [*runner_of(module), "--filter", pattern],
         cwd=CHECKOUT,
         env=os.environ | variables | {"NO_COLOR": "1"},
         stdin=subprocess.DEVNULL,
@@ -55,4 +62,4 @@ def run_swift_tests(pattern, *options, **variables):
 
 def run_swift_files(module, files, **variables):
     """Runs the tests that are declared in these files, and returns their output."""
-    return run_swift_tests(rf"^{module}\..*/({'|'.join(map(re.escape, files))}):", **variables)
+    return run_swift_tests(module, rf".*/({'|'.join(map(re.escape, files))}):", **variables)

@@ -14,8 +14,7 @@
 // By default, the test sends 20 random requests to a small store and checks the counted work, which is the same on
 // every machine. To search for ten minutes with a million keys and check the CPU time:
 //
-//     ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 .build/release/etcdPackageTests.xctest \
-//         --testing-library swift-testing --filter ExpensiveRequestTests
+//     ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 swift test -c release --filter ExpensiveRequestTests
 
 import Backend
 import BoltFile

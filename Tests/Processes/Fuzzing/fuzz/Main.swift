@@ -20,7 +20,7 @@
 // A decoder passes if no input makes it crash, hang, access memory outside its input (which AddressSanitizer detects),
 // use far too much memory, or violate the property that Decoders.swift checks. Returning an error is correct.
 //
-// TWO BUILDS  Instrumentation makes everything slower, so `fuzz run` exists only if ETCD_FUZZING is set, as
+// TWO BUILDS  Instrumentation makes everything slower, so `fuzz run` exists only if LIBFUZZER is defined, as
 // Tests/Processes/Fuzzing/fuzz.sh does. The ordinary build has `fuzz replay` instead (Replay.swift).
 //
 // READ NEXT  Decoders.swift

@@ -56,7 +56,7 @@ private let recordAddress: UInt = {
 
 #: Appended to Package.swift, so that we only compile what the tests need.
 TRIMMED_MANIFEST = """
-let needed = Set(TARGETS.flatMap { reached[$0, default: []].union([$0]) })
+let needed = Set(TARGETS.flatMap { allDependencies[$0, default: []].union([$0]) })
 package.targets.removeAll { !needed.contains($0.name) }
 package.products = []
 """
@@ -72,7 +72,7 @@ def build(mutants, binaries):
     while True:
         copy_checkout(mutated_files(mutants, binaries))
         done = subprocess.run(
-            ["swift", "build", "--build-tests"],
+            [CHECKOUT / "Tutorials/scripts/build.sh", "--build-tests"],
             cwd=COPY,
             env=environment,
             text=True,

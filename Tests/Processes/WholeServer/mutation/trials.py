@@ -25,7 +25,6 @@ from .scratch import BINARIES, COPY, TEST_MODULES
 BASELINES = COPY / ".build/baselines"
 #: What a test depends on, apart from its own module.
 SHARED_INPUTS = ["Sources", "Tests/Modules/TestSupport", "Tests/Modules/Storage/Golden"]
-SWIFT_TESTS = [str(BINARIES / "etcdPackageTests.xctest"), "--testing-library", "swift-testing"]
 
 #: A mutant can loop or allocate forever. We limit CPU time rather than elapsed time, so that a busy machine can't make
 #: a test fail.
@@ -48,10 +47,23 @@ class Baseline:
     switches: list[str]
 
 
+def runner_of(module):
+    """The command that runs a module's tests."""
+    # Swift Build makes a binary for each module, while the native build system puts all tests in one.
+    binary = BINARIES / f"{module}-test-runner"
+    if not binary.exists():
+        binary = BINARIES / "etcdPackageTests.xctest"
+    return binary, "--testing-library", "swift-testing"
+
+
+def tests_of(module):
+    listed = subprocess.check_output([*runner_of(module), "--list-tests"], text=True).splitlines()
+    return [test for test in listed if module_of(test) == module]
+
+
 def record_baselines(pattern, pool):
     """Returns the baseline of every test whose ID matches the pattern."""
-    listed = subprocess.check_output([*SWIFT_TESTS, "--list-tests"], text=True).splitlines()
-    tests = [test for test in listed if re.search(pattern, test)]
+    tests = [test for module in TEST_MODULES for test in tests_of(module) if re.search(pattern, test)]
     print(f"Recording which mutants matter in each of {len(tests)} tests ...", flush=True)
 
     # A baseline's file name is a hash of the test's ID and its inputs, so any change to them misses the cache.
@@ -117,18 +129,19 @@ def swift_failure(mutant, baselines):
     # Growing batches are a compromise.
     batch_size = 4
     while baselines:
-        batch = baselines[:batch_size]
+        runner = runner_of(module_of(baselines[0].test))
+        batch = [baseline for baseline in baselines if runner_of(module_of(baseline.test)) == runner][:batch_size]
         cpu_limit = MINIMUM_CPU_SECONDS + CPU_LIMIT_FACTOR * sum(baseline.cpu_seconds for baseline in batch)
         failure, _ = run_swift_tests([baseline.test for baseline in batch], cpu_limit, MUTANT=mutant.switch)
         if failure:
             return failure
-        baselines = baselines[batch_size:]
+        baselines = [baseline for baseline in baselines if baseline not in batch]
         batch_size *= 2
     return None
 
 
 def run_swift_tests(tests, cpu_limit, **variables):
-    """Runs the tests one at a time until one fails.
+    """Runs the tests, which must share a runner, one at a time until one fails.
 
     Returns a description of that failure or None, and the CPU time used.
     """
@@ -140,7 +153,7 @@ def run_swift_tests(tests, cpu_limit, **variables):
         | {"ETCD_REFRESH": "", "NO_COLOR": "1", "POISON_STALE_VIEWS": "1", "SWIFT_BACKTRACE": "enable=no"}
     )
     with subprocess.Popen(
-        [*limits, *SWIFT_TESTS, "--no-parallel", "--filter", pattern],
+        [*limits, *runner_of(module_of(tests[0])), "--no-parallel", "--filter", pattern],
         cwd=COPY,
         env=environment,
         text=True,

@@ -60,13 +60,10 @@ USES_OF_FLAWS = [
     r"(?m)^\n *if isFlawed \{\n.*\n *\}\n",
 ]
 
-#: A marker in Package.swift. The code below it adds dependencies and settings to every target, including ours.
-TARGETS_ARE_FINAL = "// MARK: Transitive dependencies"
-
 COMMENT_PARAGRAPH = re.compile(r"(?m)(^ *///? .+\n)+")
 IMPORT = re.compile(r"(?m)^(?:@testable )?import (\w+)")
-#: Captures the name, dependencies and directory of a target in Package.swift.
-TARGET = re.compile(r'name: "(\w+)",\s*(?:dependencies: \[([^]]*)\],\s*)?path: "([^"]+)"')
+#: Captures the directory, name and dependencies of a target in Package.swift.
+TARGET = re.compile(r'\(\s*"((?:\w+/)+([\w-]+))"(?:,\s*dependencies: \[([^]]*)\])?')
 COMPILER_ERROR = re.compile(r"(?m)^\S+: error: .*")
 TERMINAL_COLOR = re.compile(r"\x1b\[[\d;]*m")
 MAX_ERRORS_SHOWN = 10
@@ -147,31 +144,30 @@ def directories_of(modules: Iterable[str]) -> dict[str, str]:
     directories = {}
 
     # A single backward pass relies on the manifest listing each target after its dependencies.
-    for name, dependencies, directory in reversed(targets):
+    for directory, name, dependencies in reversed(targets):
         if name in needed:
             needed.update(re.findall(r"\w+", dependencies))
             directories[name] = directory
     return directories
 
 
-def manifest(modules: Iterable[str], imports: Iterable[str]) -> str:
-    """Returns Package.swift restricted to `modules`, plus a `checks` target that depends on `imports`."""
+def manifest(modules: Iterable[str], checked_modules: Iterable[str]) -> str:
+    """Returns Package.swift restricted to `modules`, plus a `checks` target that depends on `checked_modules`."""
 
     def strings(names: Iterable[str]) -> str:
         return ", ".join(f'"{name}"' for name in sorted(names))
 
-    text = (CHECKOUT / "Package.swift").read_text()
-    return replace(
-        text,
-        TARGETS_ARE_FINAL,
-        f"""// Only what this exercise needs.
+    checks = (
+        f'name: "checks", dependencies: [{strings(checked_modules)}], path: "Checks", swiftSettings: commonSettings'
+    )
+    return f"""{(CHECKOUT / "Package.swift").read_text()}
+// MARK: Only what this exercise needs
+
 let modulesOfExercise: Set<String> = [{strings(modules)}]
 package.products = []
 package.targets.removeAll {{ !modulesOfExercise.contains($0.name) }}
-package.targets.append(.executableTarget(name: "checks", dependencies: [{strings(imports)}], path: "Checks"))
-
-{TARGETS_ARE_FINAL}""",
-    )
+package.targets.append(.executableTarget({checks}))
+"""
 
 
 def read(root: str | pathlib.Path, directory: str) -> Files:
@@ -196,8 +192,8 @@ def cut(checks: Files, with_server: bool = False) -> Files:
         if path.startswith(DIRECTORIES_WITH_FLAWS) and path.endswith(".swift"):
             files[path] = without_flaws(path, files[path].decode()).encode()
 
-    # System modules such as Glibc aren't targets, so they can't be dependencies.
-    files["Package.swift"] = manifest(directories, imports & set(directories)).encode()
+    # Like every other target, the checks must list their transitive dependencies too.
+    files["Package.swift"] = manifest(directories, directories_of(imports)).encode()
     return files
 
 
@@ -242,7 +238,7 @@ def swift_build(product: str, directory: pathlib.Path) -> None:
     # Leave out the variables that would change how Package.swift configures the build.
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCD") and name != "CI"}
     result = subprocess.run(
-        ["swift", "build", "--disable-index-store", "--product", product],
+        ["bash", CHECKOUT / "Tutorials/scripts/build.sh", "--disable-index-store", "--product", product],
         cwd=directory,
         env=environment,
         stdout=subprocess.PIPE,
