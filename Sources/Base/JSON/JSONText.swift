@@ -12,7 +12,9 @@ package import Bytes
 extension ByteView {
     /// The text of a JSON string, given the valid text between its quotes.
     package var unescapedJSON: String {
-        if firstIndex(of: UInt8(ascii: "\\")) == nil, let text = utf8Text { return text }
+        let isPlainASCII = (0..<count).allSatisfy { self[$0] < 0x80 && self[$0] != UInt8(ascii: "\\") }
+        if isPlainASCII { return lossyText }
+
         var text = String.UnicodeScalarView()
         var position = 0
         while position < count {

@@ -62,17 +62,36 @@ package func wallClockText(_ nanoseconds: Int64) -> String {
 
 /// Parses the format that `wallClockText` writes; returns nil for any other text.
 package func wallClock(parsing text: String) -> Int64? {
-    // A timestamp has 30 bytes and seven numbers: year, month, day, hour, minute, second and nanosecond.
-    let numbers = text.split { !$0.isNumber }.compactMap { Int64($0) }
-    guard text.utf8.count == 30, numbers.count == 7 else { return nil }
-    // Out-of-range numbers, such as month 13, result in a time whose text is different. The comparison below detects
-    // that.
+    // Every event has a timestamp, so we work on the bytes. They must match the template, with a digit for each zero.
+    let template = "0000-00-00T00:00:00.000000000Z".utf8
+    guard text.utf8.count == template.count else { return nil }
+    var numbers: [Int64] = []
+    var number: Int64 = 0
+    for (byte, expected) in zip(text.utf8, template) {
+        if expected == UInt8(ascii: "0") {
+            guard (expected...UInt8(ascii: "9")).contains(byte) else { return nil }
+            number = number * 10 + Int64(byte - expected)
+        } else {
+            guard byte == expected else { return nil }
+            numbers.append(number)
+            number = 0
+        }
+    }
+
+    // A date that doesn't exist, such as February 30, turns into another one on the way back.
     let totalDays = days(year: numbers[0], month: numbers[1], day: numbers[2])
-    let hours = totalDays &* 24 &+ numbers[3]
-    let minutes = hours &* 60 &+ numbers[4]
-    let seconds = minutes &* 60 &+ numbers[5]
-    let nanoseconds = seconds &* nanosecondsPerSecond &+ numbers[6]
-    return wallClockText(nanoseconds) == text ? nanoseconds : nil
+    guard date(daysSince1970: totalDays) == (numbers[0], numbers[1], numbers[2]) else { return nil }
+
+    let hour = numbers[3]
+    let minute = numbers[4]
+    let second = numbers[5]
+    let fraction = numbers[6]
+    guard hour < 24, minute < 60, second < 60 else { return nil }
+
+    // A time that's too far from 1970 wraps around, so it doesn't survive the way back either.
+    let seconds = totalDays * secondsPerDay + hour * 3600 + minute * 60 + second
+    let nanoseconds = seconds &* nanosecondsPerSecond &+ fraction
+    return dividing(nanoseconds, by: nanosecondsPerSecond) == (seconds, fraction) ? nanoseconds : nil
 }
 
 /// Returns the quotient rounded down, and a remainder that is never negative.

@@ -181,6 +181,15 @@ struct TraceRoundTripTests {
         return record
     }
 
+    @Test(
+        "a timestamp that doesn't exist, doesn't fit or has another format is rejected",
+        arguments: [
+            "2026-02-29T10:14:16.000000250Z", "2026-13-01T10:14:16.000000250Z", "2026-11-00T10:14:16.000000250Z",
+            "2026-11-20T24:00:00.000000000Z", "2026-11-20T10:60:00.000000000Z", "2026-11-20T10:14:60.000000000Z",
+            "9999-11-20T10:14:16.000000250Z", "2026-11-20 10:14:16.000000250Z", "2026-11-20T10:14:16.00000025aZ", "",
+        ])
+    func invalidTimestamp(text: String) { #expect(wallClock(parsing: text) == nil) }
+
     @Test("every kind of event round-trips through the compact and JSON formats", arguments: 0..<50)
     func everyEventRoundTrips(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
