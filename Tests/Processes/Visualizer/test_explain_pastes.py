@@ -43,6 +43,7 @@ http: TLS handshake error: tls: first record does not look like a TLS handshake 
 does not match any of DNSNames ["a"]) => for a different name
 rpc error: code = ResourceExhausted desc = grpc: trying to send message larger than max (3000000000 vs. 2147483647) \
 => request or response is too large
+Error: etcdserver: requested lease not found => lease that doesn't exist ... was revoked or was never granted
 Error: context deadline exceeded => Cannot tell. The client timed out
 2026-01-05 10:00:00.000000 W | auth: simple token is not cryptographically signed => Cannot tell ... Harmless
 2026-01-05 10:00:00.000000 C | etcdmain: the moon is in the wrong phase => Cannot tell ... NOT EXPLAINED ... the moon

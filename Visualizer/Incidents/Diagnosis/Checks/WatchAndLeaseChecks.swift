@@ -79,36 +79,35 @@ extension Diagnosis {
                 ]))
     }
 
-    /// Reports a lease that expired while a client was still relying on it.
+    /// Reports keys that were deleted because their lease expired. A client's "lease not found" isn't enough for that,
+    /// since the lease may have been revoked or never granted. The catalog explains that error instead.
     func findExpiredLeases() {
+        // The WAL shows that a lease ended, but an expiry and a revocation look the same there. We can only tell if the
+        // metrics count every lease that ended as expired, including those in the WAL from before the last restart.
+        // Leases expire in healthy clusters too, so a client must also have been renewing one.
+        let loggedEnds = evidence.stores.map { store in
+            store.requests.count { if case .revoke = $0.effects.first { true } else { false } }
+        }
+        let scrape = newestMetrics.first { scrape in
+            let ended = max(scrape[MetricName.leasesRevoked], Double(loggedEnds.max() ?? 0))
+            return scrape[MetricName.leasesExpired] >= ended && scrape[MetricName.leasesRenewed] > 0
+        }
         let clientErrors = evidence[.output].mentioning("expired or revoked", "requested lease not found")
-        let scrape = newestMetrics.first { $0[MetricName.leasesExpired] > 0 && $0[MetricName.leasesRenewed] > 0 }
-        let reportedID = firstLeaseID(in: clientErrors)
-        let revocation = lastRevocation(ofLease: reportedID)
+        guard let scrape, let revocation = lastRevocation(ofLease: firstLeaseID(in: clientErrors)) else { return }
 
-        // Leases expire in healthy clusters too. We need either a client that ran into an error, or deleted keys along
-        // with metrics that show both renewals and an expiry.
-        guard !clientErrors.isEmpty || (scrape != nil && revocation != nil) else { return }
-
-        let leaseID = revocation?.leaseID ?? reportedID
-        let key = revocation?.firstKey ?? leaseID.flatMap(keyInPutCommand(withLease:))
-        let ttl = revocation?.ttlSeconds.map { " of \($0) s" } ?? ""
-        let counters = scrape?.cite(MetricName.leasesExpired) ?? []
+        let ttl = revocation.ttlSeconds.map { " of \($0) s" } ?? ""
         report(
             Finding(
-                key.map { "The key \($0) was deleted because its lease expired" } ?? "A client's lease expired",
-                explanation: "The client holding lease \(leaseID ?? "") did not renew it within its TTL\(ttl), so etcd "
-                    + "revoked it and deleted its keys. The client was paused, starved of CPU or unable to reach the "
-                    + "cluster.",
+                "The key \(revocation.firstKey) was deleted because its lease expired",
+                explanation: "Lease \(revocation.leaseID) wasn't renewed within its TTL\(ttl), so etcd revoked it and "
+                    + "deleted its keys. The evidence doesn't show why the renewals stopped.",
                 notAtFault: "etcd, which expired the lease as designed. No client deleted the key.",
-                citations: [clientErrors, revocation?.citation ?? []] + counters,
-                basis: scrape == nil
-                    ? .inferred("A client was still using the lease.")
-                    : .stated("The leader counted an expiry."),
+                citations: [clientErrors, revocation.citation] + scrape.cite(MetricName.leasesExpired),
+                basis: .stated("The leader counted an expiry."),
                 steps: [
                     .text(
-                        "Find out why the client stalled. Use a TTL longer than its pauses, and make it stop working "
-                            + "when it loses the lease.")
+                        "Check whether the client was paused, starved of CPU or unable to reach the cluster. Use a TTL "
+                            + "longer than its pauses, and make it stop working when it loses the lease.")
                 ]))
     }
 
@@ -136,13 +135,6 @@ extension Diagnosis {
             }
         }
         return nil
-    }
-
-    /// The key in the last put command with this lease: its first argument that isn't a flag or the lease ID.
-    private func keyInPutCommand(withLease leaseID: String) -> String? {
-        guard let command = evidence[.command].mentioning(leaseID).mentioning(" put ").last else { return nil }
-        let arguments = command.message.split(separator: " ").drop { $0 != "put" }.dropFirst()
-        return arguments.first { !$0.hasPrefix("-") && !$0.hasSuffix(leaseID) }.map(String.init)
     }
 }
 
