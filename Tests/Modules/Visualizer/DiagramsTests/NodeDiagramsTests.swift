@@ -214,6 +214,34 @@ struct NodeDiagramsTests {
         #expect(text.contains("`get x --rev=4` failed: revision 4 did not exist yet"), "\(text)")
     }
 
+    @Test("a table of revisions includes the compaction, and every value in its headline")
+    func compactionAndHeadlineAreInTheTable() throws {
+        let node = RecordedNode(7, name: "n1", clock: .init())
+        for (number, key) in "xyyxyyyyx".enumerated() { node.write(.put, [("\(key)", "value\(number + 2)")]) }
+        node.compact(4)
+        var request = DiagramRequest(CausalHistory.of([node]))
+        request.level = .plain
+        let text = try DiagramKind.mvcc.draw(request, width: 100).text.plain
+        let table = try #require(text.split(separator: "\n\n").dropFirst().first)
+        #expect(table.contains(/revision +3 *║ *4 .* 10/), "\(text)")
+
+        let headlineValues = text.prefix { $0 != "\n" }.matches(of: /value\d+/).map(\.0)
+        #expect(headlineValues.count == 3 && headlineValues.allSatisfy { table.contains($0) }, "\(text)")
+    }
+
+    @Test("a headline doesn't mention a deletion that the table leaves out")
+    func omittedDeletion() throws {
+        let node = RecordedNode(7, name: "n1", clock: .init())
+        for change in [("y", "1"), ("y", "2"), ("x", "1"), ("x", nil)] as [RecordedNode.Change] {
+            node.write(change.1 == nil ? .deleteRange : .put, [change])
+        }
+        for key in "yyyx" { node.write(.put, [("\(key)", "9")]) }
+        node.compact(4)
+        var request = DiagramRequest(CausalHistory.of([node]))
+        request.level = .plain
+        #expect(try DiagramKind.mvcc.draw(request, width: 100).canvas.title == "`x` is `9` now.")
+    }
+
     @Test("a member without a trace is not shown as having lost messages")
     func untracedMemberLosesNoMessages() throws {
         for kind in [Kind.writeThree, .readUnconfirmed] {
@@ -288,7 +316,7 @@ struct NodeDiagramsTests {
         for number in 10...25 { node.write(.put, [("k\(number)", "1")]) }
         for number in 10...25 { node.read("k\(number)") }
         let text = try DiagramKind.mvcc.draw(DiagramRequest(CausalHistory.of([node])), width: 200).text.plain
-        let counts = "2 older revisions and 2 other keys"
+        let counts = "2 other revisions and 2 other keys"
         #expect(text.contains("Not shown: \(counts)."), "\(text.suffix(300))")
     }
 

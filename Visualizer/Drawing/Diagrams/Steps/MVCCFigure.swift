@@ -75,7 +75,7 @@ struct MVCCFigure {
         self.store = store
         formatter = CaptionFormatter(request)
         filter = request.filter
-        shownRecords = Self.newestThatFit(records, level: request.level)
+        shownRecords = Self.recordsThatFit(records, compacted: store.keyspace.compacted, level: request.level)
         revisions = Set(shownRecords.map(\.written.main)).sorted()
         keys = Set(shownRecords.map(\.key)).sorted()
         keyNames = KeyNames(keys)
@@ -126,19 +126,26 @@ struct MVCCFigure {
         return wantedRequest == "\(request.rawValue)"
     }
 
-    /// Returns the longest suffix of `records` that stays within the limits on revisions and keys.
-    private static func newestThatFit(_ records: [Keyspace.Record], level: DiagramLevel) -> [Keyspace.Record] {
-        let limits = level == .details ? detailedLimits : briefLimits
-        var revisions: Set<Revision> = []
-        var keys: Set<ByteSlice> = []
-        var count = 0
-        for record in records.reversed() {
-            revisions.insert(record.written.main)
-            keys.insert(record.key)
-            if revisions.count > limits.revisions || keys.count > limits.keys { break }
-            count += 1
+    /// Returns the newest records that stay within the limits on revisions and keys, oldest first. The two on either
+    /// side of a compaction are always among them, so that the table can show it.
+    private static func recordsThatFit(_ records: [Keyspace.Record], compacted: Revision, level: DiagramLevel)
+        -> [Keyspace.Record]
+    {
+        var shown: Set<Int> = [records.count - 1]
+        if let lastCompacted = records.lastIndex(where: { $0.written.main < compacted }) {
+            shown.formUnion([lastCompacted, min(lastCompacted + 1, records.count - 1)])
         }
-        return records.suffix(count)
+
+        let limits = level == .details ? detailedLimits : briefLimits
+        var revisions = Set(shown.map { records[$0].written.main })
+        var keys = Set(shown.map { records[$0].key })
+        for index in records.indices.reversed() {
+            revisions.insert(records[index].written.main)
+            keys.insert(records[index].key)
+            if revisions.count > limits.revisions || keys.count > limits.keys { break }
+            shown.insert(index)
+        }
+        return shown.sorted().map { records[$0] }
     }
 
     /// The revisions in the table, apart from the newest, that haven't been compacted.
@@ -238,9 +245,14 @@ struct MVCCFigure {
         "`\(RequestFormatter.commandLine(read.request, limit: Self.maxKeyLength))`"
     }
 
-    /// Summarizes a key's last few values, as in "color was red, then blue, and is green now."
+    /// Summarizes a key's last few values in the table, as in "color was red, then blue, and is green now."
     private func headline(about key: ByteSlice) -> String {
-        let records = keyspace.records(of: key).suffix(Self.maxHeadlineValues)
+        // A value from a revision that we left out still has a bar in later columns, but a deletion leaves no mark.
+        let visibleValues = revisions.compactMap { store.record(of: key, at: $0) }.filter { $0.written.change == .put }
+        let drawnRecords = shownRecords + visibleValues
+        var records = keyspace.records(of: key).suffix(Self.maxHeadlineValues)
+        while records.count > 1, !records.allSatisfy(drawnRecords.contains) { records.removeFirst() }
+
         let values = records.map { $0.written.change == .put ? quotedValue($0) : "deleted" }
         let leadingDeletions = records.prefix { $0.written.change != .put }.count
         let earlierValues = values.dropLast().dropFirst(leadingDeletions)
@@ -375,7 +387,7 @@ struct MVCCFigure {
         let omittedRevisions = Set(matchingRecords.map(\.written.main)).count - revisions.count
         let omittedKeys = Set(matchingRecords.map(\.key)).count - keys.count
         var omissions: [String] = []
-        if omittedRevisions > 0 { omissions.append(Typography.pluralized(omittedRevisions, "older revision")) }
+        if omittedRevisions > 0 { omissions.append(Typography.pluralized(omittedRevisions, "other revision")) }
         if omittedKeys > 0 { omissions.append(Typography.pluralized(omittedKeys, "other key")) }
         if !omissions.isEmpty { diagram.notes.append("Not shown: \(CaptionFormatter.list(omissions)).") }
 
