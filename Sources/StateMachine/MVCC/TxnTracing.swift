@@ -12,7 +12,7 @@
 
 package import Bytes
 package import EtcdAPI
-import Identifiers
+package import Identifiers
 import Protobuf
 import Trace
 
@@ -51,6 +51,17 @@ extension TxnRequest.View {
             }
         }
         return ByteView()
+    }
+
+    /// The highest revision that one of the range requests asks for, or zero if they all want the latest.
+    package var highestRequestedRevision: Revision {
+        var highest = Revision.zero
+        for branch in [success, failure] {
+            for operation in branch {
+                if case .requestRange(let range) = operation.request { highest = max(highest, range.revision) }
+            }
+        }
+        return highest
     }
 }
 

@@ -337,7 +337,11 @@ def test_ordinary_logs_show_a_failover(kind):
         assert len(logged) > 1 and leaders(rows) == logged, text
         assert [name for name, cell in rows[-1].lanes.items() if "█" in cell] == [successor.name], text
         assert rows[-1].lanes[killed.name][0] in "×?", text
-        assert "Outages are lower bounds" in flat(text) and not re.search(r"No leader for (?!at least)", text), text
+        # Most of the failover passes before anyone logs it, so the milliseconds that the logs do show would mislead.
+        assert not re.search(r"No leader for (?!at least ([\d.]+ s|[5-9]\d\d ms))", flat(text)), text
+        assert "Logs don't show how long writes had already been failing" in flat(text) or not any(
+            row.is_outage for row in rows
+        ), text
         assert "Logs don't show requests" in text and "--trace-dir" in text
 
     eventually(check)

@@ -149,11 +149,9 @@ def test_transactions_leases_long_values_and_new_members_are_named():
     with Prompt("named", members=1) as prompt:
         revision = prompt.put(f"alice {'123456789-' * 5}")
         expect(prompt, "write", "`put alice 123456789-123456789-123…` succeeded")
-        for branch in ("put alice 2", "get alice"):
+        for kind, branch in ("write", "put alice 2"), ("read", "get alice"):
             assert "FAILURE" in prompt.transaction(f'value("alice") = "{branch[0]}"\n\n{branch}\n\n\n')
-            expect(
-                prompt, "write", rf'The transaction on `alice` returned FAILURE.* value\(alice\) = "{branch[0]}": no'
-            )
+            expect(prompt, kind, rf'The transaction on `alice` returned FAILURE.* value\(alice\) = "{branch[0]}": no')
         assert "SUCCESS" in prompt.transaction("\nput bob 1\n\n\n")
         expect(prompt, "replication", r"`txn \(put bob 1\)` was copied")
         expire(prompt, "session")

@@ -18,8 +18,8 @@ from harness.members import PATIENCE
 from harness.ui.visualizer import printed
 
 #: Parts of a request's note: what became of it after the reply, how it failed, and the request itself.
-EFFECT = r"committed anyway at \S+ s|never committed|no commit on record|stale, missed .+"
-FAILURE = r"failed.*?|client gave up|no reply before the member went down"
+EFFECT = r"committed anyway at \S+ s|took effect|never committed|no commit on record|stale, missed .+"
+FAILURE = r"failed.*?|client gave up|no reply before the member went down|reply not recorded"
 COMMAND = r"(?P<command>(?:put|get|del|txn|lease grant|lease revoke)\b[^:]*?)(?: via n\d)?"
 #: The pattern for each kind of note.
 NOTES = {

@@ -6,7 +6,7 @@
 // is harder to work with than a rule you can predict.
 //
 // Two things only count as the latest if there's nothing else: the cluster's final shutdown, and the background
-// requests that the `load` command generates.
+// requests that the `load` command generates. A health check is only drawn if the user names its key.
 //
 // READ NEXT  EpisodeFigure.swift
 
@@ -103,12 +103,12 @@ extension DiagramRequest {
 
         // We prefer requests that involve a key. Routine lease renewals are traced with the same method as lease
         // grants, so a request without a key only counts if the user entered it, or as a last resort.
-        let keyMethods: Set<TraceMethod> = kind == .read ? [.range] : [.put, .deleteRange, .txn]
-        let allMethods: Set<TraceMethod> = kind == .read ? [.range] : WriteEpisode.methods
+        let keyMethods: Set<TraceMethod> = kind == .read ? ReadEpisode.methods : [.put, .deleteRange, .txn]
+        let allMethods: Set<TraceMethod> = kind == .read ? ReadEpisode.methods : WriteEpisode.methods
 
         // At a prompt, show the request that the user just entered, unless another client has sent one since.
         if let entered = lastPromptRequest(allMethods), isAtPrompt, subjects.isEmpty {
-            let enteredArrivals = history.requests([entered.method]).filter { history.promptRequest(at: $0) == entered }
+            let enteredArrivals = history.requests(allMethods).filter { history.promptRequest(at: $0) == entered }
             let laterArrivals = newestArrivals(keyMethods).filter { arrival in
                 let arrivalTime = history.time(of: arrival)?.wall ?? 0
                 return arrivalTime > entered.time.upperBound && history.promptRequest(at: arrival) == nil
@@ -124,7 +124,7 @@ extension DiagramRequest {
     /// Returns the last request entered at a prompt that uses one of `methods` and matches the filter's keys.
     private func lastPromptRequest(_ methods: Set<TraceMethod>) -> PromptRequest? {
         history.promptRequests.last { request in
-            guard methods.contains(request.method) else { return false }
+            guard methods.contains(history.method(of: request)) else { return false }
             let key = request.arguments.dropFirst().first
             return filter.keys.allSatisfy { prefix in key?.hasPrefix(prefix) == true }
         }
@@ -147,22 +147,21 @@ extension DiagramRequest {
     /// Returns the time range for which a diagram needs every event, and the episode in that range, if there is one.
     /// This matters for long runs, where only part of the trace is kept in full detail.
     package func focus(of kind: DiagramKind) -> (time: ClosedRange<Int64>, episode: Episode?) {
+        if let episode { return (episode.period, episode) }
         let run = RunSummary(history)
-        var target = episode
-        if target == nil, kind == .election { target = chosenElection(among: run.elections)?.episode }
-        if target == nil, kind == .replication { target = run.repairs.last { includesSubject($0.members) } }
+        var target: Episode?
+        if kind == .election { target = chosenElection(among: run.elections)?.episode }
+        if kind == .replication { target = run.repairs.last { includesSubject($0.members) } }
 
         // If no member ever had to catch up, the replication diagram follows the last write instead.
         if target == nil, [.replication, .write, .read].contains(kind) {
             let (arrival, entered) = chosenRequest(kind)
-            if let arrival {
-                target = run.requests.individual.last { $0.value.arrival == arrival }?.value.episode
-            }
+            if let arrival { target = run.requests.episodesByArrival[arrival] }
             if target == nil, let time = requestTime(arrival: arrival, entered: entered, in: run) {
                 return (time...time, nil)
             }
         }
-        if let target { return (target.start...max(target.start, target.end), target) }
+        if let target { return (target.period, target) }
 
         // With no episode to go by, use the start of the filter's time range, or else the end of the run.
         var time = history.span.upperBound

@@ -72,7 +72,7 @@ extension Evidence {
                 ? "Times are in UTC if the logs have a time zone, starting on \(Timestamp(seconds: start).day)."
                 : "The sources have no timestamps.",
             "Logs don't show requests, leases or keys, and can't tell a crash from a pause or a partition. "
-                + "Outages are lower bounds: they can begin an election timeout or more before a member logs anything. "
+                + "An outage can begin an election timeout or more before a member logs anything. "
                 + "For the full picture, run this project's server with --trace-dir.",
         ]
         return timeline

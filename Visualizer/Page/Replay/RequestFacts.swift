@@ -28,7 +28,7 @@ struct RequestFacts: Sendable {
         let history = context.history
         let arrivals = context.events.filter { event in
             guard let request = history.request(at: event) else { return false }
-            return request.method == .range || WriteEpisode.methods.contains(request.method)
+            return request.isRead || WriteEpisode.methods.contains(request.method)
         }
 
         // Map each request's arrival to the event that completed or rejected it.
@@ -66,7 +66,7 @@ struct RequestFacts: Sendable {
         // Follow the request to find its events and its latency breakdown (the waterfall).
         var events: [Int?] = []
         var waterfall: Waterfall?
-        if isFollowed, request.method == .range, let path = history.readPath(from: arrival) {
+        if isFollowed, request.isRead, let path = history.readPath(from: arrival) {
             events = Self.events(of: path, in: history)
             waterfall = Waterfall(path, in: history)
         } else if isFollowed, let path = history.writePath(from: arrival) {
@@ -84,7 +84,7 @@ struct RequestFacts: Sendable {
                 "number": FactValue(Int(clamping: history.sequences[arrival])),
                 "command": .text(context.narrator.command(request)),
                 "key": .text(ReplayContext.text(ofKey: request.key)),
-                "diagramKind": .text(request.method == .range ? "read" : "write"),
+                "diagramKind": .text(request.isRead ? "read" : "write"),
                 "hasAllSteps": FactValue(isFollowed),
                 "steps": .list(steps),
                 "replyStep": FactValue(context.step(of: reply)),

@@ -47,6 +47,8 @@ public enum TraceMethod: UInt8, TraceWord {
     case memberAttributes
     /// Set the version that all members support.
     case clusterVersion
+    /// Run a transaction that only reads, and so needs no log entry.
+    case readOnlyTxn
 
     public static let names: [StaticString] = [
         "other",
@@ -69,6 +71,7 @@ public enum TraceMethod: UInt8, TraceWord {
         "memberChange",
         "memberAttributes",
         "clusterVersion",
+        "readOnlyTxn",
     ]
 }
 
@@ -134,7 +137,7 @@ public struct RequestReceivedOf<Key: TraceKey>: FrequentEvent {
     public var key: Key = Key()
     /// The end of the range; empty for a single key.
     public var rangeEnd: Key = Key()
-    /// The revision to read at; 0 for the newest.
+    /// The revision to read at; 0 for the newest. For a read-only transaction, the highest that any range asks for.
     public var revision: Revision = .zero
     /// Whether this member may answer a read from its own state, which may be stale.
     public var serializable: Bool = false

@@ -171,8 +171,7 @@ extension ServingHalf {
     private mutating func txn(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError) {
         let request = try TxnRequest.View(decoding: message)
         let id = call.id.rawValue
-        shared.traceArrival(
-            of: &call, RequestReceivedOf(method: .txn, call: id, key: request.firstKey, sizeBytes: message.count))
+        shared.traceArrival(of: &call, Self.arrival(of: request, call: id, sizeBytes: message.count))
 
         // We don't know yet which branch will run, so a write in either one makes the whole transaction a write. As in
         // etcd, so does a nested transaction (Applying.swift). Only writes are subject to the quota.
@@ -206,6 +205,17 @@ extension ServingHalf {
         // behind, so it catches up as it would for a linearizable read, and then `serveRead` decides.
         if error == nil, DisputedWrites.include(request, shared) { return try read(.txn, message, call, into: &output) }
         try proposals.queueRequest(.txn, message, of: call, unless: error, &shared, into: &output)
+    }
+
+    /// The trace event for a transaction's arrival. It tells reads from writes, so that a diagram can too.
+    private static func arrival(of txn: TxnRequest.View, call: UInt64, sizeBytes: Int) -> RequestReceivedOf<ByteView> {
+        var event = RequestReceivedOf(method: .txn, call: call, key: txn.firstKey, sizeBytes: sizeBytes)
+        if RequestCheck.isReadOnly(txn) {
+            event.method = .readOnlyTxn
+            event.revision = txn.highestRequestedRevision
+            event.serializable = RequestCheck.isSerializable(txn)
+        }
+        return event
     }
 
     /// Returns the error if the call's user lacks permission for the transaction's keys, or nil.

@@ -35,15 +35,89 @@ struct EpisodeStepTests {
                 "200 ms waiting for slow disks (fsync on n2 and n3)"
             ),
             ("crash n3; disk n1 slow 300; put n1 x=1; tick 5", "300 ms waiting for n1's disk (fsync)"),
-            ("disk n3 slow 400; put n1 x=1; tick 5", "2 ms waiting for messages between n1 and n2"),
-            ("crash n3; pause n2; put n1 x=1; tick 3; resume n2; tick 1", "waiting for n2, which wasn't running"),
-            ("partition n1 | n2 n3; run 5; put n1 x=1; tick 5", "waiting for a majority"),
+            ("crash n3; pause n2; put n1 x=1; tick 3; resume n2; tick 1", "with only 1 of 3 voters running"),
+            ("pause n1; put n2 x=1; tick 3; resume n1; tick 1", "waiting for n1, which wasn't running"),
+            ("partition n1 | n2 n3; run 5; put n1 x=1; tick 5", "with n1 cut off from the majority"),
         ])
     func longestWait(commands: String, wait: String) throws {
         let text = try diagramText(.write, ScenarioCache.commands(commands))
         #expect(
             text.contains("\(wait).") && text.split(separator: "░").dropFirst().first?.contains(wait) == true, "\(text)"
         )
+    }
+
+    @Test(
+        "there's no band unless one wait took most of the time",
+        arguments: [(DiagramKind.write, "disk n3 slow 400; put n1 x=1; tick 5"), (.election, "tick 1")])
+    func noDominantWait(kind: DiagramKind, commands: String) throws {
+        let text = try diagramText(kind, ScenarioCache.commands(commands))
+        #expect(!text.contains("░") && !text.contains("don't show why"), "\(text)")
+    }
+
+    @Test("an election that a hanging disk caused points to that disk, and not to the voting")
+    func hangingDiskElection() throws {
+        let commands = "put n1 x=0; tick 50; disk n1 hangs; put n1 x=1; tick 30"
+        let text = try diagramText(.election, ScenarioCache.commands(commands))
+        #expect(text.contains(/░ (9\d\d ms|1(\.\d)? s) waiting for n1's disk/), "\(text)")
+    }
+
+    @Test(
+        "an election's band covers the whole time without a quorum, whichever faults combined to cause it",
+        arguments: [
+            ("partition n3 | n1 n2; crash n1; tick 50; heal; tick 30", "cut off from the majority"),
+            ("pause n2; pause n3; tick 45; crash n1; tick 5; resume n2; resume n3; tick 30", "1 of 3 voters running"),
+        ])
+    func electionWithoutQuorum(commands: String, reason: String) throws {
+        let text = try diagramText(.election, ScenarioCache.commands(commands))
+        let band = try #require(text.firstMatch(of: /░ ([\d.]+) s ([^░]*)/), "\(text)")
+        #expect(Double(band.1)! >= 4 && band.2.contains(reason), "\(text)")
+    }
+
+    @Test(
+        "a headline includes the recovery that restored the quorum",
+        arguments: [
+            ("crash n2; crash n3; tick 30; restart n3; tick 30", "n2 crashed. n3 crashed. n3 restarted. n"),
+            ("pause n2; pause n3; tick 30; resume n2; tick 30", "n2 was paused. n3 was paused. n2 resumed. n"),
+            ("crash n2; crash n3; tick 2; restart n2; tick 30", "n2 crashed. n3 crashed. n2 restarted. n1 stayed"),
+        ])
+    func recoveryInHeadline(commands: String, headline: String) throws {
+        let text = try diagramText(.election, ScenarioCache.commands(commands))
+        #expect(text.hasPrefix(headline), "\(text)")
+    }
+
+    @Test("at the lecture level, a membership change is replicated like any other entry")
+    func membershipChangeHasMessages() throws {
+        let text = try diagramText(.election, ScenarioCache.commands("change n1 ~n4; tick 2"), .lecture)
+        #expect(text.contains(/AppendEntries.*success.*appended a membership change.*n4 was added/), "\(text)")
+    }
+
+    @Test("a diagram that shows a learner's reply says that it doesn't count")
+    func learnerReply() throws {
+        let records = try ScenarioCache.commands("change n1 ~n4; tick 2; crash n2; crash n3; put n1 x=1; tick 2")
+        #expect(try diagramText(.write, records).contains("n4 is a learner, so its reply doesn't count"))
+    }
+
+    @Test("a diagram explains why a message reaches a member that it calls silent")
+    func oneWayCut() throws {
+        let records = try ScenarioCache.commands("cut n2 -> n1; tick 12; read n1 x; tick 3").unlabeled
+        #expect(try diagramText(.read, records).contains(/n2: silent.*Silent: a peer didn't hear from n2/))
+    }
+
+    @Test("a failover between members without traces gets no duration that only covers the voting")
+    func untracedFailover() throws {
+        let records = try ScenarioCache.commands("tick 2; pause n1; tick 9; campaign n2; tick 30")
+        let winner = try #require(records.last { RoleChanged.payload(of: $0.event)?.role == .leader }).member
+        let witness = try #require(records.first { $0.member != 1 && $0.member != winner }).member
+        let text = try diagramText(.timeline, records.filter { $0.member == witness })
+        #expect(text.contains("The traces don't show how long writes were unavailable"), "\(text)")
+    }
+
+    @Test("episodes are numbered in the order that the timeline marks them")
+    func episodeOrder() throws {
+        let records = try ScenarioCache.commands("tick 2; pause n1; tick 3; put n2 x=1; tick 25; resume n1; tick 2")
+        let text = try diagramText(.timeline, records.unlabeled)
+        let numbers = text.matches(of: /\[(\d+)\]/).compactMap { Int($0.1) }
+        #expect(numbers.count >= 3 && numbers == numbers.sorted(), "\(text)")
     }
 
     @Test("every step in a sequence diagram has a timestamp, and the abbreviation WAL is spelled out only once")
@@ -114,7 +188,7 @@ struct EpisodeStepTests {
     func unconfirmedForwardedRead() throws {
         let text = try diagramText(
             .read, ScenarioCache.commands("partition n1 n2 | n3 n4 n5; run 5; read n2 x; tick 24", members: 5))
-        #expect(text.contains(/waiting for a majority.*n1 asked them/), "\(text)")
+        #expect(text.contains(/with n2 cut off from the majority.*n1 asked them/), "\(text)")
     }
 
     @Test("an entry conflicts even if the leader has compacted its own entry at that index")

@@ -77,7 +77,7 @@ struct OverlappingFaultsTests {
     @Test("a network heal that coincides with a crash is shown only once")
     func healDuringCrashAppearsOnce() throws {
         let run = try records("partition n3 | n1 n2; tick 5; crash n1; heal; campaign n3; tick 30")
-        #expect(try diagramText(.election, run).ranges(of: "network healed").count == 1)
+        #expect(try diagramText(.election, run).ranges(of: /\d The network healed/).count == 1)
     }
 
     @Test("a leader that survives a short partition is drawn as isolated during it")
@@ -240,7 +240,7 @@ struct OverlappingFaultsTests {
     func laterFault() throws {
         let run = try records("crash n2; tick 30; pause n1; tick 5; resume n1; restart n2; tick 40", members: 2)
         #expect(
-            try diagramText(.election, run).contains(/^n2 crashed. n1 was paused. n. was elected.*n2 restarted/))
+            try diagramText(.election, run).contains(/^n2 crashed. n1 was paused. n2 restarted. n. was elected/))
     }
 
     @Test("an entry that a crashed member hadn't fsynced is marked as possibly not on disk")

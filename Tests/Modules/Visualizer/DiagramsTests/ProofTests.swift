@@ -80,7 +80,7 @@ struct ProofTests {
         .writeOverwritten: [
             "entries-appended", "log-synced", "member-started", "raft-message-received", "raft-message-sent",
             "request-proposed", "request-received", "write-issued", "fault-injected", "entry-applied", "role-changed",
-            "entries-truncated",
+            "entries-truncated", "configuration-changed",
         ],
         .readOne: [
             "responses-sent", "member-started", "range-evaluated", "read-index-requested", "read-index-known",
@@ -117,6 +117,7 @@ struct ProofTests {
         ],
         .readLost: [
             "member-started", "raft-message-sent", "read-queued", "request-received", "role-changed", "fault-injected",
+            "configuration-changed",
         ],
         .readRestarted: [
             "raft-started",

@@ -27,3 +27,8 @@ def longest_wait(diagram):
     match = re.search(rf"Longest wait: (?:a total of )?({DURATION}) ([^.]*)", " ".join(diagram.split()))
     assert match, f"the longest wait is missing:\n{diagram}"
     return seconds(match[1]), match[2]
+
+
+def bands(diagram):
+    """The seconds and the label of each band that marks a wait."""
+    return [(seconds(duration), label) for duration, label in re.findall(rf"░ ({DURATION}) (.*?) ░", diagram)]

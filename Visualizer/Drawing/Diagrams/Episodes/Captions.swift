@@ -48,6 +48,8 @@ extension CaptionFormatter {
         case .gaveUp(nil): return Caption("gave up", "The client gave up waiting.")
         case .gaveUp(let message): return Caption("gave up", "The client gave up with \(Self.error(message)).")
         case .noReply: return Caption("no reply", "\(name) had recorded no reply by this point.")
+        case .unknownReply:
+            return Caption("unknown", "\(name)'s trace has no reply, but some of its events may be missing.")
         case .unrecordedRequest where step.member == .none: return Caption("started", "The client started its request.")
         case .unrecordedRequest: return Caption("started", "The client tried to reach \(name).")
         case .unrecordedReply: return Caption("OK", "The client got its reply, which isn't in the traces.")
@@ -177,6 +179,9 @@ extension CaptionFormatter {
         case .transfer(let target, let reason):
             return Caption(
                 "hands over", "The leader \(name) started handing over to \(names[target])\(reasonClause(reason)).")
+        case .appendChange(let index):
+            return Caption(
+                "entry \(index)", "The leader \(name) appended a membership change to its log at index \(index).")
         case .membership(let change, let configuration): return membershipCaption(change, resultingIn: configuration)
 
         // A log repair.
@@ -391,20 +396,11 @@ extension CaptionFormatter {
             switch reason {
             case .fsync(let members) where members.count > 1: "waiting for slow disks (fsync on \(list(members)))"
             case .fsync(let members): "waiting for \(list(members))'s disk (fsync)"
-            case .members(let running, let all): "with only \(running) of \(all) voters running"
-            case .discardedEntry: "waiting for an entry that was already discarded"
             case .messages(let members): "waiting for messages between \(list(Array(members)))"
-            case .frozen(let member): "waiting for \(names[member]), which wasn't running"
-            case .processing(let member): "inside \(names[member])"
-            case .apply(let member): "waiting for \(names[member]) to apply entries"
-            case .sending(let member): "waiting to get the entry to \(names[member])"
-            case .commitNotice(let member): "waiting for \(names[member]) to learn of the commit"
-            case .leader: "waiting to reach a working leader"
-            case .majority: "waiting for a majority"
             case .electionTimer(let member): "waiting for \(names[member])'s election timer"
-            case .winner: "without a successful election"
-            case .votes: "collecting votes"
-            case .unknown: "waiting"
+            case .frozen(let member): "waiting for \(names[member]), which wasn't running"
+            case .voters(let running, let all): "with only \(running) of \(all) voters running"
+            case .minority(let member): "with \(names[member]) cut off from the majority"
             }
         return "\(Self.duration(nanoseconds)) \(activity)"
     }

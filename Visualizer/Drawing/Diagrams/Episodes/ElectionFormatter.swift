@@ -4,8 +4,8 @@
 //     summary    Elections and writes need a majority: 2 of the 3 voters.
 //     notes      Votes for n2 in term 3: n1 –, n2 yes, n3 yes: a majority.
 //
-// A headline names at most two disturbances and then says who led in the end. Any other faults are visible in the
-// figure. The timeline diagram uses the same headlines as captions for its elections.
+// A headline names at most two disturbances and one recovery, and then says who led in the end. Any other faults are
+// visible in the figure. The timeline diagram uses the same headlines as captions for its elections.
 //
 // READ NEXT  SequenceLayout.swift
 
@@ -34,17 +34,17 @@ struct ElectionFormatter {
 
     /// Says what disturbed the cluster and how it turned out.
     func headline(of episode: ElectionEpisode) -> String {
-        let causes = episode.causes(changes)
-        var sentences = causes.map { captions.caption(of: $0).sentence }
+        let steps = episode.headlineSteps(changes)
+        var sentences = steps.map { captions.caption(of: $0).sentence }
         if let election = episode.election {
-            sentences.append(outcome(of: episode, wonAt: election.events[0], after: causes.last))
+            sentences.append(outcome(of: episode, wonAt: election.events[0], after: steps.last))
         } else {
-            sentences.append(outcomeWithoutWinner(of: episode, after: causes.last))
+            sentences.append(outcomeWithoutWinner(of: episode, after: steps.last))
         }
         return sentences.joined(separator: " ")
     }
 
-    /// Says who won, and how long after the disturbance `cause` if there was one.
+    /// Says who won, and how long after `cause`, the last fault or recovery in the headline.
     private func outcome(of episode: ElectionEpisode, wonAt winningEvent: Int, after cause: EpisodeStep?) -> String {
         let winner = history.member(at: winningEvent)
         let name = names[winner]

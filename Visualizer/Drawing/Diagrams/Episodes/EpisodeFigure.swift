@@ -96,12 +96,35 @@ struct EpisodeFigure {
         var sentences = notes
         let hasEstimatedTime = stepList.steps.contains { $0.change?.isObserved == true }
         if hasEstimatedTime { sentences.append("The start of a stall or silence is an estimate.") }
+        sentences += messageNotes
         if omittedStepCount > 0 { sentences.append("Omitted: \(Typography.pluralized(omittedStepCount, "step")).") }
         return sentences
     }
 
-    /// A summary sentence about what delayed the request most. Empty for an election, or if there's no wait to report.
+    /// Explains the arrows that would otherwise mislead: a learner's reply, and a message to or from a silent member.
+    private var messageNotes: [String] {
+        var learners: Set<MemberID> = []
+        var silentMembers: Set<MemberID> = []
+        for message in stepList.steps.flatMap({ $0.incoming + $0.outgoing }) where message.received != nil {
+            let content = message.content
+            let states = stepList.phases.phase(at: message.sent.moment).members
+            if content.isReply, states[content.from]?.isLearner == true { learners.insert(content.from) }
+            silentMembers.formUnion([content.from, content.to].filter { states[$0]?.impairment == .silent })
+        }
+
+        let names = formatter.names
+        return learners.sorted().map { "\(names[$0]) is a learner, so its reply doesn't count toward a majority." }
+            + silentMembers.sorted().map {
+                "Silent: a peer didn't hear from \(names[$0]), but some messages got through."
+            }
+    }
+
+    /// A summary sentence about what took most of the time, or about our not knowing. Often there's nothing to say, and
+    /// an election's wait only needs its band.
     var waitSentence: [String] {
+        if let delay = stepList.unexplainedDelay {
+            return ["The traces don't show why it took \(CaptionFormatter.duration(delay))."]
+        }
         guard let wait = stepList.longestWait, client != nil else { return [] }
         let qualifier = wait.legs.count > 1 ? "a total of " : ""
         return ["Longest wait: \(qualifier)\(formatter.phrase(waiting: wait.nanoseconds, for: wait.reason))."]
@@ -147,7 +170,7 @@ extension EpisodeStep {
     /// Whether the step is drawn in the client's lane rather than a member's.
     var isAtClient: Bool {
         switch kind {
-        case .gaveUp, .noReply, .unrecordedRequest, .unrecordedReply: true
+        case .gaveUp, .noReply, .unknownReply, .unrecordedRequest, .unrecordedReply: true
         default: false
         }
     }

@@ -36,7 +36,7 @@ extension EpisodeFigure {
             figure = EpisodeFigure(ReadEpisode(path, in: history), formatter)
         } else if let promptRequest {
             return EpisodeFigure(unrecorded: promptRequest, formatter)
-        } else if history.requests(kind == .read ? [.range] : WriteEpisode.methods).isEmpty {
+        } else if history.requests(kind == .read ? ReadEpisode.methods : WriteEpisode.methods).isEmpty {
             throw DiagramError("these traces contain no \(kind.rawValue)")
         } else {
             throw DiagramError("no \(kind.rawValue) in these traces matches the filter")
@@ -89,14 +89,19 @@ extension EpisodeFigure {
         func rank(_ member: MemberID) -> Int { firstLanes.firstIndex(of: member) ?? firstLanes.count }
         members.sort { rank($0) < rank($1) }
 
-        // If the reply could be in a gap in the trace, we can't claim that the client was kept waiting.
-        if request.mayHaveUnrecordedReply(in: formatter.history) {
+        // If the reply could be missing from the trace, we can't claim that the client was kept waiting.
+        let name = formatter.names[participants.contacted]
+        if request.isReplyUnknown {
             headline = "`\(client.command)` has no reply on record."
-            stepList.longestWait = nil
+            summary.append("\(name)'s trace may be incomplete, so we can't tell whether it replied.")
+            stepList.unexplainedDelay = nil
+            if formatter.history.firstEventAfterGap(following: request.arrival) != nil { stepList.longestWait = nil }
+        } else if stepList.unexplainedDelay != nil, participants.lacksLeader {
+            summary.append("\(name) knew of no leader when the request arrived.")
+            stepList.unexplainedDelay = nil
         }
 
         // A stalled process records nothing, so the request may have sat in its socket for longer than any wait we saw.
-        let name = formatter.names[participants.contacted]
         if let stallNanoseconds = request.stallBeforeArrival(in: steps.phases) {
             let duration = CaptionFormatter.duration(stallNanoseconds)
             summary.append(
@@ -112,33 +117,35 @@ extension EpisodeFigure {
     // MARK: Writes
 
     private init(_ write: WriteEpisode, _ formatter: CaptionFormatter) {
-        let decision = write.decision
-        let tookElseBranch = decision?.branch.succeeded == false
-        let client = Client(command: formatter.command(write), result: tookElseBranch ? "FAILURE" : "OK")
+        let client = Client(command: formatter.command(write), result: "OK")
         self.init(write.stepList, write.client, write.members, client, formatter)
         claims = write.claims
         headline += effect(of: write)
-        if let explanation = explanation(of: write) { summary.append(explanation) }
-
-        if let decision, !decision.comparisons.isEmpty {
-            describeTransaction(write, comparisons: decision.comparisons, branch: decision.branch)
+        if let missingMajority = missingMajority(of: write) {
+            summary.append(missingMajority)
+            stepList.unexplainedDelay = nil
+        } else if let explanation = explanation(of: write) {
+            summary.append(explanation)
         }
+
+        if let decision = write.decision { describe(decision, of: write.path.request, reply: write.client.reply) }
         if formatter.level == .details { addDetails(of: write) }
     }
 
     /// Reports what a transaction compared, and which branch it ran as a result.
-    private mutating func describeTransaction(
-        _ write: WriteEpisode, comparisons: [ComparisonEvaluated], branch: TxnDecided
-    ) {
-        if write.client.reply == .success {
-            let key = RequestFormatter.key(write.path.request.key, limit: Self.headlineKeyLimit)
+    private mutating func describe(_ decision: TransactionDecision, of request: RequestReceived, reply: ClientReply) {
+        guard !decision.comparisons.isEmpty else { return }
+        let branch = decision.branch
+        if reply == .success {
+            let key = RequestFormatter.key(request.key, limit: Self.headlineKeyLimit)
             let result = branch.succeeded ? "SUCCESS: its comparisons held" : "FAILURE: a comparison did not hold"
             headline = "The transaction on `\(key)` returned \(result)."
+            if !branch.succeeded { client?.result = "FAILURE" }
         }
 
         // Evaluation stops at the first comparison that fails, so the last ones are the most informative.
         let limit = formatter.level == .details ? Self.listedComparisonLimit : 1
-        summary += comparisons.suffix(limit).map { "It checked \(RequestFormatter.comparison($0))." }
+        summary += decision.comparisons.suffix(limit).map { "It checked \(RequestFormatter.comparison($0))." }
         summary.append("It ran the branch \(RequestFormatter.branch(branch)).")
     }
 
@@ -146,40 +153,39 @@ extension EpisodeFigure {
     private func effect(of write: WriteEpisode) -> String {
         if write.client.reply == .success { return write.isLost ? " Another entry replaced it anyway." : "" }
         return switch write.effect {
-        case .applied: " It took effect anyway."
+        case .applied: write.client.isReplyUnknown ? " It took effect." : " It took effect anyway."
         case .discarded: write.truncation == nil ? " It will never take effect." : " It was discarded."
         case .undecided where formatter.history.mayContinue: " The loaded traces show no effect."
-        case .undecided: " It has not taken effect so far."
+        case .undecided: " The traces show no effect so far."
         case .notProposed, .refused: ""
         }
     }
 
-    /// Explains why a write ended as it did, or returns nil if there's nothing to add. The steps can't always do that,
-    /// because the reason is often something that didn't happen.
-    private func explanation(of write: WriteEpisode) -> String? {
-        if write.effect == .refused {
-            return "The error came only when the members applied the entry, so it changed nothing."
+    /// Explains why the leader that appended a write didn't commit it. Nil if it did, or may have.
+    private func missingMajority(of write: WriteEpisode) -> String? {
+        // This only needs explaining if the client got no OK, or if it took a later leader to commit the write.
+        let needsExplaining = write.client.reply != .success || write.lateCommit != nil
+        guard needsExplaining, !write.isCommitted, write.leaderPath.index != .zero, write.knowsAllHolders else {
+            return nil
         }
-
-        let wasAcknowledged = write.client.reply == .success
-        if write.isCommitted {
-            guard wasAcknowledged else {
-                return "A client that gets no OK can't know whether its write will take effect."
-            }
-            guard formatter.level == .lecture, formatter.violationWarning == nil else { return nil }
-            return "A write is acknowledged once a majority has it on disk and it has been applied."
-        }
-
-        // The traces don't show the original leader committing the write. That only needs explaining if the client got
-        // no OK, or if it took a later leader to commit it.
-        if wasAcknowledged, write.lateCommit == nil { return nil }
-        let hasLogEntry = write.leaderPath.index != .zero
-        guard hasLogEntry else { return write.effect == .applied ? nil : "The traces show no log entry for it." }
-
         let leader = formatter.names[write.members.leader]
         let fraction = "\(write.holders.count) of \(write.members.voters.count)"
         return "As leader of term \(write.leaderPath.term), "
             + "\(leader) only heard of a copy on \(fraction) disks, and needed \(write.members.majority)."
+    }
+
+    /// Explains how any other write ended, or returns nil if the steps say it all.
+    private func explanation(of write: WriteEpisode) -> String? {
+        if write.effect == .refused {
+            return "The error came only when the members applied the entry, so it changed nothing."
+        }
+        if write.client.reply == .success {
+            guard write.isCommitted, formatter.level == .lecture, formatter.violationWarning == nil else { return nil }
+            return "A write is acknowledged once a majority has it on disk and it has been applied."
+        }
+        if write.leaderPath.index == .zero, write.effect != .applied { return "The traces show no log entry for it." }
+        return write.client.isReplyUnknown
+            ? nil : "A client that gets no OK can't know whether its write will take effect."
     }
 
     /// Adds the latency breakdown, the background write to the database file, and a note listing the changed keys.
@@ -210,8 +216,9 @@ extension EpisodeFigure {
 
         if read.client.reply == .success {
             if let range = read.range { describeResult(range, of: read, command: "`\(command)`") }
+            if let decision = read.decision { describe(decision, of: read.path.request, reply: read.client.reply) }
             if formatter.violationWarning == nil { summary += freshness(of: read) }
-        } else if endedWithoutReadIndex(read) {
+        } else if !read.client.isReplyUnknown, endedWithoutReadIndex(read) {
             let name = formatter.names[read.members.contacted]
             summary.append("\(name) had not confirmed that its data was up to date, so it returned none.")
         }
@@ -264,7 +271,9 @@ extension EpisodeFigure {
         }
 
         // We have no evidence that it missed a write, so describe what this kind of read guarantees.
-        if request.revision != .zero { return ["The client asked for data from a specific revision."] }
+        if request.method == .range, request.revision != .zero {
+            return ["The client asked for data from a specific revision."]
+        }
         if request.serializable {
             var sentences = ["For a serializable read, \(name) asked no other member, so the result may be stale."]
             if read.wasUpToDate { sentences.append("This time it was not: no member had a newer write.") }
@@ -272,6 +281,10 @@ extension EpisodeFigure {
         }
         if read.members.voters == [read.members.contacted] {
             return ["\(name) is the only voting member, so no other can have newer data."]
+        }
+        if !read.isConfirmed, !read.isLeaderRecorded {
+            let leader = formatter.names[read.members.leader]
+            return ["This was a linearizable read, but \(leader)'s part in it as the leader isn't in the traces."]
         }
         guard read.isConfirmed else {
             return ["The traces do not show that a majority confirmed the leader. Without that, a result can be stale."]
@@ -298,7 +311,10 @@ extension CaptionFormatter {
     /// Returns " in 2 ms", or " after 2 ms" for an error. Empty if we don't know how long the client waited.
     fileprivate func latencyPhrase(of request: ClientRequest, _ steps: StepList) -> String {
         if request.stallBeforeArrival(in: steps.phases) != nil { return "" }
-        if case .noReply = request.end.kind { return "" }
+        switch request.end.kind {
+        case .noReply, .unknownReply: return ""
+        default: break
+        }
 
         // The member's own clock is more exact than the steps' times, so we prefer it. The exception is a reply that an
         // injected pause held back, because the member doesn't see that delay.

@@ -26,6 +26,7 @@ enum RequestFormatter {
             switch request.method {
             case .range: "get"
             case .deleteRange: "delete"
+            case .readOnlyTxn: "txn"
             case .memberChange: "change membership"
             case .other: ""
             case let other: "\(other)"
@@ -46,7 +47,8 @@ enum RequestFormatter {
     static func shortLabel(_ request: RequestReceived) -> String {
         switch request.method {
         case .deleteRange: "del \(key(request.key, limit: shortDeletedKeyLimit))"
-        case .txn, .compact, .lease, .auth: "\(request.method)"
+        case .txn, .readOnlyTxn: "txn"
+        case .compact, .lease, .auth: "\(request.method)"
         case .memberChange: "member"
         default: key(request.key, limit: shortKeyLimit)
         }

@@ -137,17 +137,14 @@ extension Timeline {
         guard let election = run.elections.matching(episode, in: run.history) else { return }
 
         // The number goes on the first thing that went wrong, or else on the election itself.
-        let firstProblem = election.backgroundSteps(formatter.changes).first { step in
-            step.moment <= episode.end && step.change?.isRecovery != true
-        }
         let cause: EpisodeCause
-        if let step = firstProblem {
+        if let step = election.firstProblem(formatter.changes) {
             var member = step.change?.members.first ?? step.member
             if case .membership(let change?, _) = step.kind { member = change.member }
             let withoutPeriod = String(formatter.captions.caption(of: step).sentence.dropLast())
             cause = EpisodeCause(member: member, time: step.moment, text: withoutPeriod)
         } else {
-            let event = (election.election ?? election.stages[0]).events[0]
+            let event = election.mainEvent
             let member = run.history.member(at: event)
             cause = EpisodeCause(
                 member: member, time: run.history.moment(of: event), text: "\(names[member]) campaigns")

@@ -98,6 +98,8 @@ package struct Timeline {
     let origin: Int64
     /// A timeline from server logs shows the time of day, and makes weaker claims about availability.
     let isFromLogs: Bool
+    /// Whether all the sources can report signs of trouble, such as a stall or a silent peer.
+    let hasSymptoms: Bool
     /// Whether the sources may have missed part of an outage, which makes outage durations lower bounds.
     let mayUnderstateOutages: Bool
     var notes: [Note] = []
@@ -112,8 +114,7 @@ package struct Timeline {
 
     /// Creates a timeline with the members' states, notes about their changes, and a headline.
     ///
-    /// Only pass `midnight` for server logs, where it's the start of their first day. `hasSymptoms` says whether all
-    /// the sources can report signs of trouble, such as a stall or a silent peer.
+    /// Only pass `midnight` for server logs, where it's the start of their first day.
     package init(
         _ allPhases: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64? = nil,
         hasSymptoms: Bool = false
@@ -124,12 +125,14 @@ package struct Timeline {
         if let time = filter.time { requested = (origin + time.lowerBound)...(origin + time.upperBound) }
 
         self.names = names.withoutDomains
+        self.hasSymptoms = hasSymptoms
         isFromLogs = midnight != nil
         range = requested.clamped(to: wholeRun)
         phases = allPhases.compactMap { $0.clipped(to: requested) }
         outages = allPhases.outages.compactMap { $0.clipped(to: requested) }
         let hasUnknownStates = phases.contains(where: \.value.hasUnknownMember)
-        mayUnderstateOutages = !hasSymptoms || hasUnknownStates
+        let beginsWithOutage = outages.first?.start == wholeRun.lowerBound
+        mayUnderstateOutages = !hasSymptoms || hasUnknownStates || beginsWithOutage
         members = try filter.chosenMembers(names)
         guard requested.overlaps(wholeRun) else {
             let start = timestamp(wholeRun.lowerBound)
@@ -190,10 +193,27 @@ package struct Timeline {
 
     /// Says who led, and for how long writes were unavailable.
     private var headline: String {
-        guard let lastOutage = outages.last, !isFromLogs else { return leadershipSummary }
-        if lastOutage.end == range.upperBound { return leadershipSummary + " Writes are unavailable at the end." }
+        if isFromLogs { return leadershipSummary }
+        let leadership = leadershipSummary + unknownBeginning
+        if outages.last?.end == range.upperBound { return leadership + " Writes are unavailable at the end." }
+
         let downtime = outages.reduce(0) { $0 + $1.length }
-        return leadershipSummary + " Writes were unavailable for \(outageDuration(downtime))."
+        let mayHaveFailedOver = !outages.isEmpty || successiveLeaders.count > 1
+        if mayHaveFailedOver, isTooShortToTell(downtime) {
+            return leadership + " The traces don't show how long writes were unavailable, if at all."
+        }
+        return outages.isEmpty ? leadership : leadership + " Writes were unavailable for \(outageDuration(downtime))."
+    }
+
+    /// A sentence about a long wait for the first leader that we can't call an outage, because members without a trace
+    /// could have had a quorum. Empty if there was none.
+    private var unknownBeginning: String {
+        guard let firstLed = phases.first(where: { $0.value.newestLeader != nil }) else { return "" }
+        let unknownPhases = phases.filter {
+            $0.start < firstLed.start && $0.value.hasUnknownMember && !$0.value.isOutage
+        }
+        guard unknownPhases.reduce(0, { $0 + $1.length }) > Self.leaderlessThreshold else { return "" }
+        return " No leader is on record for the first \(Self.duration(firstLed.start - range.lowerBound))."
     }
 
     private var leadershipSummary: String {

@@ -12,7 +12,7 @@ package import TraceModel
 
 extension Timeline {
     /// Members briefly have no leader in every election, so we only report periods longer than this.
-    private static let leaderlessThreshold = 2 * second
+    static let leaderlessThreshold = 2 * second
 
     mutating func addStateChangeNotes(from allPhases: [Interval<Phase>]) {
         for change in allPhases.changes(of: names.members) {

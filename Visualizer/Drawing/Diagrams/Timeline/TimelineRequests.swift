@@ -111,7 +111,7 @@ extension Timeline {
         let interval = described.interval
         let effect = hiddenEffect(of: request)
         var outcome = described.result
-        if described.isSlow { outcome += " after \(Self.duration(interval.length))" }
+        if described.isSlow, request.outcome != .notRecorded { outcome += " after \(Self.duration(interval.length))" }
         if let effect { outcome += "; " + effect }
 
         let needsCaption = request.outcome != .success || request.isStale
@@ -128,7 +128,7 @@ extension Timeline {
             note.bracketID = nextBracketID
             let endNote = Note(
                 time: interval.end, text: "\(described.command): \(outcome)", color: request.noteColor,
-                bracketID: note.bracketID, endsWithLatency: effect == nil)
+                bracketID: note.bracketID, endsWithLatency: effect == nil && request.outcome != .notRecorded)
             notes += [note, endNote]
         } else {
             note.text += ": " + outcome
@@ -146,8 +146,8 @@ extension Timeline {
         }
         guard request.outcome != .success, request.isProposed else { return nil }
         guard let entry = request.entry else { return request.isDiscarded ? "never committed" : "no commit on record" }
-        let appliedWithoutError = entry.applied.code == 0
-        return appliedWithoutError ? "committed anyway at \(timestamp(entry.moment))" : nil
+        guard entry.applied.code == 0 else { return nil }
+        return request.outcome == .notRecorded ? "took effect" : "committed anyway at \(timestamp(entry.moment))"
     }
 
     // MARK: - Totals for the headline
@@ -278,7 +278,9 @@ extension RunRequest {
         }
 
         // Next best is what the user entered at a prompt, except for transactions, which we describe from the trace.
-        if let promptRequest, received?.method != .txn { return CaptionFormatter.command(promptRequest) }
+        if let promptRequest, received == nil || promptRequest.method != .txn {
+            return CaptionFormatter.command(promptRequest)
+        }
         guard let received else { return "" }
         if received.method == .lease { return "lease grant or revoke" }
         let consistencyFlag = received.serializable ? " --consistency=s" : ""

@@ -74,9 +74,11 @@ extension Timeline {
             page.line()
         }
 
-        // Rows without text show the final state, and the initial one if the user has zoomed in on a trace.
+        // Rows without text show the final state, and the initial one if the user has zoomed in on a trace or it
+        // begins with an outage.
         var rows = rows
-        if range.lowerBound > origin, !isFromLogs { rows.insert([Note(time: range.lowerBound, text: "")], at: 0) }
+        let beginsMidway = range.lowerBound > origin || outages.first?.start == range.lowerBound
+        if beginsMidway, !isFromLogs { rows.insert([Note(time: range.lowerBound, text: "")], at: 0) }
         rows.append([Note(time: range.upperBound, text: "")])
 
         let table = TimelineTable(self, rows: rows, on: page)
@@ -98,12 +100,16 @@ extension Timeline {
                 periods.count > Self.maxListedOutages ? "\(periods.count) times" : CaptionFormatter.list(periods)
             sentences.append("\(subject) \(times).")
         }
+        if isFromLogs, !outages.isEmpty {
+            sentences.append("Logs don't show how long writes had already been failing.")
+        }
         return sentences.joined(separator: " ")
     }
 
     private func describePeriod(of outage: Interval<Outage>) -> String {
         let start = timestamp(outage.start)
         if outage.end == range.upperBound { return "from \(start) on" }
+        if isTooShortToTell(outage.length) { return "at \(start)" }
         return "for \(outageDuration(outage.length)) from \(start)"
     }
 

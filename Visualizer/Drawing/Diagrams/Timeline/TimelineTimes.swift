@@ -48,6 +48,10 @@ extension Timeline {
         return hours < 3 ? "\(minutes) min" : "\(hours) h"
     }
 
+    /// Whether an outage's length would mislead. Without the leader's symptoms we miss the wait for an election timer,
+    /// which is most of an ordinary failover, and only see the few milliseconds of voting.
+    func isTooShortToTell(_ nanoseconds: Int64) -> Bool { !hasSymptoms && nanoseconds < Self.second / 2 }
+
     /// Formats an outage's duration, as a lower bound if the sources may have missed part of it.
     func outageDuration(_ nanoseconds: Int64) -> String {
         (mayUnderstateOutages ? "at least " : "") + Self.duration(nanoseconds)

@@ -23,6 +23,12 @@ package struct AppliedEntry: Hashable, Sendable {
     package fileprivate(set) var written: [Int] = []
 }
 
+/// A transaction's comparisons, and the branch that it took as a result.
+package struct TransactionDecision {
+    package let comparisons: [ComparisonEvaluated]
+    package let branch: TxnDecided
+}
+
 extension CausalHistory {
     /// Collects the events that led up to `lastEvent`, which is either an `entry-applied` or the reply to a read-only
     /// transaction.
@@ -49,6 +55,14 @@ extension CausalHistory {
         entry.comparisons.reverse()
         entry.written.reverse()
         return entry
+    }
+
+    /// The decision of the transaction that ends with `lastEvent` (see `appliedEntry`). Nil if the traces lack it.
+    func decision(before lastEvent: Int) -> TransactionDecision? {
+        let entry = appliedEntry(at: lastEvent)
+        guard let branch = payload(TxnDecided.self, at: entry.decision) else { return nil }
+        let comparisons = entry.comparisons.compactMap { payload(ComparisonEvaluated.self, at: $0) }
+        return TransactionDecision(comparisons: comparisons, branch: branch)
     }
 
     /// The key changes made by the entry that was applied at `event`, oldest first.

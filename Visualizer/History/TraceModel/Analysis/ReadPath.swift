@@ -109,6 +109,13 @@ extension CausalHistory {
         }
     }
 
+    /// The results that a read returned: the one just before its reply or, for a transaction, all of those in a row.
+    func ranges(ofRequest arrival: Int, answeredAt reply: Int) -> [RangeEvaluated] {
+        let limit = request(at: arrival)?.method == .readOnlyTxn ? reply - arrival : 1
+        let results = earlier(than: reply, within: limit).prefix { kinds[$0] == RangeEvaluated.kind.number }
+        return results.compactMap { payload(RangeEvaluated.self, at: $0) }.reversed()
+    }
+
     /// Whether the traces show the delivery status of each of the read's messages, and its receiver's state. Receivers
     /// that are paused or have no trace don't count.
     package func isComplete(_ path: ReadPath) -> Bool {

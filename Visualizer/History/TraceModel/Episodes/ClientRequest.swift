@@ -2,7 +2,8 @@
 //
 // Reads and writes both start when a request arrives and end when the client stops waiting. Only the members record
 // traces, so `ClientRequest` has to reconstruct the client's side: it got a reply, gave up, or was still waiting when
-// the trace ended. If the request was entered at a playground prompt, we also have the prompt's record to go by.
+// the trace ended. A killed member loses its last events, so there we don't know whether it replied. If the request was
+// entered at a playground prompt, we also have the prompt's record to go by.
 //
 // `Participants` identifies the member that the client contacted, the leader and the voters. In both types, an event
 // (`Int`) is an index into the history.
@@ -74,15 +75,15 @@ package struct ClientRequest {
         } else {
             let finalEvent = history.finalEvent(inLaneOf: arrival)
             let instant = Instant(moment: history.moment(of: finalEvent), depth: .max)
-            end = EpisodeStep(kind: .noReply, member: start.member, instant: instant, event: finalEvent)
+            let mayLackReply =
+                history.mayHaveLostEnd(ofLaneOf: arrival) || history.firstEventAfterGap(following: arrival) != nil
+            let kind: EpisodeStep.Kind = mayLackReply ? .unknownReply : .noReply
+            end = EpisodeStep(kind: kind, member: start.member, instant: instant, event: finalEvent)
         }
     }
 
-    /// Whether the request looks unanswered, but its reply could be in a gap in the trace.
-    package func mayHaveUnrecordedReply(in history: CausalHistory) -> Bool {
-        guard case .noReply = end.kind, let finalEvent = end.event else { return false }
-        return history.eventsAfterGaps.contains { arrival < $0 && $0 <= finalEvent }
-    }
+    /// Whether the request looks unanswered, but its reply could be among the events that the trace lacks.
+    package var isReplyUnknown: Bool { if case .unknownReply = end.kind { true } else { false } }
 
     /// If the member was stalled just before the arrival, the length of the stall in nanoseconds. A stalled process
     /// can't record anything, so the request may have spent that time waiting in its socket.
@@ -105,6 +106,8 @@ package struct Participants {
     private let knowsVoters: Bool
 
     package var majority: Int { voters.count / 2 + 1 }
+    /// Empty if `voters` is only our best guess.
+    var knownVoters: [MemberID] { knowsVoters ? voters : [] }
 
     /// `leaderEvent` is the leader's latest event for the request. We take the voters from its configuration then.
     init(at arrival: Int, handling leaderEvent: Int?, in history: CausalHistory) {

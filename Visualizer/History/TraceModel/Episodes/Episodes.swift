@@ -37,7 +37,7 @@ extension CausalHistory {
     /// The name that each member reported at startup. For a member without a trace, we use the name its peers recorded.
     package var names: [MemberID: String] {
         var names: [MemberID: String] = [:]
-        for event in 0..<count {
+        for event in events(of: EventKinds(MemberStarted.kind, MemberNamed.kind), in: 0..<count) {
             if let name = payload(MemberStarted.self, at: event)?.name, !name.isEmpty {
                 names[member(at: event)] = name
             }
@@ -62,7 +62,7 @@ extension CausalHistory {
         var leaders: [Term: MemberID] = [:]
         var applied: [LogIndex: (term: Term, member: MemberID)] = [:]
         for lane in lanes where !lane.isInferred {
-            for event in lane.events {
+            for event in events(of: EventKinds(RoleChanged.kind, EntryApplied.kind), in: lane.events) {
                 if let change = payload(RoleChanged.self, at: event), change.role == .leader {
                     let otherLeader = leaders.updateValue(lane.member, forKey: change.term)
                     if let otherLeader, otherLeader != lane.member {

@@ -84,7 +84,8 @@ package struct PromptRequest: Hashable, Sendable {
 
     /// Whether this command could have caused `request`, which a member received at `wallTime`.
     func matches(_ request: RequestReceived, at wallTime: Int64) -> Bool {
-        guard request.method == method, wallTime >= time.lowerBound, wallTime <= latestArrival else { return false }
+        let hasSameMethod = request.method == method || (method == .txn && request.method == .readOnlyTxn)
+        guard hasSameMethod, wallTime >= time.lowerBound, wallTime <= latestArrival else { return false }
 
         // Some keys aren't among the arguments: a transaction's, and the zero byte that means "from the first key".
         let key = request.key.slice.lossyText
@@ -122,7 +123,7 @@ private struct MatchableRequests {
 
     init(in history: CausalHistory) {
         let kinds = EventKinds(RequestReceived.kind, RequestCompleted.kind, RequestRejected.kind, RequestCancelled.kind)
-        for event in 0..<history.count where history.isAny(of: kinds, event) {
+        for event in history.events(of: kinds, in: 0..<history.count) {
             let wallTime = history.time(of: event)?.wall ?? 0
             if let request = history.request(at: event) {
                 guard request.method != .status else { continue }
@@ -148,6 +149,12 @@ private struct MatchableRequests {
 extension CausalHistory {
     /// The command that caused a request's arrival event. Nil if it didn't come from a prompt.
     package func promptRequest(at arrival: Int) -> PromptRequest? { promptRequestsByArrival[arrival] }
+
+    /// A command's method. Only the member that received a transaction can tell us whether it was read-only.
+    package func method(of command: PromptRequest) -> TraceMethod {
+        let arrival = promptRequestsByArrival.first { $0.value == command }?.key
+        return payload(RequestReceived.self, at: arrival)?.method ?? command.method
+    }
 
     /// Matches each command with at most one traced request. The result is keyed by the request's arrival event.
     func matchPromptRequests() -> [Int: PromptRequest] {

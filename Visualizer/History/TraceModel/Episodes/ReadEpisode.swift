@@ -20,6 +20,9 @@ package struct ReadEpisode {
     package let members: Participants
     let history: CausalHistory
 
+    /// The request methods that we treat as reads.
+    package static let methods: Set<TraceMethod> = [.range, .readOnlyTxn]
+
     package init(_ path: ReadPath, in history: CausalHistory) {
         self.history = history
         self.path = path
@@ -38,6 +41,15 @@ package struct ReadEpisode {
         return path.roundConfirmed != nil && confirmingVoters.count >= members.majority
     }
 
+    /// Whether the leader's own trace has its answer to the read. If not, a missing confirmation proves nothing.
+    package var isLeaderRecorded: Bool {
+        if members.leader == members.contacted { return true }
+        let hasResponse = path.messages.contains { event in
+            history.member(at: event) == members.leader && history.content(event)?.type == .readIndexResp
+        }
+        return hasResponse && !history.isInferred(members.leader)
+    }
+
     /// Whether the contacted member had applied every entry in any voter's log when the read arrived. False if the
     /// traces are too incomplete to prove it, or there's only one voter.
     package var wasUpToDate: Bool {
@@ -54,12 +66,21 @@ package struct ReadEpisode {
 
     /// If the result was stale, the write that it missed.
     package var missedWrite: MissedWrite? {
-        guard client.reply == .success, let range else { return nil }
-        return StaleReadDetector(history).missedWrite(of: path.received, range)
+        guard client.reply == .success, let reply = path.replied else { return nil }
+        let ranges = range.map { [$0] } ?? history.ranges(ofRequest: path.received, answeredAt: reply)
+        return StaleReadDetector(history).missedWrite(of: path.received, ranges)
     }
 
-    /// The store's summary of the result. Nil if the traces don't show the read reaching the store.
-    package var range: RangeEvaluated? { history.payload(RangeEvaluated.self, at: path.evaluated) }
+    /// A read-only transaction's comparisons and the branch it took. Nil for other reads, or if the traces lack them.
+    package var decision: TransactionDecision? {
+        guard path.request.method == .readOnlyTxn, let reply = path.replied else { return nil }
+        return history.decision(before: reply)
+    }
+
+    /// The store's summary of the result. Nil for a transaction, or if the traces don't show the read reaching the store.
+    package var range: RangeEvaluated? {
+        path.request.method == .range ? history.payload(RangeEvaluated.self, at: path.evaluated) : nil
+    }
 
     /// The write whose value a single-key read returned. Nil for any other read, or if we can't be sure.
     package var value: RevisionWritten? {
@@ -92,5 +113,15 @@ package struct ReadEpisode {
             claims.append(.confirmed(members.leader, by: path.confirming, at: confirmation))
         }
         return claims
+    }
+}
+
+extension RequestReceived {
+    package var isRead: Bool { ReadEpisode.methods.contains(method) }
+
+    /// Whether it looks like the read behind `/health` (of a zero byte) or `etcdctl endpoint health` (of "health").
+    var looksLikeHealthCheck: Bool {
+        let key = key.slice
+        return method == .range && rangeEnd.isEmpty && (key == "health" || key == [0])
     }
 }

@@ -92,8 +92,8 @@ package struct WriteEpisode {
         guard let applied, !isCommitted, index != .zero else { return nil }
 
         // Find the first time that any member's commit index reached the entry.
-        let commits = history.displayOrder { event in
-            guard let advance = history.payload(CommitAdvanced.self, at: event) else { return false }
+        let commits = history.displayOrder(of: EventKinds(CommitAdvanced.kind)).filter { displayed in
+            guard let advance = history.payload(CommitAdvanced.self, at: displayed.event) else { return false }
             return advance.commit >= index
         }
         guard let commit = commits.first?.event, history.isDisplayed(commit, before: applied) else { return nil }
@@ -126,17 +126,27 @@ package struct WriteEpisode {
         return history.applyEvent(rulingOut: leaderPath.index, leaderPath.term) != nil
     }
 
+    /// Whether `holders` is everything that the leader knew. A killed leader may have heard of more copies, and even
+    /// committed the entry, without recording it.
+    package var knowsAllHolders: Bool {
+        guard let appended = leaderPath.proposed, history.firstEventAfterGap(following: appended) == nil else {
+            return false
+        }
+        if history.roleChange(after: appended) != nil || !history.mayHaveLostEnd(ofLaneOf: appended) { return true }
+
+        // The leader may have done anything after its trace ends, so it has to outlast the client's wait.
+        let leaderEnd = history.moment(of: history.finalEvent(inLaneOf: appended))
+        let wasKilled = history.exitEvent(ofLane: leaderPath.lane) != nil
+        return !wasKilled && !client.isReplyUnknown && leaderEnd >= client.end.moment
+    }
+
     /// The changes that the write made to keys.
     package var changes: [RevisionWritten] { applied.map(history.changes) ?? [] }
 
     /// A transaction's comparisons and the branch it took. Nil for other writes, or if the traces lack the decision.
-    package var decision: (comparisons: [ComparisonEvaluated], branch: TxnDecided)? {
-        // A read-only transaction has no entry to apply, so we look at the events before its reply instead.
-        guard path.request.method == .txn, let end = applied ?? path.replied else { return nil }
-        let entry = history.appliedEntry(at: end)
-        guard let branch = history.payload(TxnDecided.self, at: entry.decision) else { return nil }
-        let comparisons = entry.comparisons.compactMap { history.payload(ComparisonEvaluated.self, at: $0) }
-        return (comparisons, branch)
+    package var decision: TransactionDecision? {
+        guard path.request.method == .txn, let applied else { return nil }
+        return history.decision(before: applied)
     }
 
     /// What a diagram of this write asserts, for tests to check against the simulator (Claims.swift).

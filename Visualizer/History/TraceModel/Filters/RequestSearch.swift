@@ -26,6 +26,10 @@ extension CausalHistory {
         let entryMatches = requestsWithEntries(matching: filter)
         let keyMatches = filter.keys.isEmpty ? nil : Set(requests(matching: filter))
 
+        // Health checks have to be asked for, unless somebody has written the key that they read.
+        let hidesHealthChecks = keyMatches == nil && filter.request == nil
+        lazy var writtenKeys = Set((0..<count).compactMap { payload(RevisionWritten.self, at: $0)?.key })
+
         var matches: [Int] = []
         for position in order.indices.reversed() {
             if let window = filter.window, !window.contains(position) { continue }
@@ -37,6 +41,7 @@ extension CausalHistory {
             // Even a filter that asks for no particular keys may hide some.
             let isKeyAllowed = keyMatches?.contains(event) ?? filter.allows(key: request.key)
             guard isKeyAllowed else { continue }
+            if hidesHealthChecks, request.looksLikeHealthCheck, !writtenKeys.contains(request.key) { continue }
             if let entryMatches, !entryMatches.contains(event) { continue }
             let record = record(at: event)
             guard filter.allowsRequest(numbered: record.sequence), members.contains(record.member) else { continue }

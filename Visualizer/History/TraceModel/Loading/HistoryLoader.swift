@@ -155,8 +155,9 @@ package struct HistoryLoader: ~Copyable {
         history.gaps = history.findGaps()
         history.symptoms = history.findSymptoms()
         markUnexplainedEnds(in: &history)
+        history.unfinishedLanes = Set(history.lanes.indices.filter { mayHaveLostEnd(ofLane: $0, in: history) })
 
-        let newest = history.moments.max() ?? 0
+        let newest = history.span.upperBound
         let lanesByMember = Dictionary(grouping: history.lanes.indices) { history.lanes[$0].member }
         for (member, lanes) in lanesByMember {
             history.coverage[member] = Coverage(lanes, in: history, newest: newest, isComplete: isComplete)

@@ -16,6 +16,7 @@
 
 import Bytes
 import Disk
+import Identifiers
 import Trace
 
 /// A summary of one member's trace, which can be updated as the trace grows.
@@ -73,6 +74,9 @@ struct TraceOutline: Sendable {
     private var lastRequestTime: Int64 = 0
 
     init(isBounded: Bool) { self.isBounded = isBounded }
+
+    /// Nil until we've read an event.
+    var member: MemberID? { (keptRecords.first ?? newestRecord)?.member }
 
     /// The events we kept, followed by the newest one so that the outline extends as far as the trace does.
     var records: [TraceRecord] {
@@ -280,7 +284,7 @@ struct TraceOutline: Sendable {
     private mutating func detectLoad(_ request: RequestReceived, at time: Int64) -> Bool {
         let key = request.key.slice
         if key.view.starts(with: Self.loadPrefix.view) { return true }
-        guard isBounded, [.range, .put, .deleteRange, .txn].contains(request.method) else { return false }
+        guard isBounded, request.isRead || [.put, .deleteRange, .txn].contains(request.method) else { return false }
 
         let continuesBurst = time &- lastRequestTime < RunRequests.burst.pause
         burstLength = continuesBurst ? burstLength + 1 : 1
@@ -292,7 +296,7 @@ struct TraceOutline: Sendable {
 
     /// Adds a request to `load`, unless the outline is bounded and already has a recent sample.
     private mutating func sampleLoad(_ request: RequestReceived, at time: Int64) -> PendingRequest {
-        let isWrite = request.method != .range
+        let isWrite = !request.isRead
         if isBounded {
             // A recent write can stand in for any request, but a recent read only for another read. So an interval has
             // at most two samples.

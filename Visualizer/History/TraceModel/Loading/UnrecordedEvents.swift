@@ -70,6 +70,13 @@ extension HistoryLoader {
         return history.timeUntilCrash(after: last) != nil
     }
 
+    /// A member buffers its events, so we only have them all if it stopped gracefully, or will if it's still running.
+    func mayHaveLostEnd(ofLane index: Int, in history: CausalHistory) -> Bool {
+        if isComplete { return false }
+        if let exit = history.exitEvent(ofLane: index) { return !history.isGracefulStop(exit) }
+        return !isRunning(history.lanes[index], in: history)
+    }
+
     private func isRunning(_ lane: Lane, in history: CausalHistory) -> Bool {
         guard let started = history.payload(MemberStarted.self, at: lane.events.first) else { return false }
         return running.contains(started.name)

@@ -86,7 +86,7 @@ struct Coverage: Sendable {
         for event in events.dropFirst() where history.sequences[event] != history.sequences[event - 1] &+ 1 {
             addGap(from: history.moments[event - 1], to: history.moments[event])
         }
-        for event in events where history.payload(Gap.self, at: event) != nil {
+        for event in history.events(of: EventKinds(Gap.kind), in: events) {
             let previous = max(events.lowerBound, event - 1)
             addGap(from: history.moments[previous], to: history.moments[event])
         }
@@ -95,7 +95,7 @@ struct Coverage: Sendable {
     /// Adds a lane's completed pauses. If the lane ends during a pause, returns when that pause began.
     private mutating func addPauses(within events: Range<Int>, in history: CausalHistory) -> Int64? {
         var pausedSince: Int64?
-        for event in events {
+        for event in history.events(of: EventKinds(FaultInjected.kind), in: events) {
             guard let fault = history.payload(FaultInjected.self, at: event)?.fault else { continue }
             if fault == .pause, pausedSince == nil {
                 pausedSince = history.moments[event]

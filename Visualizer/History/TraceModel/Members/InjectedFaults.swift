@@ -102,12 +102,10 @@ extension CausalHistory {
             // A lane is one boot of a member. Active faults carry over to its next boot, whose first event ends them.
             if laneIndex > 0, lanes[laneIndex - 1].member != lane.member { activeIndexes = [] }
 
-            for event in lane.events {
-                let followsBootOrGap = event == lane.events.lowerBound || eventsAfterGaps.contains(event)
-                guard followsBootOrGap || isAny(of: Self.faultKinds, event) else { continue }
-
+            let restarts = eventsAfterGaps.filter(lane.events.contains).union(lane.events.prefix(1))
+            for event in restarts.union(events(of: Self.faultKinds, in: lane.events)).sorted() {
                 // A start or exit ends all faults. So does a gap in the trace, since they may have ended during it.
-                let endsAllFaults = followsBootOrGap || isProcessExit(event)
+                let endsAllFaults = restarts.contains(event) || isProcessExit(event)
                 let carriedOver = endsAllFaults ? [] : activeIndexes.map { faults[$0].target }
                 let broken = brokenTargets(after: event, previously: carriedOver)
                 for index in activeIndexes where endsAllFaults || !broken.contains(faults[index].target) {
@@ -154,7 +152,7 @@ extension CausalHistory {
         var finalMembers: Set<MemberID> = []
         for lane in lanes {
             var previousMembers: Set<MemberID> = []
-            for event in lane.events {
+            for event in events(of: EventKinds(ConfigurationChanged.kind, RaftStarted.kind), in: lane.events) {
                 let change = payload(ConfigurationChanged.self, at: event)
                 let configuration = change?.configuration ?? payload(RaftStarted.self, at: event)?.configuration
                 guard let configuration else { continue }

@@ -60,10 +60,7 @@ package struct HistoryCursor: Sendable {
     /// never ended, since no other member could have noticed it.
     package init(_ history: CausalHistory, only kinds: EventKinds? = nil) {
         self.history = history
-        let events = history.displayOrder { event in
-            if let kinds, !history.isAny(of: kinds, event) { return false }
-            return !history.isSuspended(event)
-        }
+        let events = history.displayOrder(of: kinds).filter { !history.isSuspended($0.event) }
         remaining = events[...]
     }
 

@@ -41,7 +41,7 @@ package struct Lane: Hashable, Sendable {
 /// A set of event kinds, with a lookup that's cheap enough to run on every event.
 package struct EventKinds: Sendable {
     /// One flag for each possible kind number.
-    private var flags = [Bool](repeating: false, count: Int(UInt8.max) + 1)
+    fileprivate var flags = [Bool](repeating: false, count: Int(UInt8.max) + 1)
 
     package init(_ kinds: EventKind...) {
         for kind in kinds { flags[Int(kind.number)] = true }
@@ -115,6 +115,8 @@ package struct CausalHistory: Sendable {
 
     /// Each event's moment: its timestamp, corrected for differences between the clocks (DisplayOrder.swift).
     var moments: [Int64] = []
+    /// The range from the earliest moment to the latest.
+    package internal(set) var span: ClosedRange<Int64> = 0...0
     /// How each lane's clock relates to those moments. Empty without timestamps.
     var clocks: [LaneClock] = []
     /// Trouble that the members observed, such as a silent peer, oldest first (Symptoms.swift).
@@ -129,6 +131,8 @@ package struct CausalHistory: Sendable {
     var roles: [RoleInterval] = []
     /// The events at which a trace resumes after losing some.
     var eventsAfterGaps: Set<Int> = []
+    /// The lanes whose last events may never have been written, as happens when a member is killed.
+    var unfinishedLanes: Set<Int> = []
     /// The periods in which each member's state is unknown.
     var gaps: [MemberID: [Range<Int64>]] = [:]
     /// For each member that was removed from the cluster, the moment at which anyone first applied the removal.
@@ -153,6 +157,18 @@ package struct CausalHistory: Sendable {
 
     /// Checks an event's kind without decoding its record.
     package func isAny(of wanted: EventKinds, _ event: Int) -> Bool { wanted.contains(kinds[event]) }
+
+    /// The events in `range` that have one of these kinds. In a debug build, this is several times faster than calling
+    /// `isAny` in a loop.
+    func events(of wanted: EventKinds, in range: Range<Int>) -> [Int] {
+        var matches: [Int] = []
+        var event = range.lowerBound
+        while event < range.upperBound {
+            if wanted.flags[Int(kinds[event])] { matches.append(event) }
+            event += 1
+        }
+        return matches
+    }
 
     /// An event's Lamport timestamp.
     package func lamport(of event: Int) -> Int { Int(lamport[event]) }

@@ -33,14 +33,18 @@ extension CausalHistory {
         package let moment: Int64
     }
 
-    /// The included events, sorted by moment. Causes come before effects.
-    package func displayOrder(where isIncluded: (Int) -> Bool = { _ in true }) -> [DisplayedEvent] {
-        let positions = order.indices.filter { isIncluded(Int(order[$0])) }
-        let events = positions.map { position in
+    /// The events of some kinds, or all of them, sorted by moment. Causes come before effects. The events in `extra` are
+    /// included whatever their kind.
+    package func displayOrder(of wanted: EventKinds? = nil, and extra: Set<Int> = []) -> [DisplayedEvent] {
+        var isIncluded = [Bool](repeating: wanted == nil, count: count)
+        for event in events(of: wanted ?? EventKinds(), in: 0..<count) + extra { isIncluded[event] = true }
+        var positions: [Int] = []
+        for position in order.indices where isIncluded[Int(order[position])] { positions.append(position) }
+        let displayed = positions.map { position in
             let event = Int(order[position])
             return DisplayedEvent(position: position, event: event, moment: moments[event])
         }
-        return events.sorted { ($0.moment, $0.position) < ($1.moment, $1.position) }
+        return displayed.sorted { ($0.moment, $0.position) < ($1.moment, $1.position) }
     }
 
     /// When an event happened: nanoseconds, or steps where `hasTimes` is false.
@@ -62,12 +66,9 @@ extension CausalHistory {
         return Cut(ends: ends)
     }
 
-    /// The range from the earliest moment to the latest.
-    package var span: ClosedRange<Int64> { (moments.min() ?? 0)...(moments.max() ?? 0) }
-
     // MARK: - Computing moments
 
-    /// Fills in `moments` and `clocks`, and adjusts `order` for pauses. `sharesClock` means that all the members are
+    /// Fills in `moments`, `span` and `clocks`, and adjusts `order` for pauses. `sharesClock` means that all the members are
     /// known to be on one machine.
     mutating func computeDisplayOrder(sharesClock: Bool) {
         if !hasTimes {
@@ -80,6 +81,7 @@ extension CausalHistory {
             clocks = ClockOffsets(self, times: localTimes).clocks
             moments = correctedMoments(from: localTimes, sharesClock: false)
         }
+        span = (moments.min() ?? 0)...(moments.max() ?? 0)
         postponePausedEvents()
     }
 
@@ -151,13 +153,12 @@ extension CausalHistory {
     /// A frozen process would do nothing, but a server with an injected pause still records what it receives. Its
     /// messages and disk writes are held until it resumes, so that's when the other members can first notice anything.
     private mutating func postponePausedEvents() {
-        let lastMoment = moments.max() ?? 0
         for pause in injectedPauses() where !pause.events.isEmpty {
             let postponed = order.filter { pause.events.contains(Int($0)) }
             order.removeAll { pause.events.contains(Int($0)) }
 
             var newPosition = order.count
-            var newMoment = lastMoment
+            var newMoment = span.upperBound
             if let resume = pause.resume {
                 if let resumePosition = order.firstIndex(of: Int32(resume)) { newPosition = resumePosition + 1 }
                 newMoment = moments[resume]

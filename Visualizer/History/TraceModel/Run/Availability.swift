@@ -103,12 +103,15 @@ struct Availability {
 extension [Interval<Phase>] {
     /// How many nanoseconds we allow for stopping all the members. A final outage that lasts longer is reported.
     private static var longestShutdown: Int64 { 1_000_000_000 }
+    /// How many nanoseconds we allow for starting the members of a new cluster, and of one that has run before.
+    private static var longestBootstrap: Int64 { 3_000_000_000 }
+    private static var longestRestart: Int64 { 1_000_000_000 }
 
-    /// The run's outages. Waiting for the very first leader doesn't count, and neither does shutting the whole cluster
-    /// down at the end.
+    /// The run's outages. An ordinary wait for the first leader doesn't count, and neither does shutting the whole
+    /// cluster down at the end.
     package var outages: [Interval<Outage>] {
         // An outage can go through several reasons. We report it once, with the reason that lasted longest.
-        let phases = Array(dropFirst(startupPhaseCount))
+        let phases = beginsWithOutage ? self : Array(dropFirst(startupPhaseCount))
         let reasons = phases.joined { $0.outage }
         let outages = phases.periods(where: \.isOutage).map { period in
             let reasonsInPeriod = reasons.filter { period.start <= $0.start && $0.end <= period.end }
@@ -123,6 +126,19 @@ extension [Interval<Phase>] {
         return outages.filter { last.end - $0.start >= Self.longestShutdown }
     }
 
+    /// Whether the first leader was held up by members that were missing or unwell, rather than by election timers.
+    private var beginsWithOutage: Bool {
+        let startup = prefix(startupPhaseCount)
+        let troubled = startup.filter { phase in
+            phase.value.isOutage && !phase.value.members.values.allSatisfy(\.isHealthy)
+        }
+        let troubledTime = troubled.reduce(0) { $0 + $1.length }
+
+        // The members of a new cluster start in term 1.
+        let firstTerm = startup.flatMap(\.value.members.values).first { $0.term > .zero }?.term ?? .zero
+        return troubledTime > (firstTerm.rawValue > 1 ? Self.longestRestart : Self.longestBootstrap)
+    }
+
     /// The number of phases before a leader could first commit or, failing that, before there was any leader. It's 0 if
     /// there never was one, so that the whole run counts as an outage.
     private var startupPhaseCount: Int {
@@ -133,4 +149,8 @@ extension [Interval<Phase>] {
         }
         return firstWorking ?? withLeader.first ?? 0
     }
+}
+
+extension MemberState {
+    fileprivate var isHealthy: Bool { presence == .running && impairment == nil && unreachable.isEmpty && disk == nil }
 }

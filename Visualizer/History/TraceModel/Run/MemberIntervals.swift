@@ -34,10 +34,7 @@ extension CausalHistory {
 
     /// Replays the events that affect roles, membership or processes, and saves the members' state after each one.
     func findRoles() -> [RoleInterval] {
-        let changes = displayOrder { event in
-            let isRelevant = isAny(of: Self.roleKinds, event) || eventsAfterGaps.contains(event)
-            return isRelevant && !isSuspended(event)
-        }
+        let changes = displayOrder(of: Self.roleKinds, and: eventsAfterGaps).filter { !isSuspended($0.event) }
 
         var replicas: [MemberID: Replica] = [:]
         var intervals: [RoleInterval] = []
@@ -74,7 +71,7 @@ extension CausalHistory {
     /// Divides the time from the first event until `end` into consecutive phases.
     package func phases(until end: Int64) -> [Interval<Phase>] {
         // Collect every moment at which some member's state may change.
-        let start = moments.min() ?? end
+        let start = count > 0 ? span.lowerBound : end
         var boundaries = [start]
         boundaries += roles.map { moments[$0.event] }
         boundaries += faults.map(\.since)

@@ -45,6 +45,9 @@ package struct PhaseChange {
         }
     }
 
+    /// Whether the member stopped taking part, rather than just getting slower.
+    var stopsMember: Bool { [.crashed, .stopped, .paused].contains(kind) || isObserved }
+
     /// Whether a fault ended.
     package var isRecovery: Bool {
         switch kind {

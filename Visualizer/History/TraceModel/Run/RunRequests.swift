@@ -41,7 +41,7 @@ package struct RunRequest {
         case memberEnded
         /// The client is still waiting when the traces end.
         case pending
-        /// The reply may be hidden by a gap in the trace.
+        /// The trace has no reply, but it may have been lost in a gap or at the end.
         case notRecorded
     }
 
@@ -90,6 +90,8 @@ package struct RunRequests {
     package private(set) var load: [Interval<LoadRequest>]
     /// The stale reads, including those that are part of a load.
     package private(set) var stale: [Interval<RunRequest>] = []
+    /// Each request's episode, even if it's part of a load and has no number.
+    package private(set) var episodesByArrival: [Int: Episode] = [:]
 
     private let history: CausalHistory
     private let staleReads: StaleReadDetector
@@ -109,6 +111,7 @@ package struct RunRequests {
         for arrival in indexRequests() {
             let request = makeRequest(for: arrival, store: store, runEnd: end)
             if let promptRequest = request.value.promptRequest { recordedPromptRequests.insert(promptRequest) }
+            episodesByArrival[arrival.event] = request.value.episode
             if request.value.missedWrite != nil { stale.append(request) }
 
             let key = arrival.request.key.slice
@@ -139,16 +142,11 @@ package struct RunRequests {
         return request.value.received?.method == .lease && !request.value.isProposed
     }
 
-    /// Whether it's the read behind `/health` (of a zero byte) or `etcdctl endpoint health` (of the key "health").
     private func isHealthCheck(_ request: RunRequest, store: StoreActivity) -> Bool {
-        guard let received = request.received, received.method == .range, received.rangeEnd.isEmpty else {
-            return false
-        }
-        let key = received.key.slice
-        guard key == "health" || key == [0] else { return false }
+        guard let received = request.received, received.looksLikeHealthCheck else { return false }
 
         // It's an ordinary read if the user typed it, or if somebody has written that key.
-        return request.promptRequest == nil && store.keys[key] == nil
+        return request.promptRequest == nil && store.keys[received.key.slice] == nil
     }
 
     /// Adds a small burst as individual episodes and a large one as load. Prompt requests are drawn either way.
@@ -176,7 +174,7 @@ package struct RunRequests {
     }
 
     private mutating func addToLoad(_ request: Interval<RunRequest>) {
-        var sample = LoadRequest(isWrite: request.value.received?.method != .range)
+        var sample = LoadRequest(isWrite: request.value.received?.isRead != true)
         switch request.value.outcome {
         case .success: sample.reply = .success
         case .failure, .cancelled: sample.reply = .failure(nil)
@@ -194,10 +192,11 @@ package struct RunRequests {
             RequestReceived.kind, RequestProposed.kind, RequestCompleted.kind, RequestRejected.kind,
             RequestCancelled.kind)
         var arrivals: [Arrival] = []
-        for event in 0..<history.count where history.isAny(of: kinds, event) {
+        for event in history.events(of: kinds, in: 0..<history.count) {
             switch history.record(at: event).event {
             case .requestReceived(let request):
-                guard [.range, .put, .deleteRange, .txn, .compact, .lease].contains(request.method) else { continue }
+                let isWrite = [.put, .deleteRange, .txn, .compact, .lease].contains(request.method)
+                guard request.isRead || isWrite else { continue }
                 arrivals.append(Arrival(event: event, moment: history.recordedMoment(of: event), request: request))
             case .requestProposed(let proposal):
                 guard let arrival = history.event(proposal.request, inLane: history.lane(of: event)) else { continue }
@@ -231,16 +230,14 @@ package struct RunRequests {
             request.entry = store.entry(of: proposal)
             request.isDiscarded = request.outcome != .success && request.entry == nil && store.isDiscarded(proposal)
         } else if let lastEvent = lastEvents[arrival.event] {
-            let previousEvent = Array(history.earlier(than: lastEvent, within: 1)).first
-            request.range = history.payload(RangeEvaluated.self, at: previousEvent)
-        }
-        if let range = request.range, request.outcome == .success {
-            request.missedWrite = staleReads.missedWrite(of: arrival.event, range)
+            let ranges = history.ranges(ofRequest: arrival.event, answeredAt: lastEvent)
+            request.range = ranges.last
+            if request.outcome == .success { request.missedWrite = staleReads.missedWrite(of: arrival.event, ranges) }
         }
 
         // A write's episode ends when the write takes effect, which can be long after the client gave up.
         let episodeEnd = request.entry?.moment ?? completion.moment
-        let kind: Episode.Kind = arrival.request.method == .range ? .read : .write
+        let kind: Episode.Kind = arrival.request.isRead ? .read : .write
         let member = history.member(at: arrival.event)
         let episode = Episode(kind, of: [member], at: arrival.event, until: episodeEnd, in: history)
         request.episode = episode
@@ -259,10 +256,10 @@ package struct RunRequests {
         case .success: return Completion(outcome: .success, moment: client.end.moment)
         case .failure(let message): return Completion(outcome: .failure(message), moment: client.end.moment)
         case .missing:
-            let laterEvents = history.events(after: arrival, limit: .max)
-            if let eventAfterGap = history.eventsAfterGaps.filter(laterEvents.contains).min() {
+            if let eventAfterGap = history.firstEventAfterGap(following: arrival) {
                 return Completion(outcome: .notRecorded, moment: history.moment(of: eventAfterGap - 1))
             }
+            if client.isReplyUnknown { return Completion(outcome: .notRecorded, moment: client.end.moment) }
             if let exit = history.exitEvent(ofLane: history.lane(of: arrival)) {
                 return Completion(outcome: .memberEnded, moment: history.moment(of: exit))
             }

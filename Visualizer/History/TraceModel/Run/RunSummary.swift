@@ -10,7 +10,8 @@
 //     replication   a member comes back after missing writes, joins, or has to discard entries
 //     write, read   one request, unless it's a health check or part of a load or a lock
 //
-// Episodes are numbered in the order they began, so a number stays valid while the cluster keeps running.
+// Episodes are numbered in the order they began, so a number stays valid while the cluster keeps running, unless we
+// only find out later that an election had already begun.
 //
 // READ NEXT  RunRequests.swift
 
@@ -44,6 +45,8 @@ package struct Episode: Sendable {
     package var isOngoing = false
     /// The event at `start`. It lets us find the episode again in a history that has more detail.
     var anchor: Anchor?
+
+    package var period: ClosedRange<Int64> { start...max(start, end) }
 }
 
 extension Episode {
@@ -93,7 +96,7 @@ package struct RunSummary {
 
     package init(_ history: CausalHistory) {
         // The run usually ends with its last event, but a prompt request that reached no member may be later still.
-        let lastEventMoment = history.moments.max() ?? 0
+        let lastEventMoment = history.span.upperBound
         let lastPromptMoment = history.promptRequests.last?.time.upperBound ?? .min
         let end = max(lastEventMoment, lastPromptMoment)
 
@@ -107,10 +110,13 @@ package struct RunSummary {
         addTruncations(to: &catchUps)
         let requestEpisodes = requests.individual.filter(\.value.isEpisode).compactMap(\.value.episode)
 
-        // Number the episodes by start time. Those that start together keep the order they have here.
-        let unsorted = elections.map(\.episode) + catchUps + requestEpisodes
-        let sorted = unsorted.enumerated().sorted { ($0.element.start, $0.offset) < ($1.element.start, $1.offset) }
-        episodes = sorted.map(\.element)
+        // Number the episodes in the order that the timeline marks them. An election is marked at its cause, which can be
+        // well before the first timeout. Those that are marked together keep the order they have here.
+        let changes = history.changeSteps(in: phases)
+        var unsorted = elections.map { (episode: $0.episode, moment: $0.markedMoment(changes)) }
+        unsorted += (catchUps + requestEpisodes).map { (episode: $0, moment: $0.start) }
+        let sorted = unsorted.enumerated().sorted { ($0.element.moment, $0.offset) < ($1.element.moment, $1.offset) }
+        episodes = sorted.map(\.element.episode)
         for index in episodes.indices { episodes[index].number = index + 1 }
     }
 

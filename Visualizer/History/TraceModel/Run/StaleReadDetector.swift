@@ -62,7 +62,7 @@ struct StaleReadDetector {
         var changesByRequest: [EventSequence: [RevisionWritten]] = [:]
 
         // Each write goes through these four cases in order. Entries that other members proposed match no request here.
-        for event in lane.events where history.isAny(of: kinds, event) {
+        for event in history.events(of: kinds, in: lane.events) {
             switch history.record(at: event).event {
             case .requestProposed(let proposal): requestsByProposalID[proposal.id] = proposal.request
             case .revisionWritten(let change): currentEntryChanges.append(change)
@@ -82,14 +82,17 @@ struct StaleReadDetector {
         }
     }
 
-    /// The oldest write that a successful read missed, or nil if it isn't known to be stale. `arrival` is the event at
-    /// which the read reached its member, and `range` is its result.
-    func missedWrite(of arrival: Int, _ range: RangeEvaluated) -> MissedWrite? {
-        // A read that asks for a specific revision is supposed to ignore later writes.
-        guard let request = history.request(at: arrival), request.method == .range, request.revision <= .zero else {
-            return nil
-        }
+    /// A write that a successful read missed, or nil if it isn't known to be stale. `arrival` is the event at which the
+    /// read reached its member, and `ranges` are its results.
+    func missedWrite(of arrival: Int, _ ranges: [RangeEvaluated]) -> MissedWrite? {
+        guard let request = history.request(at: arrival), request.isRead else { return nil }
 
+        // A range at a specific revision is supposed to ignore later writes. A transaction can mix both kinds.
+        let latestRanges = ranges.filter { $0.revision > request.revision }
+        return latestRanges.compactMap { oldestWrite(missingFrom: $0, of: arrival) }.first
+    }
+
+    private func oldestWrite(missingFrom range: RangeEvaluated, of arrival: Int) -> MissedWrite? {
         // The read saw everything up to its own revision, so it can only have missed writes after that.
         let keys = KeyRange(range.key, range.rangeEnd)
         let isSingleKey = range.rangeEnd.isEmpty

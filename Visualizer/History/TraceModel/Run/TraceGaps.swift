@@ -5,7 +5,7 @@
 //
 //     missing events     Sequence or boot numbers skip, or a `Gap` event says that events were dropped.
 //     untraced member    We only know it from its messages (InferredMembers.swift), and it isn't sending any.
-//     missing files      Its trace ends, but its peers keep hearing from it.
+//     missing files      Its peers hear from it before its trace begins, or after it ends.
 //
 // Coverage.swift answers a stricter question, whether any single event could be missing. Here we only need the state.
 // A lane is one boot of one member, and all times are in nanoseconds.
@@ -70,11 +70,25 @@ extension CausalHistory {
             periods.append(UnknownPeriod(member: lane.member, start: start, end: nextStart(afterLane: laneIndex)))
         }
 
+        for member in members {
+            guard let first = lanes.first(where: { $0.member == member }), wasHeard(before: first) else { continue }
+            periods.append(UnknownPeriod(member: member, start: .min, end: moments[first.events.lowerBound]))
+        }
+
         var gaps: [MemberID: [Range<Int64>]] = [:]
         for period in periods where period.start < period.end {
             gaps[period.member, default: []].append(period.start..<period.end)
         }
         return gaps
+    }
+
+    /// Whether a peer received a message from the lane's member before the lane began, so it was already running.
+    private func wasHeard(before lane: Lane) -> Bool {
+        let start = moments[lane.events.lowerBound] - Self.messageBacklogDuration
+        return lanes.contains { receiver in
+            let earlierEvents = receiver.events.prefix { moments[$0] < start }
+            return earlierEvents.contains { payload(RaftMessageReceived.self, at: $0)?.message.from == lane.member }
+        }
     }
 
     /// The period from the last event before a gap until we know the member's state again.
@@ -137,7 +151,15 @@ extension CausalHistory {
         return periods
     }
 
+    /// The event at which the lane of `event` resumes after its next gap. Nil if it has no later gap.
+    package func firstEventAfterGap(following event: Int) -> Int? {
+        eventsAfterGaps.filter(events(after: event, limit: .max).contains).min()
+    }
+
     // MARK: - The end of a lane
+
+    /// Whether the process that recorded `event` may have done more than its trace shows at the end.
+    func mayHaveLostEnd(ofLaneOf event: Int) -> Bool { unfinishedLanes.contains(lane(of: event)) }
 
     /// The crash or stop that ended a lane's process, or nil if the lane has none.
     func exitEvent(ofLane lane: Int) -> Int? {

@@ -7,10 +7,12 @@
 //                        \                /
 //     n2                  ===== fsync ====
 //
-// Each link in that chain is a leg, and the longest leg is the answer. A slow network delays several messages in a row,
-// though, so we add up legs of the same kind if each took a noticeable time. In a healthy cluster none does.
+// Each link in that chain is a leg. We only count a leg if the traces record both of its ends, and we never guess at
+// the time between legs. A slow network delays several messages in a row, so we add up legs of the same kind if each
+// took a noticeable time. In a healthy cluster none does.
 //
-// The code for each kind of episode lists its legs in order by calling `wait`, and then asks for `longestWait`.
+// A wait is only worth pointing out if it took more than half of the episode. The code for each kind of episode lists
+// its legs with `add`, and then asks for `longestWait`.
 //
 // READ NEXT  WriteSteps.swift
 
@@ -24,30 +26,13 @@ package struct Wait {
         case fsync([MemberID])
         /// Messages in flight between these members.
         case messages(Set<MemberID>)
+        case electionTimer(MemberID)
         /// The member's process was paused or stalled.
         case frozen(MemberID)
-        /// Work or queueing inside a member.
-        case processing(MemberID)
-        /// The member had committed entries left to apply.
-        case apply(MemberID)
-        /// The leader hadn't yet sent the copy that reached this follower.
-        case sending(to: MemberID)
-        /// The member hadn't been told that the entry was committed.
-        case commitNotice(MemberID)
-        /// No leader had taken the request yet.
-        case leader
-        /// The leader hadn't heard from a majority yet.
-        case majority
-        /// Too few members were running to form a majority.
-        case members(running: Int, of: Int)
-        /// The entry was gone, but the member had no way to tell its client.
-        case discardedEntry
-        case electionTimer(MemberID)
-        /// The attempt that would win the election hadn't begun yet.
-        case winner
-        case votes
-        /// The traces lack the events that would tell.
-        case unknown
+        /// Too few voters were running to form a majority.
+        case voters(running: Int, of: Int)
+        /// A network partition kept the member from reaching a majority.
+        case minority(MemberID)
     }
 
     /// One leg of the critical path, or several of the same kind. Oldest first.
@@ -62,54 +47,45 @@ package struct Wait {
     }
 }
 
-/// Divides a period into consecutive legs, each with a reason. Times are clock-corrected nanoseconds.
+/// The measured parts of a period in which an episode was waiting. Times are clock-corrected nanoseconds.
 struct CriticalPath {
     private let history: CausalHistory
     /// The members' states over time.
     private let phases: [Interval<Phase>]
-    private let end: Int64
-    private var nextLegStart: Int64
+    private let period: Interval<Void>
     private var legs: [Interval<Wait.Reason>] = []
-    /// The reason for the first wait since `nextLegStart` whose end isn't in the traces.
-    private var unfinishedReason: Wait.Reason?
+    /// The longest time in which no progress was possible. It may overlap the legs.
+    private var blockage: Wait?
 
     init(from start: Int64, to end: Int64, _ history: CausalHistory, _ phases: [Interval<Phase>]) {
         self.history = history
         self.phases = phases
-        self.end = end
-        nextLegStart = start
+        period = Interval(start, end, ())
     }
 
-    /// Adds a leg that ends with `event`, an index into the history. If that's nil, the wait lasts for the rest of the
-    /// period, unless a later leg does have an end.
-    mutating func wait(for reason: Wait.Reason, until event: Int?) {
-        guard let event, !history.isSuspended(event) else {
-            if unfinishedReason == nil { unfinishedReason = reason }
-            return
-        }
-
-        // If an earlier leg's end is missing, we can't tell which of the two took the time.
-        add(unfinishedReason == nil ? reason : .unknown, until: history.moment(of: event))
-        unfinishedReason = nil
-    }
-
-    /// Adds a leg that ends at `moment` or at the end of the period, whichever is first. Ignores an empty leg.
-    mutating func add(_ reason: Wait.Reason, until moment: Int64) {
-        var leg = Interval(nextLegStart, min(moment, end), reason)
+    /// Adds the leg between two events, which are indexes into the history. Does nothing unless a member recorded both.
+    mutating func add(_ reason: Wait.Reason, from start: Int?, to end: Int?) {
+        guard let start, let end, !history.isSuspended(end) else { return }
+        guard ![start, end].map(history.member).contains(where: history.isInferred) else { return }
+        var leg = Interval(
+            max(history.moment(of: start), period.start), min(history.moment(of: end), period.end), reason)
         guard leg.length > 0 else { return }
 
         // A message to a frozen process looks like a slow link, and an fsync in one looks like a slow disk.
         if let frozenMember = reason.members.first(where: { isMostlyFrozen($0, during: leg) }) {
             leg.value = .frozen(frozenMember)
         }
-
-        // Merge consecutive legs with the same reason, but keep each message separate.
-        if let previous = legs.last, previous.value == leg.value, !leg.value.isMessage {
-            leg.start = previous.start
-            legs.removeLast()
-        }
         legs.append(leg)
-        nextLegStart = leg.end
+    }
+
+    /// Looks for a time in which `member` couldn't have reached a majority of `voters`. We stop at the event in which
+    /// it did, if there is one.
+    mutating func addBlockage(of member: MemberID, voters: [MemberID], until majorityReached: Int?) {
+        let end = min(majorityReached.map(history.moment) ?? .max, period.end)
+        let blockedPeriods = phases.joined { $0.blockage(of: member, voters: voters) }
+        let overlaps = blockedPeriods.map { Interval(max($0.start, period.start), min($0.end, end), $0.value) }
+        guard let longest = overlaps.max(by: { $0.length < $1.length }) else { return }
+        if longest.length > CausalHistory.noticeableTime { blockage = Wait(legs: [longest]) }
     }
 
     /// Whether `member` was paused or stalled for more than half of `leg`.
@@ -123,34 +99,63 @@ struct CriticalPath {
         return frozenTime > leg.length / 2
     }
 
-    /// The wait that took the most time. Nil if the traces have no timestamps, or don't show its reason.
+    /// The wait that took more than half of the period. Nil if none did, or the traces have no timestamps.
     var longestWait: Wait? {
-        var completePath = self
-        completePath.add(unfinishedReason ?? .unknown, until: end)
+        guard history.hasTimes else { return nil }
 
         // Group the slow legs by reason, treating all messages alike.
-        let slowLegs = completePath.legs.filter { $0.length > CausalHistory.noticeableTime }
-        let waits = completePath.legs.map { leg in
+        let slowLegs = legs.filter { $0.length > CausalHistory.noticeableTime }
+        var waits = legs.map { leg in
             let similarLegs = slowLegs.filter { $0.value == leg.value || ($0.value.isMessage && leg.value.isMessage) }
             return Wait(legs: similarLegs.isEmpty ? [leg] : similarLegs)
         }
-        let longest = waits.max { $0.nanoseconds < $1.nanoseconds }
-        return history.hasTimes && longest?.reason != .unknown ? longest : nil
+
+        // A blockage comes first, because a faster disk or timer wouldn't have helped while it lasted.
+        if let blockage { waits.insert(blockage, at: 0) }
+        return waits.first { $0.nanoseconds > period.length / 2 }
+    }
+
+    /// The period's length, if that's noticeable and we can't account for most of it. The time from `moment` on counts
+    /// as accounted for.
+    func unexplainedDelay(before moment: Int64 = .max) -> Int64? {
+        guard history.hasTimes, period.length > CausalHistory.noticeableTime else { return nil }
+        let measuredTime = max(Wait(legs: legs).nanoseconds, blockage?.nanoseconds ?? 0)
+        let unmeasuredTime = min(moment, period.end) - period.start - measuredTime
+        return unmeasuredTime > period.length / 2 ? period.length : nil
+    }
+}
+
+extension Phase {
+    /// What kept `member` from reaching a majority of `voters` in this phase. Nil if we know of nothing.
+    fileprivate func blockage(of member: MemberID, voters: [MemberID]) -> Wait.Reason? {
+        let running = voters.filter { voter in
+            // Without evidence to the contrary, we assume that a voter is running.
+            guard let state = members[voter], ![.unknown, .silent].contains(state.presence) else { return true }
+            return state.isUp && !state.isFrozen
+        }
+        if !voters.isEmpty, 2 * running.count <= voters.count {
+            return .voters(running: running.count, of: voters.count)
+        }
+        if members[member]?.isFrozen == true { return .frozen(member) }
+
+        // The member doesn't have to reach a majority itself, as long as it can follow a voter that does.
+        let canJoinQuorum = running.contains { leader in
+            !isCut(leader, from: member) && 2 * running.count { !isCut($0, from: leader) } > voters.count
+        }
+        return voters.isEmpty || canJoinQuorum ? nil : .minority(member)
     }
 }
 
 extension Wait.Reason {
     fileprivate var isMessage: Bool { if case .messages = self { true } else { false } }
 
-    /// The members that have to run for the wait to end.
+    /// The members that have to run for a leg to end.
     fileprivate var members: [MemberID] {
         switch self {
         case .fsync(let members): Array(members.prefix(1))
-        case .processing(let member), .apply(let member), .sending(let member),
-            .commitNotice(let member), .electionTimer(let member):
-            [member]
+        case .electionTimer(let member): [member]
         case .messages(let members): members.sorted()
-        default: []
+        case .frozen, .voters, .minority: []
         }
     }
 }

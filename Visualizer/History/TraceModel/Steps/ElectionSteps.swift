@@ -27,6 +27,7 @@ extension ElectionEpisode {
             case .campaign(let term): steps += stage.events.flatMap { campaignSteps(at: $0, in: term) }
             case .votes(let term): steps += stage.events.flatMap { voteSteps(at: $0, in: term) }
             case .elected(let term): steps += stage.events.flatMap { victorySteps(at: $0, in: term, stage: stage) }
+            case .membershipChange: steps += replicationSteps(ofChangeAt: stage.firstEvent)
             default: break
             }
         }
@@ -39,7 +40,7 @@ extension ElectionEpisode {
         }
 
         let mainCause = causes.first { $0.change?.affectsLeader == true } ?? causes.last
-        list.longestWait = longestWait(in: list, since: mainCause)
+        measureDelay(in: &list, since: mainCause)
         return list
     }
 
@@ -71,7 +72,7 @@ extension ElectionEpisode {
     }
 
     /// Up to two steps that the diagram's headline should name as the episode's causes, oldest first.
-    package func causes(_ changes: [EpisodeStep]) -> [EpisodeStep] {
+    private func causes(_ changes: [EpisodeStep]) -> [EpisodeStep] {
         var earlierSteps = backgroundSteps(changes)
         if let victory = stages.first(where: \.isElection)?.firstEvent {
             earlierSteps.removeAll { $0.instant >= history.instant(of: victory) }
@@ -104,6 +105,45 @@ extension ElectionEpisode {
         return [ongoing, latest]
     }
 
+    /// The steps that the headline tells before the outcome, oldest first: the causes, and the last recovery that the
+    /// outcome depended on. Without it, "n2 crashed. n3 crashed. n1 was elected" would suggest that n1 won on its own.
+    package func headlineSteps(_ changes: [EpisodeStep]) -> [EpisodeStep] {
+        let causes = causes(changes)
+        guard let firstCause = causes.first, let lastCause = causes.last else { return [] }
+        let recoveries = backgroundSteps(changes).filter {
+            $0.change?.isRecovery == true && $0.moment >= firstCause.moment
+        }
+        guard let election else {
+            guard causes.count > 1, let last = recoveries.last, last.moment >= lastCause.moment else { return causes }
+            return causes + [last]
+        }
+
+        let supporters = winningVotes(at: election.firstEvent, in: election).members
+        let helpful = recoveries.filter { step in
+            let involvesSupporter = step.change?.members.contains(where: supporters.contains) == true
+            return involvesSupporter && step.moment <= history.moment(of: election.firstEvent)
+        }
+        let endOfCause = helpful.last { step in causes.contains { $0.member == step.member } }
+        if let recovery = endOfCause ?? helpful.last { return (causes + [recovery]).sorted { $0.instant < $1.instant } }
+
+        // A member that voted must have come back. If the traces don't show when, we only state the outcome.
+        let lacksRecovery = causes.contains { $0.change?.stopsMember == true && supporters.contains($0.member) }
+        return lacksRecovery && causes.count > 1 ? [] : causes
+    }
+
+    /// The step that the timeline marks with this episode's number: the first thing that went wrong before the outcome.
+    package func firstProblem(_ changes: [EpisodeStep]) -> EpisodeStep? {
+        let end = episode.end
+        return backgroundSteps(changes).first { $0.moment <= end && $0.change?.isRecovery != true }
+    }
+
+    /// The event that the timeline marks if nothing is known to have gone wrong: the victory, or else the first stage.
+    package var mainEvent: Int { (election ?? stages[0]).firstEvent }
+
+    func markedMoment(_ changes: [EpisodeStep]) -> Int64 {
+        firstProblem(changes)?.moment ?? history.moment(of: mainEvent)
+    }
+
     /// The background steps with their importance set, which determines what a crowded diagram omits. The causes must
     /// stay. Changes after the victory matter little, unless they involve an old leader that hasn't stepped down.
     private func rankedBackgroundSteps(_ changes: [EpisodeStep], causes: [EpisodeStep]) -> [EpisodeStep] {
@@ -126,6 +166,34 @@ extension ElectionEpisode {
             return history.step(.membership(change(in: stage), configuration), at: stage.firstEvent, .major)
         }
         return stage.isStepDown ? stepDownStep(for: stage) : nil
+    }
+
+    /// A membership change is a log entry, which the leader replicates like a write. These are the steps for that, as
+    /// details. Empty unless the member that applied the change in `event` had appended and committed it.
+    private func replicationSteps(ofChangeAt event: Int) -> [EpisodeStep] {
+        guard let index = history.payload(ConfigurationChanged.self, at: event)?.index else { return [] }
+        let appendEvent = history.earlier(than: event, within: Self.searchLimit).first {
+            history.payload(EntriesAppended.self, at: $0)?.term(at: index) != nil
+        }
+        guard let appendEvent, let leader = history.roles(after: appendEvent)[history.member(at: event)] else {
+            return []
+        }
+        let request = RequestReceived(method: .memberChange, call: 0, sizeBytes: 0)
+        let path = history.path(ofEntry: index, leader.term, appendedAt: appendEvent, for: request)
+        guard leader.role == .leader, history.isCommittedByItsLeader(path), let commit = path.committed else {
+            return []
+        }
+
+        // The old voters decide whether the change is committed. We leave out the joint case, which has two sets.
+        let voters = leader.configuration.voters
+        let quorum = EpisodeStep.QuorumCount(members: path.holders.filter(voters.contains), voters: voters.count)
+        guard commit < event, quorum.isMajority, leader.configuration.outgoing.isEmpty else { return [] }
+        let appends = path.followers.map(\.firstSent).filter { $0 < commit }
+        let replies = path.followers.filter { quorum.members.contains($0.member) }.compactMap(\.replyReceived)
+        return [
+            history.step(.appendChange(index), at: appendEvent, .detail, outgoing: appends),
+            history.step(.commit(index, quorum), at: commit, .detail, incoming: replies),
+        ]
     }
 
     private func transferStep(for stage: ElectionStage, to target: MemberID) -> EpisodeStep {
@@ -159,63 +227,73 @@ extension ElectionEpisode {
 
     // MARK: - Where the time went
 
-    /// The longest wait between `cause` and the victory (CriticalPath.swift). Nil if nobody won, or we can't tell.
-    private func longestWait(in list: StepList, since cause: EpisodeStep?) -> Wait? {
-        guard let victory = election?.firstEvent, let campaign = history.roleChange(before: victory) else { return nil }
-        let waiting = Interval(waitStart(in: list, cause: cause), history.moment(of: victory), ())
-        var chain = CriticalPath(from: waiting.start, to: history.moment(of: victory), history, list.phases)
-
-        // The election may have been held up by too few running voters, or by a leader waiting for its disk.
-        if let shortage = longestVoterShortage(in: list.phases, during: waiting) {
-            chain.add(.winner, until: shortage.start)
-            chain.add(shortage.value, until: shortage.end)
-        }
-        let transfer = stages.last { $0.kind == .transfer }
-        if let transfer, case .overdueDisk = stepDownReason(of: transfer) {
-            chain.wait(for: .fsync([history.member(at: transfer.firstEvent)]), until: transfer.firstEvent)
-        }
-
-        // The winner's election timer only explains the time since it was last reset.
+    /// Works out what the time between `cause` and the victory was spent on (CriticalPath.swift).
+    private func measureDelay(in list: inout StepList, since cause: EpisodeStep?) {
+        guard let victory = election?.firstEvent else { return }
+        let winner = history.member(at: victory)
+        let campaign = history.roleChange(before: victory) ?? victory
         let attemptStart = preVote(before: campaign) ?? campaign
-        if let timeout = timeout(before: attemptStart) {
-            let resetKinds = EventKinds(RoleChanged.kind, RaftStarted.kind, TimeoutFired.kind)
-            let reset = history.events(before: timeout, limit: .max).first { history.isAny(of: resetKinds, $0) }
-            if let reset { chain.wait(for: .winner, until: reset) }
-            if let contact = lastContact(before: timeout) { chain.wait(for: .winner, until: contact) }
-            chain.wait(for: .electionTimer(history.member(at: victory)), until: timeout)
+        let timeout = timeout(before: attemptStart)
+        let timerStart = timeout.flatMap(timerReset)
+        let overdueWrite = overdueDiskWrite
+
+        // A leader only reacts to its disk once a write is overdue, so that wait begins before the reaction.
+        var start = waitStart(in: list, cause: cause)
+        if let overdueWrite { start = history.moment(of: overdueWrite.issued) }
+
+        var chain = CriticalPath(from: start, to: history.moment(of: victory), history, list.phases)
+        chain.addBlockage(of: winner, voters: voters ?? [], until: victory)
+        if let overdueWrite {
+            let leader = history.member(at: overdueWrite.issued)
+            chain.add(.fsync([leader]), from: overdueWrite.issued, to: overdueWrite.reported)
         }
-        chain.wait(for: .unknown, until: attemptStart)
-        chain.wait(for: .votes, until: victory)
-        return chain.longestWait
+        chain.add(.electionTimer(winner), from: timerStart, to: timeout)
+        list.longestWait = chain.longestWait
+
+        // The steps themselves show where the time went during the winning attempt, and any attempts that failed.
+        if failedTerms == 0, failedPreVoteSteps.isEmpty {
+            list.unexplainedDelay = chain.unexplainedDelay(before: history.moment(of: attemptStart))
+        }
     }
 
-    /// The moment at which the cluster began waiting for a new leader.
+    /// The moment at which the cluster began waiting for a new leader, which can be before the diagram's first step.
     private func waitStart(in list: StepList, cause: EpisodeStep?) -> Int64 {
-        guard let cause else { return list.origin }
-        guard case .transfer(_, .overdueDisk) = cause.kind else { return cause.moment }
-
-        // The problem began when the leader's disk stalled, not when the leader reacted.
-        let diskStall = list.steps.last {
-            $0.change?.kind == .impaired(.waitingForDisk) && $0.member == cause.member && $0.moment < cause.moment
+        // With several faults, the outage may have begun with an earlier one.
+        if let cause {
+            let outage = list.phases.periods(where: \.isOutage).first { $0.contains(cause.moment) }
+            return outage?.start ?? cause.moment
         }
-        return diskStall?.moment ?? cause.moment
+
+        // If we don't know what happened to the leader, we go by when a follower stopped hearing from it.
+        let silence = history.symptoms.last { symptom in
+            symptom.value.kind == .leaderSilent && symptom.contains(list.origin - Self.shortDelay)
+        }
+        return silence?.start ?? list.origin
     }
 
-    /// The longest interval overlapping `time` in which too few voters were running to elect anyone.
-    private func longestVoterShortage(in phases: [Interval<Phase>], during time: Interval<Void>)
-        -> Interval<Wait.Reason>?
-    {
-        guard let voters else { return nil }
-        let overlapping = phases.filter { $0.end > time.start && $0.start < time.end }
-        let shortages = overlapping.joined { phase -> Wait.Reason? in
-            let running = voters.count { voter in
-                // Without evidence to the contrary, we assume that a voter is running.
-                guard let state = phase.members[voter], state.presence != .unknown else { return true }
-                return state.isUp && !state.isFrozen
-            }
-            let hasQuorum = 2 * running > voters.count
-            return hasQuorum ? nil : .members(running: running, of: voters.count)
+    /// The event that last reset the election timer before `timeout`. Nil if it may be missing from the trace.
+    private func timerReset(before timeout: Int) -> Int? {
+        let resetKinds = EventKinds(RoleChanged.kind, RaftStarted.kind, TimeoutFired.kind)
+        let ownReset = history.earlier(than: timeout, within: Self.searchLimit).first {
+            history.isAny(of: resetKinds, $0)
         }
-        return shortages.max { $0.length < $1.length }
+        return [ownReset, lastContact(before: timeout)].compactMap(\.self).max()
+    }
+
+    /// If the leader gave up because of its disk, the events in which it issued the WAL write and reported it overdue.
+    private var overdueDiskWrite: (issued: Int, reported: Int)? {
+        let causes = stages.compactMap { history.cause(of: $0.firstEvent)?.event }
+        guard let reported = causes.first(where: { history.payload(DiskOverdue.self, at: $0) != nil }) else {
+            return nil
+        }
+
+        // Tickets number the WAL writes. We want the oldest one that no fsync has covered.
+        let newestFirst = Array(history.earlier(than: reported, within: Self.searchLimit))
+        let lastFsync = newestFirst.first { history.payload(WriteDurable.self, at: $0) != nil }
+        let durableTicket = history.payload(WriteDurable.self, at: lastFsync)?.ticket ?? 0
+        let oldestPending = newestFirst.last {
+            (history.payload(WriteIssued.self, at: $0)?.ticket ?? 0) > durableTicket
+        }
+        return oldestPending.map { ($0, reported) }
     }
 }

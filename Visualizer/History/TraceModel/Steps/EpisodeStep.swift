@@ -41,6 +41,8 @@ package struct EpisodeStep {
         case gaveUp(String?)
         /// The member's trace ends while the request is still open.
         case noReply
+        /// The trace has no reply, but it may have lost the event.
+        case unknownReply
         /// A request or reply that's missing from the traces, but that a playground prompt recorded.
         case unrecordedRequest, unrecordedReply
 
@@ -86,6 +88,8 @@ package struct EpisodeStep {
         case firstCommit(LogIndex, Term)
         case stepDown(StepDownReason?)
         case transfer(to: MemberID, StepDownReason?)
+        /// The leader added a membership change to its log.
+        case appendChange(LogIndex)
         case membership(MemberChange?, TraceConfiguration)
 
         // A log repair. `found` is the term that the follower has where the append expects another.

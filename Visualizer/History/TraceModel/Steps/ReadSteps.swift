@@ -27,8 +27,9 @@ extension ReadEpisode {
         var list = history.stepList(from: client.start, to: client.end, with: steps)
         list.markLateMessages(after: end)
 
-        let waitedForReadIndex = path.queued != nil
-        if waitedForReadIndex { list.longestWait = criticalPath(of: list).longestWait }
+        let criticalPath = criticalPath(of: list)
+        list.longestWait = criticalPath.longestWait
+        list.unexplainedDelay = criticalPath.unexplainedDelay()
         return list
     }
 
@@ -163,60 +164,33 @@ extension ReadEpisode {
                 steps.append(history.step(.readIndexApplied(readIndex.index), at: caughtUp, incoming: lastAppend))
             }
         }
-        if let event = path.evaluated, let range { steps.append(history.step(.read(range.revision), at: event)) }
+        if let event = path.evaluated, let result = history.payload(RangeEvaluated.self, at: event) {
+            steps.append(history.step(.read(result.revision), at: event))
+        }
         return steps
     }
 
     // MARK: - Where the time went
 
-    /// Breaks the read's latency down into consecutive waits (CriticalPath.swift).
+    /// Finds the measurable parts of the read's latency (CriticalPath.swift).
     private func criticalPath(of list: StepList) -> CriticalPath {
-        let contacted = members.contacted
-        let leader = members.leader
         var chain = CriticalPath(from: list.origin, to: client.end.moment, history, list.phases)
-        chain.wait(for: .processing(contacted), until: path.queued)
+        let waitedForReadIndex = path.queued != nil
+        guard waitedForReadIndex else { return chain }
+        chain.addBlockage(
+            of: members.contacted, voters: members.knownVoters, until: path.roundConfirmed ?? path.indexKnown)
 
-        // First the read waits for its read index.
-        if path.roundStarted == nil {
-            let isSoleVoter = members.voters == [contacted]
-            chain.wait(for: isSoleVoter ? .processing(contacted) : .leader, until: path.indexKnown)
-        } else {
-            if let request = successfulRequest {
-                chain.wait(for: .leader, until: request)
-                chain.wait(for: .messages([contacted, leader]), until: history.partner(of: request))
-            }
-            let isLocal = contacted == leader
-            let hadToWinElection = members.lacksLeader && isLocal
-            chain.wait(for: hadToWinElection ? .leader : .processing(leader), until: path.roundStarted)
-            addHeartbeatRound(to: &chain)
-            chain.wait(for: isLocal ? .processing(contacted) : .messages([contacted, leader]), until: path.indexKnown)
+        // The read index takes a request to the leader, the heartbeat whose reply completes the majority, and a
+        // response. A leader only needs the heartbeat.
+        let linkToLeader = Wait.Reason.messages([members.contacted, members.leader])
+        chain.add(linkToLeader, from: successfulRequest, to: successfulRequest.flatMap(history.partner))
+        if let follower = path.confirming.last {
+            let heartbeat = relevantHeartbeats.first { recipient(of: $0) == follower }
+            chain.add(.messages([members.leader, follower]), from: heartbeat, to: path.roundConfirmed)
         }
-        guard path.indexKnown != nil else { return chain }
-
-        // Then it waits for the member to apply up to that index. Without a reply, we assume it's still doing so.
-        if path.caughtUp != nil || path.replied == nil { chain.wait(for: .apply(contacted), until: path.caughtUp) }
-        chain.wait(for: .processing(contacted), until: path.replied)
+        if members.contacted != members.leader {
+            chain.add(linkToLeader, from: path.roundConfirmed, to: path.indexKnown)
+        }
         return chain
-    }
-
-    /// Adds the waits from the start of the heartbeat round to the confirmation.
-    private func addHeartbeatRound(to chain: inout CriticalPath) {
-        guard let confirmation = path.roundConfirmed else {
-            // The read waits for a majority until the leader steps down, and from then on for a new leader.
-            let stepDown = path.roundStarted.flatMap(history.roleChange(after:))
-            chain.wait(for: .majority, until: stepDown)
-            if stepDown != nil { chain.wait(for: .leader, until: nil) }
-            return
-        }
-
-        // Follow the heartbeat whose reply completed the majority, if the traces have it.
-        if let follower = path.confirming.last,
-            let heartbeat = relevantHeartbeats.first(where: { recipient(of: $0) == follower })
-        {
-            chain.wait(for: .majority, until: heartbeat)
-            chain.wait(for: .messages([members.leader, follower]), until: confirmation)
-        } else {
-            chain.wait(for: .majority, until: confirmation)
-        }
     }
 }

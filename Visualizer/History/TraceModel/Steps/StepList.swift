@@ -22,8 +22,10 @@ package struct StepList {
     package let phases: [Interval<Phase>]
     /// The moment that the diagram labels as time 0.
     package let origin: Int64
-    /// What the episode spent the most time waiting for, if we know.
+    /// What the episode spent most of its time waiting for, if we know (CriticalPath.swift).
     package var longestWait: Wait?
+    /// How long the episode took, if that's noticeable and the traces don't show why.
+    package var unexplainedDelay: Int64?
 
     package init(_ unsorted: [EpisodeStep], _ phases: [Interval<Phase>]) {
         steps = unsorted.sorted { $0.instant < $1.instant }

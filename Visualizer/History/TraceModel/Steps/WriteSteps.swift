@@ -31,7 +31,9 @@ extension WriteEpisode {
 
         var list = history.stepList(from: client.start, to: client.end, with: steps)
         list.markLateMessages(after: end)
-        list.longestWait = criticalPath(of: list).longestWait
+        let criticalPath = criticalPath(of: list)
+        list.longestWait = criticalPath.longestWait
+        list.unexplainedDelay = criticalPath.unexplainedDelay()
 
         // The last recovery before the commit may be what made it possible. State changes after both the commit and
         // the client's last step matter less.
@@ -271,58 +273,31 @@ extension WriteEpisode {
 
     // MARK: - Where the time went
 
-    /// Breaks the write's latency down into consecutive waits (CriticalPath.swift).
+    /// Finds the measurable parts of the write's latency (CriticalPath.swift).
     private func criticalPath(of list: StepList) -> CriticalPath {
         let contacted = members.contacted
         var chain = CriticalPath(from: list.origin, to: client.end.moment, history, list.phases)
+        chain.addBlockage(of: contacted, voters: members.knownVoters, until: commitStep?.event ?? applied)
 
-        // First the write has to get into a leader's log.
-        chain.wait(for: .processing(contacted), until: path.received)
-        let proposal = forwardEvent ?? appendEvent ?? path.proposed
-        chain.wait(for: members.lacksLeader ? .leader : .processing(contacted), until: proposal)
+        // First the write has to reach the leader.
         if let forwardEvent, let receiver = history.content(forwardEvent)?.to {
-            // If the leader's side wasn't recorded, we can't see any further.
-            if appendEvent == nil, applied != nil || history.isInferred(receiver) { return chain }
-            if let received = history.partner(of: forwardEvent) {
-                chain.wait(for: .messages([contacted, receiver]), until: received)
-            }
-            chain.wait(for: .leader, until: appendEvent)
+            chain.add(.messages([contacted, receiver]), from: forwardEvent, to: history.partner(of: forwardEvent))
         }
 
-        // Then it waits for a majority. If the entry is deleted instead, the client waits in vain from there on.
-        if effect == .discarded, let truncation {
-            chain.wait(for: .majority, until: truncation)
-            chain.wait(for: .discardedEntry, until: nil)
-            return chain
+        // Then it waits for the copy that completes the majority. That can be a follower's or the leader's own.
+        if isCommitted, let follower = leaderPath.decidingFollower {
+            let link = Wait.Reason.messages([members.leader, follower.member])
+            chain.add(link, from: follower.sent, to: follower.received)
+            chain.add(.fsync(slowestDisks), from: follower.issued, to: follower.synced)
+            chain.add(link, from: follower.synced, to: follower.replyReceived)
+        } else if isCommitted, leaderPath.quorumReached == leaderPath.synced {
+            chain.add(.fsync(slowestDisks), from: leaderPath.issued, to: leaderPath.synced)
         }
-        addReplication(to: &chain)
 
-        // Finally, the contacted member has to learn of the commit, apply the entry and reply.
-        let hasApplied = path.applied != nil
-        if hasApplied, let commitNotice, let noticeSent = history.partner(of: commitNotice) {
-            chain.wait(for: .commitNotice(contacted), until: noticeSent)
-            chain.wait(for: .messages([contacted, history.member(at: noticeSent)]), until: commitNotice)
+        // Finally, the contacted member has to learn of the commit.
+        if path.applied != nil, let commitNotice, let noticeSent = history.partner(of: commitNotice) {
+            chain.add(.messages([contacted, history.member(at: noticeSent)]), from: noticeSent, to: commitNotice)
         }
-        let knowsOfCommit = hasApplied || (contacted == members.leader && isCommitted)
-        chain.wait(for: knowsOfCommit ? .apply(contacted) : .commitNotice(contacted), until: path.applied)
-        if hasApplied { chain.wait(for: .processing(contacted), until: path.replied) }
         return chain
-    }
-
-    /// Adds the waits from the append to the commit, following the copy that completed the majority. That can be a
-    /// follower's or the leader's own.
-    private func addReplication(to chain: inout CriticalPath) {
-        let leader = members.leader
-        if isCommitted, let follower = leaderPath.decidingFollower, follower.synced != nil {
-            chain.wait(for: .sending(to: follower.member), until: follower.sent)
-            chain.wait(for: .messages([leader, follower.member]), until: follower.received)
-            chain.wait(for: .processing(follower.member), until: follower.issued)
-            chain.wait(for: .fsync(slowestDisks), until: follower.synced)
-            chain.wait(for: .messages([leader, follower.member]), until: follower.replyReceived)
-        } else if isCommitted, let synced = leaderPath.synced, leaderPath.quorumReached == synced {
-            chain.wait(for: .processing(leader), until: leaderPath.issued)
-            chain.wait(for: .fsync(slowestDisks), until: synced)
-        }
-        chain.wait(for: .majority, until: commitStep?.event)
     }
 }
