@@ -52,7 +52,8 @@ extension Evidence {
     /// Adds a fact for each write outage and each member fault. Call this once all trace files have been found.
     mutating func addTimeline(on disk: some Disk) throws(DiskError) {
         if traceFiles.isEmpty { return }
-        let history = try HistoryLoader.overview(of: traceFiles, on: disk)
+        let outline = try RunReader.outlining(traceFiles, on: disk)?.overview()
+        let history = if let outline { outline } else { try HistoryLoader.fullHistory(in: traceFiles, on: disk) }
         guard history.hasTimes else { return }
 
         // A phase is an interval in which no member's state changes.

@@ -15,23 +15,30 @@ import TraceModel
 extension Visualizer {
     private static let maxRequestsFileBytes = 4 << 20
 
-    /// Loads and merges the traces at the given paths, and fails if they contain no events.
-    ///
-    /// With `outlinesLongTraces`, a long trace is only read in part. The playground does the same (RunReader.swift), so
-    /// both tools give an episode, such as an election, the same number.
-    static func loadHistory(_ sources: [String], outlinesLongTraces: Bool = false) throws(Failure) -> CausalHistory {
+    /// Loads and merges every event in the traces at the given paths, and fails if there are none.
+    static func loadHistory(_ sources: [String]) throws(Failure) -> CausalHistory {
+        try load(sources, outlinesLongTraces: false).history
+    }
+
+    /// With `outlinesLongTraces`, long traces are only read in part, and the result has a reader for fetching more. The
+    /// playground does the same (RunReader.swift), so both tools give an episode, such as an election, the same number.
+    static func load(_ sources: [String], outlinesLongTraces: Bool) throws(Failure)
+        -> (history: CausalHistory, reader: RunReader<FileSystem>?)
+    {
         let disk = FileSystem()
         let playground = sources.first { isPlaygroundDirectory($0, on: disk) }
 
         var history: CausalHistory
+        var reader: RunReader<FileSystem>?
         do throws(DiskError) {
             var files: [String] = []
             for source in sources {
                 let tracePath = source == playground ? joinPath(source, "trace") : source
                 files += try HistoryLoader.files(at: tracePath, on: disk)
             }
-            if outlinesLongTraces {
-                history = try HistoryLoader.overview(of: files, on: disk)
+            if outlinesLongTraces { reader = try RunReader.outlining(files, on: disk) }
+            if let reader {
+                history = try reader.overview()
             } else {
                 history = try HistoryLoader.fullHistory(in: files, on: disk)
             }
@@ -43,7 +50,7 @@ extension Visualizer {
         if let playground, let requests = promptRequests(inPlayground: playground, on: disk) {
             history.promptRequests = requests
         }
-        return history
+        return (history, reader)
     }
 
     /// Loads a simulated run's trace. We encode it as lines and parse them again, so that it takes the same path as the

@@ -8,6 +8,7 @@
 
 import Bytes
 import Diagrams
+import Disk
 import Files
 import Prompts
 import Replay
@@ -24,10 +25,12 @@ extension Visualizer {
         let showsWholeRun = kind == .timeline && command.episode == nil
         let isOverview = showsWholeRun && command.level != .details && !kind.needsDetails(for: command.filter)
 
-        // An outline of a long trace is enough to draw an overview, or to look up an episode by its number there.
+        // An outline of a long trace is enough to draw an overview, or to find an episode and read the events around it.
         let history: CausalHistory
+        let reader: RunReader<FileSystem>?
         do {
-            history = try loadHistory(command.sources, outlinesLongTraces: isOverview || command.episode != nil)
+            (history, reader) = try load(
+                command.sources, outlinesLongTraces: isOverview || command.episode != nil || command.wantsLatestEpisode)
         } catch {
             // The sources may be ordinary server logs, which only have enough information for an overview.
             guard isOverview else { throw error }
@@ -39,17 +42,28 @@ extension Visualizer {
         if kind != .mvcc, !showsWholeRun, command.filter.request == nil {
             request.filter.hiddenKeys = [LoadRequest.prefix]
         }
-        try draw(kind, request, command)
+        try draw(kind, request, command, detailsFrom: isOverview ? nil : reader)
     }
 
-    /// Draws a history that's already loaded. Selecting an episode by number can change the kind of diagram.
-    static func draw(_ requestedKind: DiagramKind, _ request: DiagramRequest, _ command: DrawCommand) throws(Failure) {
+    /// Draws a history that's already loaded. Selecting an episode by number can change the kind of diagram. If the
+    /// history is an outline, `reader` supplies the rest of the episode's events.
+    static func draw(
+        _ requestedKind: DiagramKind, _ request: DiagramRequest, _ command: DrawCommand,
+        detailsFrom reader: RunReader<FileSystem>? = nil
+    ) throws(Failure) {
         var request = request
         let kind = try mappingDiagramErrors { try command.choose(in: &request, as: requestedKind) }
 
-        // Drawing an episode takes all of its events. The traces may come from machines whose clocks disagree, so we
-        // can't select those by time, and have to load everything.
-        if command.episode != nil, request.history.isExcerpt { request.history = try loadHistory(command.sources) }
+        if reader != nil, command.searchesAllEvents {
+            request.history = try loadHistory(command.sources)
+        } else if let reader {
+            let focus = request.focus(of: kind)
+            do {
+                request.history = try reader.history(around: focus.time, for: focus.episode, in: request.history)
+            } catch {
+                throw Failure(reason: "\(error)")
+            }
+        }
 
         do {
             try command.setLevel(of: &request, for: kind)

@@ -115,8 +115,7 @@ extension Session {
                 "that episode can't be drawn any more, because the members have deleted their oldest traces")
         }
 
-        // These filters search the whole run, so an excerpt would give the wrong answer.
-        if reader.isOutlined, [.terms, .indexes, .window, .request].contains(where: command.has) {
+        if reader.isOutlined, command.searchesAllEvents {
             throw PlaygroundError(
                 "the traces are too long to filter here; use `visualizer` with `--tag \(cluster.name)`")
         }
@@ -127,8 +126,7 @@ extension Session {
         let needsMessages = kind == .timeline ? request.level == .details : kind != .mvcc
         guard reader.isOutlined, needsMessages else { return (kind, request) }
         let focus = request.focus(of: kind)
-        request.history = try reader.history(around: focus.time, for: focus.episode)
-        request.history.promptRequests = overview.promptRequests
+        request.history = try reader.history(around: focus.time, for: focus.episode, in: overview)
         return (kind, request)
     }
 

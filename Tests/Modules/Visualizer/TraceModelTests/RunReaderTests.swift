@@ -72,8 +72,9 @@ struct RunReaderTests {
         let (directory, fullHistory) = try Self.files(of: traced)
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let reader = try reader(directory)
-        let episode = try #require(try RunSummary(reader.overview()).episodes.last { $0.hasDiscardedEntries })
-        let part = try reader.history(around: episode.start...episode.end, for: episode)
+        let outline = try reader.overview()
+        let episode = try #require(RunSummary(outline).episodes.last { $0.hasDiscardedEntries })
+        let part = try reader.history(around: episode.start...episode.end, for: episode, in: outline)
         let truncations = (0..<fullHistory.count).compactMap { fullHistory.payload(EntriesTruncated.self, at: $0) }
         let replaced = try #require(truncations.last).first
         #expect(part.count < fullHistory.count / 2)

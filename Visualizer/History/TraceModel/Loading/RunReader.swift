@@ -14,8 +14,8 @@
 // The playground's live page works the same way. It keeps one reader, calls `update` as the files grow, and asks for an
 // `excerpt` at the time it's showing.
 //
-// All times are in nanoseconds. We locate windows by wall-clock time, which assumes that the members share a machine,
-// as they do in a playground.
+// All times are in nanoseconds. We locate a window by each member's wall clock, using the offsets between the clocks
+// that the outline reveals.
 //
 // READ NEXT  TraceOutline.swift
 
@@ -106,7 +106,7 @@ package struct RunReader<D: Disk> {
         // The outlines reduced bulk requests to intervals, which don't go through the loader. They need the same clock
         // correction as the member's events (DisplayOrder.swift).
         for outline in outlines {
-            guard let member = outline.records.first?.member else { continue }
+            guard let member = outline.member else { continue }
             let span = history.span
             let offset = history.clockOffset(of: member, at: span.upperBound)
             let corrected = outline.load.map { Interval($0.start &+ offset, $0.end &+ offset, $0.value) }
@@ -115,8 +115,23 @@ package struct RunReader<D: Disk> {
         return history
     }
 
-    /// Returns the outline plus every event near the start and the end of `focus`. `episode` is the one to be drawn.
-    package func history(around focus: ClosedRange<Int64>, for episode: Episode?) throws(DiskError) -> CausalHistory {
+    /// Returns the outline plus every event near the start and the end of `focus`, which is a period in `overview`.
+    /// `episode` is the one to be drawn.
+    package func history(around focus: ClosedRange<Int64>, for episode: Episode?, in overview: CausalHistory)
+        throws(DiskError) -> CausalHistory
+    {
+        var aligned = self
+        for index in outlines.indices {
+            guard let member = outlines[index].member else { continue }
+            aligned.traces[index].clockOffset = overview.clockOffset(of: member, at: focus.lowerBound)
+        }
+        var history = try aligned.readWindows(around: focus, for: episode)
+        history.promptRequests = overview.promptRequests
+        return history
+    }
+
+    private func readWindows(around focus: ClosedRange<Int64>, for episode: Episode?) throws(DiskError) -> CausalHistory
+    {
         var loader = loaderWithOutlines()
         let firstWindow = window(around: focus.lowerBound)
         let needsSecondWindow = focus.upperBound > firstWindow.upperBound - Self.marginAfterFocus
@@ -143,7 +158,7 @@ package struct RunReader<D: Disk> {
 
         // The outline shows how every election and individual request ended, but not how a log repair did.
         let outlineHasOutcome = episode != nil && episode?.kind != .replication
-        history.mayContinue = !outlineHasOutcome && history.detailedRange.upperBound < (history.moments.max() ?? 0)
+        history.mayContinue = !outlineHasOutcome && history.detailedRange.upperBound < history.span.upperBound
         return history
     }
 
@@ -208,12 +223,12 @@ package struct RunReader<D: Disk> {
     private func divergenceIndex(in episode: Episode, during window: ClosedRange<Int64>) -> LogIndex? {
         let outageStart = episode.unavailableSince ?? episode.start
         var candidates: [LogIndex] = []
-        for (trace, outline) in zip(traces, outlines) where outline.records.first?.member == episode.members.first {
+        for (trace, outline) in zip(traces, outlines) where outline.member == episode.members.first {
             let outagePosition = trace.bytes(during: outageStart...outageStart, on: disk).lowerBound
             let lastAppend = trace.last(of: [EntriesAppended.kind], before: outagePosition, on: disk)
             candidates += lastAppend.compactMap { EntriesAppended.payload(of: $0.event)?.first }
 
-            let recordsInWindow = outline.records.filter { window.contains($0.time?.wall ?? 0) }
+            let recordsInWindow = outline.records.filter { window.contains(($0.time?.wall ?? 0) &+ trace.clockOffset) }
             candidates += recordsInWindow.compactMap { EntriesTruncated.payload(of: $0.event)?.first }
         }
         return candidates.min()
@@ -242,17 +257,17 @@ package struct RunReader<D: Disk> {
     }
 }
 
-extension HistoryLoader {
-    /// Loads a whole run from arbitrary trace files. Long traces are outlined, provided the files haven't been renamed.
-    package static func overview(of files: [String], on disk: some Disk) throws(DiskError) -> CausalHistory {
+extension RunReader {
+    /// Opens arbitrary trace files if they're long enough to outline. Nil if they aren't, or if they've been renamed.
+    package static func outlining(_ files: [String], on disk: D) throws(DiskError) -> RunReader? {
         let haveOriginalNames = files.allSatisfy { $0.contains(/[0-9a-f]-\d{6}-\d{6}\.ndjson$/) }
-        if haveOriginalNames {
-            let reader = try RunReader(files, on: disk)
-            if reader.isOutlined { return try reader.overview() }
-        }
-        return try fullHistory(in: files, on: disk)
+        guard haveOriginalNames else { return nil }
+        let reader = try RunReader(files, on: disk)
+        return reader.isOutlined ? reader : nil
     }
+}
 
+extension HistoryLoader {
     /// Loads every event in the files, however long they are.
     package static func fullHistory(in files: [String], on disk: some Disk) throws(DiskError) -> CausalHistory {
         var loader = HistoryLoader()

@@ -32,6 +32,8 @@ struct TraceScanner: Sendable {
 
     /// Oldest first, with the sizes they had when the scanner was created.
     let files: [File]
+    /// What to add to the member's wall clock to get the times that `bytes(during:)` takes.
+    var clockOffset: Int64 = 0
     var size: Int { files.last?.bytes.upperBound ?? 0 }
 
     init(_ paths: [String], on disk: some Disk) throws(DiskError) {
@@ -76,10 +78,10 @@ struct TraceScanner: Sendable {
 
     // MARK: - Searching by time
 
-    /// The complete lines that cover a range of wall-clock times, with up to about one probe extra at each end.
+    /// The complete lines that cover a range of times, with up to about one probe extra at each end.
     func bytes(during times: ClosedRange<Int64>, on disk: some Disk) -> Range<Int> {
-        let firstInside = firstProbe(on: disk) { $0 >= times.lowerBound }
-        let firstAfter = firstProbe(on: disk) { $0 > times.upperBound }
+        let firstInside = firstProbe(on: disk) { $0 &+ clockOffset >= times.lowerBound }
+        let firstAfter = firstProbe(on: disk) { $0 &+ clockOffset > times.upperBound }
 
         // A probe is dated by its beginning, so the range may start partway through the previous one.
         let start = min(size, max(0, firstInside - 1) * Self.probeBytes)

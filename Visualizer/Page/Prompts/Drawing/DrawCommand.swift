@@ -63,6 +63,20 @@ package struct DrawCommand {
     package var title: String? { self[.title] }
     var hasInput: Bool { !sources.isEmpty || !endpoints.isEmpty || has(.tag) }
 
+    /// Whether a filter has to search the whole run, so that an excerpt of a long trace would give the wrong answer.
+    package var searchesAllEvents: Bool { [.terms, .indexes, .window, .request].contains(where: has) }
+
+    /// Whether the command asks for the latest episode of some kind, which an outline of a long trace can find. The
+    /// outline has no requests from the `load` command.
+    package var wantsLatestEpisode: Bool {
+        switch diagram {
+        case .election?: level != .details && !DiagramKind.election.needsDetails(for: filter)
+        case .write?, .read?:
+            !searchesAllEvents && !(filter.keys + [subject ?? ""]).contains { $0.hasPrefix(LoadRequest.prefix) }
+        default: false
+        }
+    }
+
     /// The text of a diagram, in color if `--color` asks for it or it goes to a terminal that wants it.
     package func terminalText(_ page: TextPage, terminalWantsColor: Bool) -> String {
         switch color {
