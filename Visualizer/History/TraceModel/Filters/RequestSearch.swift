@@ -10,7 +10,8 @@
 //
 // This is the last file in the module. The diagrams begin in Diagrams/Diagrams.swift.
 //
-// COST     One pass over the kinds of all events, plus one if the filter has keys and one if it has indexes or terms.
+// COST     One pass over the kinds of all events. Keys in the filter add a pass, as do indexes or terms, and so does the
+//          first request that looks like a health check.
 
 package import Identifiers
 package import Trace

@@ -8,8 +8,8 @@
 //     3  no alarm blocks them
 //     4  some member applies them, so it can answer its clients
 //
-// An injected partition or disk fault plays no part in this. It causes an outage if the members notice it, just like a
-// real one.
+// An injected partition or disk fault causes an outage only if the members notice it, just like a real one. We use the
+// record of such a fault for one thing: telling an ordinary startup from one that was held up.
 //
 // We only report what the evidence shows. A member whose trace is missing counts as healthy unless another member says
 // otherwise, and a disk that hangs goes unnoticed until something is written.

@@ -178,6 +178,10 @@ extension ElectionEpisode {
         guard let appendEvent, let leader = history.roles(after: appendEvent)[history.member(at: event)] else {
             return []
         }
+
+        // In the course's Raft, a change takes effect as soon as it's appended, and `index` isn't the change's entry.
+        guard history.payload(EntriesAppended.self, at: event - 1) == nil else { return [] }
+
         let request = RequestReceived(method: .memberChange, call: 0, sizeBytes: 0)
         let path = history.path(ofEntry: index, leader.term, appendedAt: appendEvent, for: request)
         guard leader.role == .leader, history.isCommittedByItsLeader(path), let commit = path.committed else {
