@@ -214,7 +214,9 @@ private struct LostQuorum {
             let whichMembers = corrupt.isEmpty ? "them as usual" : "only the intact ones"
             let followUp = intactVoters < voters.count ? ", and then replace the others one by one" : ""
             let majority = members.contains(where: \.hasTornWrite) ? "Apart from that, a majority" : "A majority"
-            return output.line("\(majority) has every acknowledged write. Start \(whichMembers)\(followUp).")
+            output.line("\(majority) has every acknowledged write. Start \(whichMembers)\(followUp).")
+            guard members.count > 1 else { return }
+            return output.line("If you can only keep one of them, keep \(newest.directory). No other log is newer.")
         }
 
         // Otherwise, one member has to continue alone. But if a corrupt directory has applied entries that this member

@@ -83,6 +83,22 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
     check_start(PrintedCommandServer(text), state)
 
 
+def test_recover_names_the_member_to_keep_although_a_majority_is_intact():
+    # This is how all-addresses.md picks a member. The one that was stopped first has missed acknowledged writes.
+    assert "`etcdutl recover DIR...` names it" in Path(CHECKOUT, "Tutorials/how-to/all-addresses.md").read_text()
+    cluster = Cluster(["ours"] * 3, STEADY).start()
+    leader = cluster.leader()
+    stale, other = (member for member in cluster.members if member is not leader)
+    stale.stop()
+    for number in range(10):
+        ask(leader, "Put", key=b"key%d" % number)
+    other.stop()
+    leader.stop()
+
+    text = must("ours", "recover", *(member.directory for member in (stale, leader, other)))
+    assert f"keep {leader.directory}. No other log is newer" in text
+
+
 def test_recover_and_backup_ask_for_a_log_that_is_in_another_directory():
     root = folder()
     data = f"{root}/data"
