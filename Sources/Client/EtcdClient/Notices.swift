@@ -63,7 +63,7 @@ extension EtcdCaller {
         channel.observer = { endpoint, change in
             switch change {
             case .opened: observer(.connected(endpoint: endpoint.description))
-            case .failed(let reason): observer(.cannotConnect(endpoint: endpoint.description, reason: reason))
+            case .failed(let reason, _): observer(.cannotConnect(endpoint: endpoint.description, reason: reason))
             case .closed(let reason): observer(.disconnected(endpoint: endpoint.description, reason: reason))
             }
         }

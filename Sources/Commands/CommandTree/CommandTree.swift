@@ -7,13 +7,13 @@
 //     etcdctl   --endpoints=a:2379   lease   grant     60         -w json
 //     tool      global flag          group   command   argument   global flag
 //
-// The syntax follows etcd's own tools, except that they refuse to run if both a flag and its variable are set:
+// The syntax follows etcd's own tools. Where it's more lenient, `etcdctl` prints a warning (`warnThatGoRejects`):
 //
 //     --limit=3    --limit 3    -w json    -wjson     a flag with a value, before or after the arguments
 //     --prefix     --prefix=false                     a Boolean flag, which needs the `=` to take a value
 //     put -- key -3                                   nothing after `--` is treated as a flag
 //     compact 7                                       a command can be shortened to any unique prefix
-//     ETCDCTL_ENDPOINTS=a:2379                        each global flag has an environment variable, which it overrides
+//     ETCDCTL_ENDPOINTS=a:2379                        a global flag has an environment variable, which it overrides
 //
 // An invalid command line must never change data, so we validate the flags, arguments and output format before sending
 // the first request. (The original etcdctl only rejects a bad output format after it has done the write.)
@@ -85,6 +85,16 @@ package struct Command: Sendable {
         return command
     }
 
+    /// Returns a copy of a command that warns about `-w fields`, which Go's version only rejects after doing its work.
+    package func withoutFieldsInGo() -> Command {
+        var command = self
+        command.action = { (invocation) throws(CommandFailure) in
+            if invocation.format == .fields { invocation.warnThatGoRejects("-w fields here", instead: "Use -w json") }
+            try action?(invocation)
+        }
+        return command
+    }
+
     /// Writes to standard error, so that scripts which read the output are not affected.
     package static func warn(of old: String, removedIn version: String, use replacement: String) {
         StandardStream.error.write("Warning: etcd \(version) has removed `\(old)`. Use this instead: \(replacement)\n")
@@ -104,6 +114,8 @@ package struct Tool: Sendable {
     let nonFlagVariables: [String]
     /// Alternative environment variable names, each mapped to the global flag it sets.
     let variableAliases: [String: String]
+    /// Whether to warn about command lines that the Go tool of the same name rejects.
+    let warnsOfLeniency: Bool
     /// These flags can be used with all commands.
     package let flags: [Flag]
     package let commands: [Command]
@@ -114,7 +126,7 @@ package struct Tool: Sendable {
     /// Without `hasFormats`, the tool lacks the flag `--write-out`.
     package init(
         _ name: String, _ about: String, version: String, variablePrefix: String, nonFlagVariables: [String] = [],
-        variableAliases: [String: String] = [:], hasFormats: Bool = true,
+        variableAliases: [String: String] = [:], hasFormats: Bool = true, warnsOfLeniency: Bool = false,
         flags: [Flag], commands: [Command], replacementHint: @escaping @Sendable (String) -> String? = { _ in nil }
     ) {
         self.name = name
@@ -123,6 +135,7 @@ package struct Tool: Sendable {
         self.variablePrefix = variablePrefix
         self.nonFlagVariables = nonFlagVariables
         self.variableAliases = variableAliases
+        self.warnsOfLeniency = warnsOfLeniency
         self.flags =
             flags + (hasFormats ? [OutputFormat.flag] : [])
             + [Flag("help", short: "h", "print this help"), Flag("version", "print the version")]
@@ -147,9 +160,13 @@ package struct Tool: Sendable {
             var invocation = try invocation(words)
             for warning in invocation.read(environment) { StandardStream.error.write("Warning: \(warning)\n") }
             if invocation.isOn("version") {
+                invocation.warnThatGoRejects("--version", instead: "Use `\(name) version`")
                 StandardStream.output.write(version)
             } else if let action = invocation.command?.action, !invocation.isOn("help") {
                 try invocation.checkFormat()
+                if invocation.hasEarlyFlag {
+                    invocation.warnThatGoRejects("a command's own flag before its name", instead: "Put it at the end")
+                }
                 do throws(CommandFailure) { try action(invocation) } catch {
                     throw error.addingExample(from: invocation)
                 }
@@ -168,12 +185,16 @@ package struct Tool: Sendable {
         var path = [Command]()
         var rest = words
         var choices = commands
+        var hasEarlyFlag = false
         let wantsHelp = rest.first == "help"
         if wantsHelp { rest.removeFirst() }
 
         // Walk down the tree, consuming one command name per level. Flags can come before or between the names, so we
         // leave them in `rest` and parse them once we know the command.
-        while !choices.isEmpty, let index = firstArgument(in: rest) {
+        while !choices.isEmpty, let index = firstArgument(in: rest, among: everyFlag) {
+            // Go's tools only know the flags of the levels so far. After any other, they mistake the name for a value.
+            if firstArgument(in: rest, among: flags + path.flatMap(\.flags)) != index { hasEarlyFlag = true }
+
             guard let next = matchingCommand(rest[index], of: choices) else {
                 throw unknownCommandFailure(rest[index], path, choices)
             }
@@ -181,11 +202,13 @@ package struct Tool: Sendable {
             rest.remove(at: index)
             choices = next.subcommands
         }
-        return try Invocation(of: path, in: self, wantsHelp ? ["--help"] : rest)
+        var invocation = try Invocation(of: path, in: self, wantsHelp ? ["--help"] : rest)
+        invocation.hasEarlyFlag = hasEarlyFlag
+        return invocation
     }
 
     /// The position of the first word that is neither a flag nor the value of one.
-    private func firstArgument(in words: [String]) -> Int? {
+    private func firstArgument(in words: [String], among flags: [Flag]) -> Int? {
         var index = 0
         while index < words.count, words[index] != "--" {
             let word = words[index]
@@ -195,18 +218,17 @@ package struct Tool: Sendable {
             let isLong = word.hasPrefix("--")
             let includesValue = isLong ? word.contains("=") : word.count > 2
 
-            // A Boolean flag takes no separate value. We don't know the command yet, so look among every command's
-            // flags.
+            // A Boolean flag takes no separate value.
             func matchesWord(_ flag: Flag) -> Bool {
                 isLong ? flag.name == word.dropFirst(2) : flag.short == word.dropFirst().first
             }
-            let isSingleWord = includesValue || everyFlag.first(where: matchesWord)?.kind == .boolean
+            let isSingleWord = includesValue || flags.first(where: matchesWord)?.kind == .boolean
             index += isSingleWord ? 1 : 2
         }
         return nil
     }
 
-    /// The global flags, followed by those of every command in the tree.
+    /// The global flags, followed by those of every command in the tree. We need them until we know the command.
     private var everyFlag: [Flag] {
         func flags(of commands: [Command]) -> [Flag] { commands.flatMap { $0.flags + flags(of: $0.subcommands) } }
         return self.flags + flags(of: commands)

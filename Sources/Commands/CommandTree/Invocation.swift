@@ -11,6 +11,7 @@
 // RULES    CommandTree-C1  A command uses only flags that it, its group or the tool declares.
 // READ NEXT  ShellWords.swift
 
+internal import Files
 internal import GoText
 
 /// A parsed command line.
@@ -25,6 +26,10 @@ package struct Invocation: Sendable {
     private var explicitValues: [String: String] = [:]
     /// The flags this command accepts, by name. A command's flag shadows a global one with the same name.
     private let flags: [String: Flag]
+    /// Whether one of the command's own Boolean flags came before its name, as in `--prefix get`.
+    var hasEarlyFlag = false
+    /// The global flags on the command line that also have a variable in the environment.
+    private var shadowingFlags: [String] = []
 
     package var command: Command? { path.last }
 
@@ -79,6 +84,29 @@ package struct Invocation: Sendable {
         guard command?.formats.contains(format) ?? true else {
             throw CommandFailure("\(format) not supported as output format", .unsupported)
         }
+    }
+
+    // MARK: Warning about habits that fail with Go's tools
+
+    /// Points out something that we accept, often because older guides show it, but that Go's tool doesn't.
+    package func warnThatGoRejects(_ habit: String, instead advice: String) {
+        guard tool.warnsOfLeniency else { return }
+        StandardStream.error.write("Warning: Go's \(tool.name) won't accept \(habit). \(advice).\n")
+    }
+
+    /// Warns if a list has an empty item, which `list` skips.
+    package func warnOfStrayComma(in name: String) {
+        guard !list(name).isEmpty, self[name].count(where: { $0 == "," }) >= list(name).count else { return }
+        warnThatGoRejects("an empty item in --\(name) here", instead: "Remove the extra comma")
+    }
+
+    /// Go's etcdctl only looks at the variables when it connects, so call this from a command that does.
+    package func warnOfShadowedVariables() {
+        guard !shadowingFlags.isEmpty else { return }
+        let pairs = shadowingFlags.sorted().map {
+            "--\($0) together with \(tool.variablePrefix)\(GoText.variable(for: $0))"
+        }
+        warnThatGoRejects(pairs.joined(separator: ", or "), instead: "Set only one of the two")
     }
 
     // MARK: Parsing the command line
@@ -156,20 +184,28 @@ package struct Invocation: Sendable {
     /// Sets global flags from environment variables, unless they were on the command line. Returns warnings about
     /// unknown variables and invalid values.
     mutating func read(_ environment: [(name: String, value: String)]) -> [String] {
+        let variables = Set(environment.map(\.name))
+        shadowingFlags = tool.flags.map(\.name).filter {
+            isGiven($0) && variables.contains(tool.variablePrefix + GoText.variable(for: $0))
+        }
+
         var warnings: [String] = []
         for (name, text) in environment where name.hasPrefix(tool.variablePrefix) && !text.isEmpty {
             if tool.nonFlagVariables.contains(name) { continue }
             // DIAL_TIMEOUT sets dial-timeout.
             let word = name.dropFirst(tool.variablePrefix.count).lowercased().map { $0 == "_" ? "-" : $0 }
             let flagName = tool.variableAliases[name] ?? String(word)
-            guard let flag = tool.flags.first(where: { $0.name == flagName }) else {
-                let names = tool.flags.map { tool.variablePrefix + GoText.variable(for: $0.name) }
+            // A variable such as ETCDCTL_VERSION=1 must not keep the command from running.
+            let settable = tool.flags.filter { !["help", "version"].contains($0.name) }
+            guard let flag = settable.first(where: { $0.name == flagName }) else {
+                let names = settable.map { tool.variablePrefix + GoText.variable(for: $0.name) }
                 let similar =
                     closest(to: name, of: names + tool.variableAliases.keys).map { "; did you mean \($0)?" } ?? ""
                 warnings.append("the variable \(name) has no effect\(similar)")
                 continue
             }
             guard explicitValues[flag.name] == nil else { continue }
+            if tool.variableAliases[name] != nil { warnThatGoRejects(name, instead: "Use --\(flag.name)") }
             if let problem = flag.problem(with: text) {
                 warnings.append("\(name) is ignored: \(problem)")
             } else {

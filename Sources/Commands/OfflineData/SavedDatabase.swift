@@ -16,7 +16,7 @@ package import BoltFile
 internal import Bytes
 package import CommandTree
 internal import Disk
-package import Files
+internal import Files
 internal import Identifiers
 internal import MVCC
 package import Salvage
@@ -176,8 +176,4 @@ extension Invocation {
             _ = BinarySemaphore().wait(upTo: pollIntervalNanoseconds)
         }
     }
-}
-
-extension FileSystem {
-    package func contains(_ path: String) -> Bool { ((try? status(of: path)) ?? nil) != nil }
 }

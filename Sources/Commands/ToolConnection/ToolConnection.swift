@@ -66,9 +66,24 @@ package struct Connection {
     ) throws(CommandFailure) {
         self.invocation = invocation
         client = try attempt(failingAs: .arguments) { try EtcdCaller(settings, on: other?.loop) }
+        warnOfUnresponsiveMembers()
         guard settings.user != nil, let loginFailure else { return }
         // Log in now and not with the first call, because a failed login has a different exit code.
         do throws(GRPCStatus) { try client.logIn() } catch { throw CommandFailure(error, loginFailure) }
+    }
+
+    /// Explains why a member accepts a connection and then says nothing. We do that after the first attempt instead of
+    /// below the error, because commands such as `watch` keep retrying and never fail.
+    private func warnOfUnresponsiveMembers() {
+        var reported = Set<String>()
+        client.channel.observer = { [weak channel = client.channel] endpoint, change in
+            // As long as another endpoint is connected, the command can do without this one.
+            guard case .failed(_, cause: .unresponsive) = change, channel?.readyCount == 0 else { return }
+            guard reported.insert("\(endpoint)").inserted else { return }
+            StandardStream.error.write(
+                "Warning: \(endpoint) isn't responding. A member doesn't serve clients until it has joined a quorum, so "
+                    + "check that a majority of the members are running and can reach each other.\n")
+        }
     }
 
     /// Makes a call and waits for its response. If it fails, `explain` can reword the error message.
@@ -91,6 +106,8 @@ extension ClientSettings {
     /// Builds the settings from `Connection.flags`. This may query DNS and prompt for a password.
     package init(_ invocation: Invocation) throws(CommandFailure) {
         self.init(endpoints: invocation.list("endpoints"))
+        invocation.warnOfShadowedVariables()
+        if invocation.isGiven("api-version") { invocation.warnThatGoRejects("--api-version", instead: "Leave it out") }
         for name in ["cert", "key", "cacert"] where invocation.isGiven(name) && invocation[name].isEmpty {
             throw CommandFailure("empty string is passed to --\(name) option", .arguments)
         }
@@ -104,6 +121,7 @@ extension ClientSettings {
         }
         let usesTLS = tls != TLSFiles() || endpoints.contains { ["https", "unixs"].contains(Self.split($0).scheme) }
         skipsVerification = usesTLS && invocation.isOn("insecure-skip-tls-verify")
+        warnOfMissingTLSFile(invocation)
         requestTimeout = invocation.duration("command-timeout")
 
         // As in etcd's etcdctl, 0 selects gRPC's default timeout.
@@ -131,6 +149,14 @@ extension ClientSettings {
                 StandardStream.error.write("ETCDCTL_\(name)=\(value)\n")
             }
         }
+    }
+
+    /// We don't read the TLS files if every endpoint is http://, but Go's etcdctl does.
+    private func warnOfMissingTLSFile(_ invocation: Invocation) {
+        guard endpoints.allSatisfy({ Self.split($0).scheme == "http" }) else { return }
+        let files = [tls.trustedCA, tls.certificate, tls.key].filter { !$0.isEmpty }
+        guard let missing = files.first(where: { !FileSystem().contains($0) }) else { return }
+        invocation.warnThatGoRejects("the missing file \(missing), even with http://", instead: "Leave it out")
     }
 
     /// Applies the message size flags. A value of 0 keeps the default.
@@ -234,7 +260,7 @@ extension GRPCStatus {
 }
 
 extension CloseCause {
-    /// The flags to try next. Nil if the error message already says what to do.
+    /// The flags to try next. Nil if no flag would help, or the error message already says what to do.
     fileprivate var remedy: String? {
         switch self {
         case .refused: "Use --endpoints or ETCDCTL_ENDPOINTS to choose another endpoint."
@@ -243,8 +269,8 @@ extension CloseCause {
         case .tls(.untrustedIssuer): "Set --cacert to the CA that signed the server's certificate."
         case .tls(.certificateRequired): "Use --cert and --key for a client certificate."
         case .tls(.serverOnlyCertificate): "Use another --cert, or reissue this one with clientAuth."
-        case .tls(.refusedPeer), .tls(.refusedByPeer): nil
-        case .closed, .timedOut, .tls: "If the server uses TLS, use https:// in --endpoints and --cacert."
+        case .tls(.refusedPeer), .tls(.refusedByPeer), .timedOut, .unresponsive: nil
+        case .closed, .tls: "If the server uses TLS, use https:// in --endpoints and --cacert."
         }
     }
 }

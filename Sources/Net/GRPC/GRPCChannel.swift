@@ -54,7 +54,7 @@ package struct GRPCChannelOptions: Sendable {
 /// What can happen to the connection to an endpoint.
 package enum ConnectionChange: Sendable {
     case opened
-    case failed(reason: String)
+    case failed(reason: String, cause: CloseCause?)
     case closed(reason: String)
 }
 
@@ -295,7 +295,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         stage = .waiting
         hasFailed = true
         channel.loop.deadlines.arm(backoffTimer, after: backoff.next())
-        channel.observer?(endpoint, .failed(reason: reason))
+        channel.observer?(endpoint, .failed(reason: reason, cause: cause))
         channel.failed(self, "transport: Error while dialing: \(reason)", cause: cause)
     }
 

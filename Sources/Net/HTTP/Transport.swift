@@ -58,8 +58,10 @@ package enum ConnectFailure: Sendable {
 package enum CloseCause: Hashable, Sendable {
     /// Nothing is listening at the address.
     case refused
-    /// Connecting and the TLS handshake took too long.
+    /// The connection wasn't accepted in time.
     case timedOut
+    /// The connection was accepted, but the peer's handshake didn't follow in time.
+    case unresponsive
     case tls(TLSError.Kind)
     /// The peer disconnected during the TLS handshake, without an alert.
     case closedDuringHandshake
@@ -216,7 +218,7 @@ package final class Transport {
                 default: "the TLS handshake"
                 }
             if !isServer { connectFailure = .timedOut }
-            closeCause = .timedOut
+            closeCause = stage == .handshaking ? .unresponsive : .timedOut
             reached(.handshakeTime, "\(operation) took more than \(nanoseconds / 1_000_000) ms; closed")
             close()
         }

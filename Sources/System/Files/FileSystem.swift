@@ -142,3 +142,8 @@ func retrying<Status: SignedInteger>(
         if errno != EINTR { throw DiskError(call, path, errno: errno) }
     }
 }
+
+extension FileSystem {
+    /// Whether the path exists, as far as we're allowed to find out.
+    package func contains(_ path: String) -> Bool { ((try? status(of: path)) ?? nil) != nil }
+}

@@ -32,18 +32,22 @@ let clusterCommands =
                     flags: [
                         Flag("peer-urls", .text, "comma separated peer URLs for the new member"),
                         Flag("learner", "the new member does not vote until it is promoted"),
-                    ], example: "etcdctl member add m4 --learner --peer-urls=http://10.0.0.4:2380", run: addMember),
+                    ], example: "etcdctl member add m4 --learner --peer-urls=http://10.0.0.4:2380", run: addMember
+                ).withoutFieldsInGo(),
                 Command(
                     "remove", taking: "<memberID>", "Removes a member from the cluster",
-                    example: "etcdctl member remove 8e9e05c52164694d", run: removeMember),
+                    example: "etcdctl member remove 8e9e05c52164694d", run: removeMember
+                ).withoutFieldsInGo(),
                 Command(
                     "update", taking: "<memberID>", "Updates a member in the cluster",
                     flags: [Flag("peer-urls", .text, "comma separated peer URLs for the updated member")],
                     example: "etcdctl member update 8e9e05c52164694d --peer-urls=http://10.0.0.1:2380",
-                    run: updateMember),
+                    run: updateMember
+                ).withoutFieldsInGo(),
                 Command(
                     "promote", taking: "<memberID>", "Promotes a non-voting member in the cluster",
-                    example: "etcdctl member promote 8e9e05c52164694d", run: promoteMember),
+                    example: "etcdctl member promote 8e9e05c52164694d", run: promoteMember
+                ).withoutFieldsInGo(),
                 Command(
                     "list", "Lists all members in the cluster", flags: [consistencyFlag],
                     formats: OutputFormat.etcdFormats, example: "etcdctl member list -w table", run: listMembers),
@@ -97,12 +101,13 @@ private func addMember(_ invocation: Invocation) throws(CommandFailure) {
     let others = invocation.arguments.dropFirst()
     if urls.isEmpty, let first = others.first, others.count == 1, first.hasPrefix("http") {
         // Guides for older versions write the URL without the flag.
-        StandardStream.error.write("Warning: using \(first) as --peer-urls\n")
+        invocation.warnThatGoRejects("a peer URL as an argument", instead: "Use --peer-urls=\(first)")
         urls = first.split(separator: ",").map(String.init)
     } else if !others.isEmpty {
         throw CommandFailure("too many arguments", .arguments)
     }
     try validatePeerURLs(urls)
+    invocation.warnOfStrayComma(in: "peer-urls")
     let request = MemberAddRequest(peerURLs: urls, isLearner: invocation.isOn("learner"))
     let advice =
         "If a member has failed, remove it first. Otherwise wait until all have been connected for 5 seconds, and try again."
@@ -160,6 +165,7 @@ private func updateMember(_ invocation: Invocation) throws(CommandFailure) {
     let id = try memberIDArgument(invocation)
     let urls = invocation.list("peer-urls")
     try validatePeerURLs(urls)
+    invocation.warnOfStrayComma(in: "peer-urls")
     let reply = try Connection(invocation).call(MemberUpdateRequest(id: id, peerURLs: urls))
     show(reply, reply.header, "Member \(paddedID(id)) updated in cluster", invocation)
 }
@@ -262,7 +268,13 @@ struct EndpointReply<Reply> {
 extension Connection {
     /// The endpoints that the user has named, or those of all members.
     func endpoints() throws(CommandFailure) -> [String] {
-        guard invocation.isOn("cluster") else { return client.settings.endpoints }
+        guard invocation.isOn("cluster") else {
+            invocation.warnOfStrayComma(in: "endpoints")
+            if invocation["endpoints"].contains(" ") {
+                invocation.warnThatGoRejects("a space in --endpoints here", instead: "Use only commas")
+            }
+            return client.settings.endpoints
+        }
         // Use one member's local list. That works without a quorum, and these commands are used to diagnose quorum
         // loss.
         return try call(MemberListRequest()) {

@@ -107,6 +107,7 @@ let getCommand = Command(
     guard !style.hidesKeys || invocation.format == .simple else {
         throw CommandFailure("print-value-only is only for `--write-out=simple`", .arguments)
     }
+    if invocation.format == .table { invocation.warnThatGoRejects("-w table for `get`", instead: "Use -w fields") }
     let connection = try Connection(invocation)
     let reply = invocation.isOn("stream") ? try connection.stream(request) : try connection.call(request)
     invocation.show(reply, reply.header) {

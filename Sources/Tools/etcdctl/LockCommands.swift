@@ -51,7 +51,12 @@ private func elect(_ invocation: Invocation) throws(CommandFailure) {
     guard (1...2).contains(invocation.arguments.count) else {
         throw CommandFailure("elect takes one election name argument and an optional proposal argument", .arguments)
     }
-    if invocation.isOn("listen") { return try observe(try Connection(invocation), invocation.bytes(0)) }
+    if invocation.isOn("listen") {
+        if invocation.arguments.count == 2 {
+            invocation.warnThatGoRejects("a proposal together with --listen", instead: "Leave it out")
+        }
+        return try observe(try Connection(invocation), invocation.bytes(0))
+    }
     guard invocation.arguments.count == 2 else {
         throw CommandFailure("no proposal argument but -l not set", .arguments)
     }

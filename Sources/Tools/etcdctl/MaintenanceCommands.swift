@@ -37,7 +37,8 @@ let maintenanceCommands = [
         run: defragment),
     Command(
         "move-leader", taking: "<transferee-member-id>", "Transfers leadership to another etcd cluster member.",
-        example: "etcdctl move-leader 8e9e05c52164694d", run: moveLeader),
+        example: "etcdctl move-leader 8e9e05c52164694d", run: moveLeader
+    ).withoutFieldsInGo(),
     Command(
         group: "downgrade", "Downgrade related commands",
         [
@@ -56,7 +57,7 @@ let maintenanceCommands = [
                 (invocation) throws(CommandFailure) in
                 try downgrade(.cancel, invocation)
             },
-        ]),
+        ].map { $0.withoutFieldsInGo() }),
 ]
 
 private func show(_ reply: AlarmResponse, _ invocation: Invocation) {

@@ -58,6 +58,9 @@ private func permissionRange(
 ) throws(CommandFailure) -> (key: ByteSlice, end: ByteSlice) {
     let key = invocation.bytes(index)
     let hasEnd = invocation.arguments.count > index + 1
+    if invocation.isOn("prefix"), invocation.isOn("from-key") {
+        invocation.warnThatGoRejects("--prefix together with --from-key", instead: "We use only --prefix")
+    }
     for flag in ["prefix", "from-key"] where invocation.isOn(flag) {
         guard !hasEnd else { throw CommandFailure("unexpected endkey argument with --\(flag) flag", .arguments) }
         return flag == "prefix" ? prefixRange(key) : openEndedRange(from: key)

@@ -45,9 +45,13 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
             "snapshot must be requested to one selected node, not multiple [\(endpoints.joined(separator: " "))]",
             .interrupted)
     }
+    invocation.warnOfStrayComma(in: "endpoints")
+    let disk = FileSystem()
+    if !disk.contains(parentPath(of: path)) {
+        invocation.warnThatGoRejects("a directory that doesn't exist", instead: "Create \(parentPath(of: path)) first")
+    }
 
     // Download into the temporary file, and remove it if the download fails.
-    let disk = FileSystem()
     let temporaryPath = path + ".part"
     let file = try attempt(failingAs: .interrupted) {
         try disk.createDirectories(parentPath(of: path))

@@ -46,8 +46,9 @@ let txnCommand = Command(
         throw CommandFailure("EOF", .input, hint: "Each of the three lists must end with an empty line.")
     }
     func request(_ line: String) throws(CommandFailure) -> RequestOp { try parseOperation(line, invocation) }
+    func comparison(_ line: String) throws(CommandFailure) -> Compare { try parseComparison(line, invocation) }
     var transaction = TxnRequest()
-    transaction.compare = try read("compares:", parseComparison)
+    transaction.compare = try read("compares:", comparison)
     transaction.success = try read("success requests (get, put, del):", request)
     transaction.failure = try read("failure requests (get, put, del):", request)
     let reply = try Connection(invocation).call(transaction)
@@ -118,6 +119,7 @@ private struct ComparisonParts {
     var key = ByteSlice()
     var operatorText: Substring = ""
     var value = ByteSlice()
+    var hasSpaceBeforeOperator = false
     var isComplete = false
 
     init(_ line: String) {
@@ -127,6 +129,7 @@ private struct ComparisonParts {
         key = quotedKey
 
         guard rest.first == ")" else { return }
+        hasSpaceBeforeOperator = rest.hasPrefix(") ")
         rest = rest.dropFirst().drop { $0 == " " }
         operatorText = rest.prefix { $0 != " " }
 
@@ -138,7 +141,7 @@ private struct ComparisonParts {
 }
 
 /// Parses a line such as `version("color") > "3"`.
-private func parseComparison(_ line: String) throws(CommandFailure) -> Compare {
+private func parseComparison(_ line: String, _ invocation: Invocation) throws(CommandFailure) -> Compare {
     let parts = ComparisonParts(line)
     guard parts.isComplete else {
         let parsedSoFar =
@@ -149,6 +152,9 @@ private func parseComparison(_ line: String) throws(CommandFailure) -> Compare {
     guard let result = operators[parts.operatorText] else {
         throw CommandFailure(
             "malformed comparison: \(line) (unknown operator \(parts.operatorText); use =, !=, < or >)", .input)
+    }
+    if !parts.hasSpaceBeforeOperator {
+        invocation.warnThatGoRejects("an operator right after the parenthesis", instead: "Add a space")
     }
     func number(radix: Int = 10) throws(CommandFailure) -> Int64 {
         do throws(GoNumberError) { return try GoValues.number(parts.value.lossyText, radix: radix) } catch {
@@ -172,6 +178,7 @@ private func parseComparison(_ line: String) throws(CommandFailure) -> Compare {
         compare.target = .value
         compare.targetUnion = .value(parts.value)
     case "lease":
+        invocation.warnThatGoRejects("a lease comparison", instead: "Use a client library")
         compare.target = .lease
         compare.targetUnion = .lease(LeaseID(rawValue: try number(radix: 16)))
     default: throw CommandFailure("malformed comparison: \(line) (unknown target \(parts.target))", .input)

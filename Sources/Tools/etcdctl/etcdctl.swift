@@ -7,7 +7,8 @@
 //
 // It accepts the same commands as the original etcdctl 3.5 to 3.7, so existing scripts and guides work unchanged. Where
 // those versions print different lines or columns, we match the server's version. Commands that etcd has removed still
-// work, but print a warning. Setting ETCDCTL_API=2 switches to the v2 API's commands (V2Commands.swift).
+// work, as do a few common slips, but they print a warning. Setting ETCDCTL_API=2 switches to the v2 API's commands
+// (V2Commands.swift).
 //
 // Each group of commands is declared as a table in its own file (see `Command` in the CommandTree module). The parsed
 // command line selects a function, which calls the cluster and prints the response:
@@ -36,7 +37,7 @@ enum Etcdctl {
         version: "etcdctl version: \(EtcdVersion.text)\nAPI version: \(EtcdVersion.minor)\n",
         variablePrefix: "ETCDCTL_",
         nonFlagVariables: ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"],
-        variableAliases: ["ETCDCTL_SKIP_VERIFY": "insecure-skip-tls-verify"],
+        variableAliases: ["ETCDCTL_SKIP_VERIFY": "insecure-skip-tls-verify"], warnsOfLeniency: true,
         flags: Connection.flags + [
             Flag("hex", "print byte strings as hex encoded strings"),
             Flag("api-version", .text, initial: "3", "only 3 is supported"),

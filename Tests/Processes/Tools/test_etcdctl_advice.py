@@ -5,11 +5,12 @@ test_etcdctl_output.py compares the rest with the original.
 
 import re
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
-from harness.clients.shell import Shell
+from harness.clients.shell import LONG_TIMEOUTS, Shell
 from harness.servers import CHECKOUT, ETCDCTL, Server, certificates, free_ports, program
 
 #: Commands that write. We derive mistyped command lines from the example in each one's help.
@@ -36,6 +37,27 @@ WRITING = [
     "role revoke-permission",
     "undelete",
 ]
+#: Command lines that Go's etcdctl rejects and ours accepts, each with a correct one that must print the same.
+HABITS = {
+    "etcdctl --endpoints=$ETCDCTL_ENDPOINTS get a": "etcdctl get a",
+    "ETCDCTL_HEX= etcdctl --hex get a": "etcdctl --hex get a",
+    "etcdctl --prefix get a": "etcdctl --prefix=true --keys-only=false --hex=false get a",
+    "etcdctl --cluster endpoint hashkv": "etcdctl endpoint --cluster hashkv",
+    "etcdctl --version": "ETCDCTL_HEX=true etcdctl --hex version",
+    "etcdctl --api-version=3 get a": "ETCDCTL_VERSION=1 etcdctl get a 2> /dev/null",
+    "ETCDCTL_ENDPOINTS=$ETCDCTL_ENDPOINTS, etcdctl endpoint hashkv": "etcdctl endpoint hashkv",
+    'ETCDCTL_ENDPOINTS=" $ETCDCTL_ENDPOINTS" etcdctl endpoint hashkv > out': "etcdctl endpoint hashkv > out",
+    "ETCDCTL_ENDPOINTS=http://$ETCDCTL_ENDPOINTS etcdctl --cacert=missing get a": "etcdctl get a",
+    "ETCDCTL_ENDPOINTS=$SECURE ETCDCTL_SKIP_VERIFY=true etcdctl get a": "etcdctl get a",
+    "rm -rf new; etcdctl snapshot save new/a.db": "mkdir -p new; etcdctl snapshot save new/a.db",
+    "etcdctl get a -w table > out": "etcdctl get a -w fields > out",
+    'echo $\'value("a")= "1"\\n\\n\\n\' | etcdctl txn': 'echo $\'value("a") = "1"\\n\\n\\n\' | etcdctl txn',
+    'echo $\'lease("a") = "0"\\n\\n\\n\' | etcdctl txn': "echo $'\\n\\n' | etcdctl txn",
+    "etcdctl role grant-permission r read a --prefix --from-key": "etcdctl role grant-permission r read a --prefix",
+    "etcdctl member add m http://127.0.0.1:1 --learner > out": "etcdctl member list > out",
+    "etcdctl member update $ID --peer-urls=$PEER,": "etcdctl member update $ID --peer-urls=$PEER",
+    "etcdctl member update $ID --peer-urls=$PEER -w fields > out": "etcdctl member list -w fields > out",
+}
 #: Every command and flag must appear in at least one of these files.
 TESTS = [
     "Tools/etcdctl_output.txt",
@@ -107,6 +129,26 @@ def test_what_guides_write_is_accepted(shell):
     shell.prints("ETCDCTL_ENDPOINT=x etcdctl get a", "has no effect; did you mean ETCDCTL_ENDPOINTS.*a\n1")
     shell.prints('etcdctl get --prefix ""', "a\n1")
     shell.prints("etcdctl endpoint status -w fields | grep -c RaftTerm", "^1\n$")
+
+
+@pytest.mark.etcd_tools
+def test_what_only_we_accept_gets_one_warning_and_the_same_output(shell):
+    shell.prints("etcdctl role add r", "created")
+    member_id, _, _, peer_url, *_ = shell.run("etcdctl member list").output.split(", ")
+    variables = {name: shell.environment[name] for name in ("ETCDCTL_ENDPOINTS", "SECURE")}
+    variables.update(ID=member_id, PEER=peer_url)
+    ours = Shell([program("etcdctl")], **variables, **LONG_TIMEOUTS)
+    original = Shell([ETCDCTL], **variables)
+
+    # Some of the habits make the original time out, so don't wait for one after the other.
+    with ThreadPoolExecutor(len(HABITS)) as pool:
+        accepted = [habit for habit, result in zip(HABITS, pool.map(original.run, HABITS)) if result.status == 0]
+    assert not accepted
+
+    for habit, correct in HABITS.items():
+        warned = ours.run(habit)
+        assert warned.status == 0 and re.fullmatch("Warning: Go's etcdctl won't accept .*\n", warned.errors), habit
+        assert ours.run(correct) == warned._replace(errors=""), correct
 
 
 @pytest.mark.etcd_tools
@@ -188,7 +230,7 @@ def test_addresses_are_accepted_and_rejected_as_by_the_original(shell):
     shell.prints(
         "port=${ETCDCTL_ENDPOINTS#*:}; "
         "for e in :$port http://:$port HTTP://127.0.0.1:$port/ http://127.0.0.1:$port/v3 "
-        '"127.0.0.1:1, 127.0.0.1:$port"; do etcdctl --endpoints="$e" get a; done',
+        '"127.0.0.1:1, 127.0.0.1:$port"; do ETCDCTL_ENDPOINTS=$e etcdctl get a; done',
         "^(a\n1\n){5}$",
     )
     shell.prints(
@@ -327,6 +369,7 @@ def test_check_measures_a_cluster_and_removes_its_keys(shell):
 
 
 def test_tls_works_and_its_errors_name_the_flag_to_change(shell):
+    del shell.environment["ETCDCTL_ENDPOINTS"]
     shell.prints("etcdctl --endpoints=$SECURE --cacert=ca.pem get a", "^a\n1\n$")
     shell.prints("etcdctl --endpoints=$SECURE --insecure-skip-tls-verify get a", "^a\n1\n$")
     shell.prints("etcdctl --endpoints=${SECURE#https://} --insecure-transport=false --cacert=ca.pem get a", "^a\n1\n$")
@@ -412,7 +455,7 @@ def test_debug_hides_a_password_without_a_user(shell):
 
 def test_a_member_is_added_as_in_old_guides(shell):
     shell.prints(
-        "etcdctl member add l1 http://127.0.0.1:1 --learner", 'using http://127.0.0.1:1 as --peer-urls.*ETCD_NAME="l1"'
+        "etcdctl member add l1 http://127.0.0.1:1 --learner", 'Use --peer-urls=http://127.0.0.1:1.*ETCD_NAME="l1"'
     )
     shell.prints(
         "id=$(etcdctl member list | grep unstarted | cut -d, -f1); etcdctl member remove $id $id; etcdctl member list",
@@ -428,6 +471,26 @@ def test_a_cluster_that_waits_for_a_new_member_says_so(shell):
         "Start it at http://127.0.0.1:1 .*--force-new-cluster",
         status=1,
     )
+
+
+def test_a_member_that_waits_for_a_quorum_is_not_mistaken_for_a_tls_problem(keys):
+    client, secure, peer, missing = (f"127.0.0.1:{port}" for port in free_ports(4))
+    shell = OurShell(ETCDCTL_DIAL_TIMEOUT="200ms", ETCDCTL_COMMAND_TIMEOUT="3s")
+    with_server = f"""{program("etcd")} --initial-cluster default=http://{peer},missing=http://{missing} \\
+        --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer} \\
+        --listen-client-urls http://{client},https://{secure} --advertise-client-urls http://{client} \\
+        --cert-file {keys}/server.pem --key-file {keys}/server.key &> log &
+        trap "kill -9 $!; wait 2> /dev/null" EXIT
+        await grep 'starting local member' log; rm log
+        """
+    warning = "^Warning: [^\n]* isn't responding[^\n]*quorum[^\n]*\n"
+    error = "Error: context deadline exceeded\nThe latest attempt[^\n]*\n$"
+    shell.prints(with_server + f"etcdctl --endpoints={client} get a", warning + error, status=1)
+    shell.prints(
+        with_server + f"etcdctl --endpoints=https://{secure} --cacert={keys}/ca.pem get a", warning + error, status=1
+    )
+    # A watch never gives up, so it has no error to explain.
+    shell.prints(with_server + f"first 1 etcdctl --endpoints={client} watch a < /dev/null", warning + "$", status=None)
 
 
 def test_get_and_del_have_the_flags_of_newer_versions(shell):

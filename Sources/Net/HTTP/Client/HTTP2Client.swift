@@ -158,7 +158,7 @@ extension HTTP2ClientConnection: TransportHandler {
         guard stage == .connecting else { return transport.close() }
         transport.wantsFlush()
         watchdog.action = { [unowned self] in
-            closing = ("the server at \(address) accepts connections but does not respond", cause: nil)
+            closing = ("the server at \(address) accepts connections but does not respond", cause: .unresponsive)
             self.transport.close()
         }
         transport.loop.deadlines.arm(watchdog, after: connectTimeout)

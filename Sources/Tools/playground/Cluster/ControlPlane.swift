@@ -103,7 +103,7 @@ struct ControlPlane {
         while ancestor != "/" && ancestor != "." {
             ancestor = parentPath(of: ancestor)
             let path = joinPath(ancestor, "Tutorials/scripts/\(name)")
-            if FileSystem().fileExists(path) { return path }
+            if FileSystem().contains(path) { return path }
         }
         throw PlaygroundError(
             "--kubernetes needs Tutorials/scripts/\(name). Start `playground` from a checkout or an unpacked archive")

@@ -53,7 +53,7 @@ struct LocalCluster: Sendable {
         guard let line = disk.lines(of: joinPath(directory, "port"))?.first, let port = Int(line) else { return nil }
         self.name = name
         basePort = port
-        hasTLS = disk.fileExists(joinPath(directory, "certificate.pem"))
+        hasTLS = disk.contains(joinPath(directory, "certificate.pem"))
     }
 
     /// All clusters, running or not.
@@ -166,7 +166,7 @@ struct LocalCluster: Sendable {
     /// The current members, running or not, sorted by number. A removed member has a directory but no command file.
     var members: [MemberProcess] {
         let disk = FileSystem()
-        return usedMemberNumbers.sorted().map { MemberProcess($0, of: self) }.filter { disk.fileExists($0.commandFile) }
+        return usedMemberNumbers.sorted().map { MemberProcess($0, of: self) }.filter { disk.contains($0.commandFile) }
     }
 
     /// The numbers in the member directories' names, such as 2 for `n2`.
@@ -199,7 +199,7 @@ struct LocalCluster: Sendable {
     private static var etcdctlPath: String {
         let playgroundPath = ThisProcess.commandLine[0]
         let path = joinPath(parentPath(of: playgroundPath), "etcdctl")
-        guard playgroundPath.contains("/"), FileSystem().fileExists(path) else { return "etcdctl" }
+        guard playgroundPath.contains("/"), FileSystem().contains(path) else { return "etcdctl" }
         return path
     }
 

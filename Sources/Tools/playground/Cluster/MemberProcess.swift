@@ -62,7 +62,7 @@ struct MemberProcess: Sendable {
     /// Deletes the member's data and command line, but keeps `logFile`.
     func remove() throws(PlaygroundError) {
         let disk = FileSystem()
-        if disk.fileExists(dataDirectory) { try disk.removeAll(dataDirectory) }
+        if disk.contains(dataDirectory) { try disk.removeAll(dataDirectory) }
         try disk.wrapDiskErrors { () throws(DiskError) in try disk.remove(commandFile) }
     }
 

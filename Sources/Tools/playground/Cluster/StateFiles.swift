@@ -12,9 +12,6 @@ import Files
 extension FileSystem {
     private static let maxStateFileBytes = 1 << 20
 
-    /// Whether there's a file or directory at `path`. Returns false if we can't find out.
-    func fileExists(_ path: String) -> Bool { (try? status(of: path)) != nil }
-
     /// Returns a small file's lines, ignoring any text after the last newline. Returns nil if the file can't be read.
     func lines(of path: String) -> [String]? {
         let text = try? contents(of: path, limit: Self.maxStateFileBytes).lossyText

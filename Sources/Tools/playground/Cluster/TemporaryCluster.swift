@@ -23,7 +23,7 @@ struct TemporaryCluster {
         let disk = FileSystem()
         for cluster in LocalCluster.all {
             let markerPath = joinPath(cluster.directory, Self.markerFileName)
-            guard disk.fileExists(markerPath), let file = try? disk.open(markerPath, .writing) else { continue }
+            guard disk.contains(markerPath), let file = try? disk.open(markerPath, .writing) else { continue }
             if (try? file.tryLock(.exclusive)) == true { try cluster.remove() }
         }
     }

@@ -17,6 +17,12 @@ extension Session {
     func etcdctl(_ words: [String]) throws(PlaygroundError) {
         var environment = ["ETCDCTL_ENDPOINTS": cluster.members.map(\.clientURL).joined(separator: ",")]
         if cluster.hasTLS { environment["ETCDCTL_CACERT"] = cluster.certificate }
+
+        // etcdctl warns if it gets both a flag and its variable.
+        for (flag, variable) in ["--endpoints": "ETCDCTL_ENDPOINTS", "--cacert": "ETCDCTL_CACERT"]
+        where words.contains(where: { $0.hasPrefix(flag) }) {
+            environment[variable] = nil
+        }
         let words = replacingValues(in: words) { flag, value in
             guard flag == "--endpoints" else { return value }
             let names = value.split(separator: ",").map(String.init)

@@ -65,7 +65,7 @@ extension Session {
     private func changeLinks(of member: MemberProcess, _ rule: LinkRule) throws(PlaygroundError) {
         // Work out which peers should end up blocked. We skip any that have never started, and so have no log file,
         // because the other members don't know their names yet.
-        let knownNames = cluster.members.filter { FileSystem().fileExists($0.logFile) }.map(\.name)
+        let knownNames = cluster.members.filter { FileSystem().contains($0.logFile) }.map(\.name)
         let cuts = try activeFaults([.cut], of: member)
         let peersToBlock = knownNames.filter { peer in
             guard peer != member.name else { return false }

@@ -95,7 +95,7 @@ extension Session {
     func wipe(_ words: [String]) throws(PlaygroundError) {
         let member = try member(words[0])
         if member.processID != nil { try kill(words) }
-        if FileSystem().fileExists(member.dataDirectory) { try FileSystem().removeAll(member.dataDirectory) }
+        if FileSystem().contains(member.dataDirectory) { try FileSystem().removeAll(member.dataDirectory) }
     }
 
     /// Gracefully shuts down the named member, or the whole cluster.
