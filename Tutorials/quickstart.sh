@@ -81,7 +81,7 @@ elif [[ -e Package.swift && -z ${ETCD_PROGRAMS:-} ]]; then
     echo '$ swift build'
     bash Tutorials/scripts/build.sh \
         || fail 'the build failed. To use a container instead, open this directory in VS Code and choose "Reopen in Container".
-Tutorials/tutorials/01-install.md has the steps.'
+Tutorials/reference/setup.md has the steps.'
 fi
 programs=$(Tutorials/scripts/programs.sh)
 unset ETCD_PROGRAMS # The server warns about any ETCD_* variable it doesn't recognize.

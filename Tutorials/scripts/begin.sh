@@ -10,6 +10,9 @@
 # functions are saved there at each prompt, and it identifies a background process by its log file. (A job number such as %1 would only
 # mean something to the shell that started the job.)
 #
+# Each server preallocates 128 MB for its write-ahead log, which would soon fill a /tmp that's kept in memory. So starting a page
+# deletes the servers' data from the pages before the previous one (`_page_free_space`).
+#
 # ENVIRONMENT  ETCD_PROGRAMS=DIR   the directory with our binaries       (default: see programs.sh)
 
 # Any shell must be able to parse this check.
@@ -44,10 +47,11 @@ pid() {
     return $status
 }
 
-# ready LOG...: waits until these servers are serving clients. If one fails to start, shows the end of its log.
+# ready LOG...: waits until these servers are serving clients. If one fails to start, shows the end of its log. If one has no leader
+# after three seconds, says so.
 ready() {
     _page_save # The terminal might be closed before the next prompt.
-    local log end=$((SECONDS + 60)) newest=${!-}
+    local log start=$SECONDS newest=${!-} has_told=''
     for log; do
         # Until the new server has opened its log, the file may still hold an earlier server's lines.
         until pid "$log" >/dev/null && grep -q 'ready to serve client requests' "$log"; do
@@ -55,10 +59,15 @@ ready() {
                 # The new server has had time to exit, so what's still writing to this log is an earlier one.
                 echo "This server was already running. To restart it, run \`stop $log\` first."
                 return 1
-            elif ((SECONDS > end)) || ! kill -0 ${newest:-$(pid "$log")} 2>/dev/null; then
+            elif ((SECONDS > start + 60)) || ! kill -0 ${newest:-$(pid "$log")} 2>/dev/null ||
+                { ((SECONDS > start + 3)) && ! pid "$log" >/dev/null; }; then
                 echo "A server is not ready. $log ends with:"
                 tail -n 3 "$log"
                 return 1
+            elif ((SECONDS > start + 3)) && [[ -z $has_told ]] && ! grep -qE '"leader":"[^0]|elected leader' "$log"; then
+                echo "ready: waiting for $log, whose server has no leader. That takes a quorum, so check that a majority of its" \
+                    'cluster is running. Ctrl-C stops waiting.' >&2
+                has_told=yes
             fi
             sleep 0.05
         done
@@ -134,6 +143,9 @@ _page_processes() {
     done 2>/dev/null
 }
 
+# Prints the working directories and open files of all the processes that we can see.
+_page_paths_in_use() { find /proc/[0-9]*/{cwd,fd} -maxdepth 1 -type l -printf '%l\n' 2>/dev/null; }
+
 # macOS has no /proc, so these versions ask lsof and ps instead. We can't use them everywhere, because a minimal Linux has neither.
 if is_macos; then
     pid() {
@@ -163,6 +175,8 @@ if is_macos; then
             esac
         done
     }
+
+    _page_paths_in_use() { lsof -u $UID -F n 2>/dev/null; }
 fi
 
 # Prints a record for each variable and function, except the shell's own: its name, \037, its declaration and \036.
@@ -191,7 +205,7 @@ _page_save() {
     return $_status
 }
 
-# Prints the most recently started page among these directories. Resuming runs its .shell file, so it must belong to this user.
+# Prints the page among these directories that was last started or resumed. Resuming runs its .shell file, so it must be this user's.
 _page_newest() {
     local newest='' directory
     (($#)) || set -- "${TMPDIR:-/tmp}"/tmp.*.page
@@ -202,8 +216,37 @@ _page_newest() {
     echo "$newest"
 }
 
+# Prints the last page that the reader did something on. One that has only our own files was probably started by mistake.
+_page_previous() {
+    local directory used=()
+    for directory in "${TMPDIR:-/tmp}"/tmp.*.page; do
+        [[ $(command ls "$directory" 2>/dev/null) == Tutorials ]] || used+=("$directory")
+    done
+    _page_newest ${used[@]+"${used[@]}"}
+}
+
+# _page_free_space PREVIOUS: deletes the etcd data directories of the pages before this one, unless a process is using the page.
+_page_free_space() {
+    local page data in_use=$(_page_paths_in_use) has_deleted=''
+    for page in "${TMPDIR:-/tmp}"/tmp.*.page; do
+        [[ $(_page_newest "$page") && $page/Tutorials -ot $1/Tutorials && $in_use != *"/${page##*/}"* ]] || continue
+        page=$(realpath "$page")
+
+        # The pages only keep data at these two depths. A playground's is always deeper, and a lab's is next to its .lab directory.
+        for data in "$page"/* "$page"/*/*; do
+            [[ -d $data/member/wal && -d $data/member/snap && ! -e $data/../.lab ]] || continue
+            [[ $(realpath "$data/member") == "$data/member" ]] || continue # Don't follow a symlink.
+            command rm -rf --one-file-system "$data/member"
+            rmdir "$data" 2>/dev/null # unless the reader has put other files in it
+            has_deleted=yes
+        done
+    done
+    [[ -z $has_deleted ]] || echo 'Deleted the etcd data directories of the pages before the last one, to free temporary space.'
+}
+
 _page_start() {
-    local binary script previous=$(_page_newest)
+    local binary script previous=$(_page_previous)
+    [[ -z $previous ]] || _page_free_space "$previous"
     _page_binaries=$(ETCD_PROGRAMS=${ETCD_PROGRAMS:-${_page_binaries-}} "$TUTORIALS/scripts/programs.sh")
     for binary in etcd etcdutl visualizer; do
         [[ -e $_page_binaries/$binary ]] || echo "There is no $binary in $_page_binaries. See $TUTORIALS/tutorials/01-install.md."
@@ -217,10 +260,10 @@ _page_start() {
     for script in scripts/begin.sh labs/labs; do ln -s "$TUTORIALS/$script" Tutorials/$script; done
 
     # All pages use the same ports. An old server would keep the new one from starting, and then receive the commands meant for it.
-    [[ -z $(_page_processes) ]] ||
-        echo "Stopping what an earlier page left running. To get back to the last page's files: source Tutorials/scripts/begin.sh --same-page ${previous@Q}"
+    [[ -z $(_page_processes) ]] || echo 'Stopping what an earlier page left running.'
     stop --all
     jobs >/dev/null # Keeps bash from reporting the killed jobs in the middle of the new page.
+    [[ -z $previous ]] || echo "To get back to the last page's files: source Tutorials/scripts/begin.sh --same-page ${previous@Q}"
     if [[ $- == *i* ]] && timeout 2 bash -c ': </dev/tcp/127.0.0.1/2379' 2>/dev/null; then
         echo "Don't continue yet: port 2379 belongs to a server that no page started, and this page's commands would change ITS data."
         echo "Find it with \`sudo ss -ltnp sport = 2379\` or \`sudo lsof -i :2379\`. Stop it, or use another machine."
@@ -232,6 +275,7 @@ _page_resume() {
     [[ $newest ]] || { echo 'There is no page to resume. To start one, leave out --same-page.'; return 1; }
     builtin cd -P "$newest" || return
     _page_directory=$PWD
+    touch -c Tutorials # for `_page_newest`
     echo "Resuming the page in $PWD. Its servers and clients still running: $(_page_processes | wc -l)."
 }
 

@@ -53,7 +53,7 @@ On Linux, you can also use binaries built on another machine:
     bash Tutorials/quickstart.sh --archive FILE
 
 FILE is an archive such as etcd-swift-v0.1.0-linux-amd64.tar.gz. In a class, ask your teacher for it. To build one yourself, see
-Tutorials/tutorials/01-install.md.
+Tutorials/reference/setup.md.
 
 On macOS and Windows, use a container: open this directory in VS Code and choose "Reopen in Container". GitHub Codespaces
 gives you the same environment in a browser.
@@ -156,7 +156,7 @@ install_toolchain() {
 
 install_on_macos() {
     local package release wanted=()
-    echo "This project has never been run on macOS. If it fails, use the container (Tutorials/tutorials/01-install.md)."
+    echo "This project has never been run on macOS. If it fails, use the container (Tutorials/reference/setup.md)."
     release=$(sw_vers -productVersion)
     ((${release%%.*} >= 26)) || fail "a native build needs macOS 26 or later, but this is $release."
     [[ -n ${homebrew-} ]] || fail "a native build needs Homebrew (https://brew.sh) for these packages: ${homebrew_packages[*]}"

@@ -184,7 +184,7 @@ def shell(github):
 
 def documented_commands():
     """The commands in the installation tutorial's section on the image."""
-    section = Path(CHECKOUT, "Tutorials/tutorials/01-install.md").read_text().split("## Run the container image")[1]
+    section = Path(CHECKOUT, "Tutorials/reference/setup.md").read_text().split("## Run the container image")[1]
     return section.split("```")[1].replace("\\\n", "").splitlines()[1:]
 
 

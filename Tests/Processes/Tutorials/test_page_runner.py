@@ -175,7 +175,7 @@ def fenced(commands, output=""):
 
 
 def test_a_page_ends_the_servers_and_scripts_of_an_earlier_one_but_a_second_terminal_does_not():
-    resume_advice = "<text>--same-page<text>"
+    resume_advice = "Stopping <text>\n<text>--same-page<text>"
     page = [
         BEGINNING,
         fenced(
