@@ -15,6 +15,7 @@ INTERRUPT_WHEN_READY = {
     "--force-new-cluster": """--force-new-cluster &> log &
         until grep 'ready to serve client requests' log; do jobs -r | grep -q . || ! cat log || exit; sleep 0.2; done
         curl -s 127.0.0.1:2379/version && echo Clients can connect
+        curl -s 127.0.0.1:2399/metrics | grep ^etcd_server_quota_backend_bytes
         kill -INT -$!; wait; }""",
 }
 #: A data directory that doesn't exist, and one that exists but isn't etcd's.
@@ -44,13 +45,16 @@ def check_that_it_fails_harmlessly(cluster, page, index, role, edits):
     assert cluster.run(role, state) == before
 
 
-def add_member(cluster, role):
+def add_member(cluster, role, forgets_settings=False):
     address = cluster.run(role, "echo $HOST")
     printed = cluster.follow_plain("add-member", 0, edits={"n3": role, "10.0.0.13": address}, retry=True)
     cluster.run("n1", "etcdctl put still-has-quorum yes")
+    member_id = id_of(cluster, role) | {"10.0.0.11": cluster.run("n1", "echo $HOST")}
+    if forgets_settings:
+        cluster.follow_plain("add-member", 1, on=role, edits=member_id)
+        cluster.run(role, "until journalctl -u etcd | grep -m1 'permanently removed'; do sleep 0.2; done")
     members, state = re.findall(r'ETCD_INITIAL_CLUSTER(?:_STATE)?="(.*)"', printed)
     cluster.run(role, f"sed -i 's#$# --initial-cluster={members} --initial-cluster-state={state}#' $CONFIG")
-    member_id = id_of(cluster, role)
     for path in WRONG_PATHS:
         check_that_it_fails_harmlessly(cluster, "add-member", 1, role, member_id | path)
     cluster.follow_plain("add-member", 1, on=role, edits=member_id)
@@ -63,11 +67,14 @@ def test_recovering_members(flagged):
     flagged.stop_client()
     flagged.run("n1", "etcdctl put /shop/price 11")
     flagged.follow_plain("quorum-loss", 0)
-    assert "Clients can connect" not in flagged.follow_plain("quorum-loss", 1, edits=INTERRUPT_WHEN_READY)
+    printed = flagged.follow_plain("quorum-loss", 1, edits=INTERRUPT_WHEN_READY)
+    assert "Clients can connect" not in printed
+    quota = float(re.search(r"etcd_server_quota_backend_bytes (\S+)", printed)[1])
+    assert quota != 2 << 30, "with the default quota, a large database would raise NOSPACE"
     flagged.follow_plain("quorum-loss", 2)
     flagged.run("n1", "ls ~/before-force-*/snap/db")
-    add_member(flagged, "n2")
-    flagged.run("n2", "ls $DATA/before-joining-*/member/snap/db")
+    add_member(flagged, "n2", forgets_settings=True)
+    flagged.run("n2", "ls $DATA/before-joining.~1~/snap/db")
     flagged.run("n3", f"rm -r $DATA; {PREPARE_DISK}")
     add_member(flagged, "n3")
     flagged.follow("quorum-loss", "Check")
@@ -142,7 +149,7 @@ def test_recovering_data_and_access(flagged):
     seen = flagged.revision()
     flagged.run("n3", f"systemctl disable --now etcd; rm -r $DATA; {PREPARE_DISK}; mount --bind $DATA $DATA")
     for role in MEMBERS.split(","):
-        own = {"--name n1": f"--name {role}", "urls https://10.0.0.11": f"urls https://10.0.0.1{role[1]}"}
+        own = {"name=n1 peer=https://10.0.0.11": f"name={role} peer=https://10.0.0.1{role[1]}"}
         flagged.follow_plain("restore", 0, on=role, edits=own)
     for path in WRONG_PATHS:
         for index in 0, 1:

@@ -10,7 +10,12 @@ from pathlib import Path
 import pytest
 from machines import RECIPES, blocks_of
 
+from harness.clients.shell import ORIGINALS, Shell
+from harness.servers import Server
+
 NOT_RECIPES = {"README", "faq", "production", "troubleshooting", "tuning"}
+#: Names, addresses, paths and placeholders that a reader has to replace.
+EXAMPLE_VALUE = re.compile(r"\b(n|cp)[123]\b|10\.0\.0\.|/var/lib/etcd|/etc/etcd|etcd-ca|backup\.db|MEMBER_ID|REVISION")
 
 
 @pytest.mark.parametrize(
@@ -38,10 +43,12 @@ def test_a_recipe_is_complete_listed_and_tested(page):
 @pytest.mark.parametrize(
     "page", sorted(page.stem for page in RECIPES.glob("*.md") if "\n## The plain commands" in page.read_text())
 )
-def test_plain_commands_stop_at_an_error_and_work_after_the_shell_setup(page):
+def test_plain_commands_mark_what_to_edit_stop_at_an_error_and_work_after_the_shell_setup(page):
     for block in blocks_of(page, ["The plain commands"]):
         for line in block.lines[:-1]:
-            assert line.partition(" #")[0].rstrip().endswith(("&&", "\\")), "the next line would run after a failure"
+            assert line.partition(" #")[0].rstrip().endswith(("&&", "|", "\\")), "it would go on after a failure"
+        for line in block.lines:
+            assert "# EDIT" in line or not EXAMPLE_VALUE.search(line), "nothing tells the reader to change this line"
         # ~/etcd-env exports these, and Go's etcdctl rejects a flag that's also set in the environment.
         assert not re.search(r"--(endpoints|cacert|cert|key|user|(command|dial)-timeout)\b", "\n".join(block.lines))
 
@@ -66,3 +73,15 @@ def test_renewing_a_certificate_works_with_this_systems_openssl(tmp_path):
         identity() {{ openssl x509 -in "$1" -noout -subject -pubkey -ext basicConstraints; }}
         diff <(identity pki/member.crt) <(identity pki/renewed.crt)"""
     subprocess.run(["env", f"HOME={tmp_path}", "bash", "-c", script], cwd=tmp_path, check=True)
+
+
+@pytest.mark.releases
+def test_the_plain_restore_works_with_etcd_3_4_when_changed_as_the_page_says():
+    instructions = " ".join((RECIPES / "restore.md").read_text().split())
+    assert "use `etcdctl` instead of `etcdutl`, delete the `--bump-revision` line" in instructions
+    lines = [line for line in blocks_of("restore", ["The plain commands"])[0].lines if "--bump-revision" not in line]
+    restore = "\n".join(lines).replace("etcdutl", "etcdctl").replace("/var/lib/etcd/", "~/")
+
+    shell = Shell([ORIGINALS["3.4"]], ETCDCTL_API="3", ETCDCTL_ENDPOINTS=Server("old").start().address)
+    result = shell.run(f"HOME=$PWD; mkdir -p data/member; etcdctl snapshot save backup.db\n{restore} && ls restored")
+    assert result.status == 0 and result.output.endswith("member\n"), result
