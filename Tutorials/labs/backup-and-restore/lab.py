@@ -24,6 +24,8 @@ ORDERS_PER_REGION = 3
 #: The order that the accident adds, so a backup taken in time doesn't have it.
 LATE_ORDER = "/orders/late/1"
 SECTOR_BYTES = 512
+#: How to get back orders that were lost after the backup.
+REMEDY = "run all three members on a fresh restore of backup.db (if that doesn't help, start over with `labs reset`)"
 ACCIDENT = """#!/bin/sh
 usage='usage: ./accident
 Simulates an accident: a new order arrives, and then a colleague deletes too broad a prefix.'
@@ -52,19 +54,19 @@ def start(lab, rng):
 
 
 def place_orders(lab, rng):
-    """Writes a few random orders for each region, and returns them."""
+    """Writes a few random orders for each region, and returns them with their revisions."""
     orders = {}
     for region in REGIONS:
         for number in rng.sample(range(1000, 9999), ORDERS_PER_REGION):
             key = f"/orders/{region}/{number}"
             orders[key] = rng.choice(PRODUCTS)
-            lab.etcdctl("put", key, orders[key])
-    return orders
+    return lab.put_keys(orders)
 
 
 def check(lab):
     prediction = lab.yes_or_no("prediction")
     check_backup(lab)
+    check_backup_usable(lab)
     lab.check_restarted(*MEMBERS)
     for name in MEMBERS:
         check_member_responds(lab, name)
@@ -72,8 +74,8 @@ def check(lab):
     expected = lab.secrets["orders"]
     check_orders(lab, expected)
     return f"""All three members are serving the {len(expected)} orders from the backup. You predicted `{prediction}`.
-        The order that arrived after the backup is gone, because a snapshot captures a single point in time. With hourly
-        backups, you can lose up to an hour of writes."""
+        The order that arrived after the backup didn't survive the restore, because a snapshot captures a single point
+        in time. With hourly backups, you can lose up to an hour of writes."""
 
 
 def check_backup(lab):
@@ -120,6 +122,20 @@ def check_backup(lab):
             )
 
 
+def check_backup_usable(lab):
+    """The student must keep the backup intact, even once it has been restored."""
+    is_snapshot = lab.run("etcdutl", "snapshot", "status", "backup.db").succeeded
+    contents = lab.read("backup.db")
+    if not is_snapshot or any(key not in contents for key in lab.secrets["orders"]):
+        problem = "doesn't contain all the orders" if is_snapshot else "is rejected by `etcdutl snapshot status`"
+        raise Mistake(
+            "an unusable backup",
+            f"""backup.db {problem}. If the cluster has all the original orders, save a new snapshot. Otherwise, run
+            `labs reset` to start over.""",
+            ["snapshot save"],
+        )
+
+
 def check_member_responds(lab, name):
     """If a member doesn't respond, its log may show which step of the restore went wrong."""
     try:
@@ -160,8 +176,8 @@ def check_restored_as_one_cluster(lab):
     if not ran_restore and lab.cluster_id("n1") == lab.secrets["cluster"]:
         raise Mistake(
             "not restored yet",
-            """backup.db contains the orders, but the members are still serving the data from after the accident. Use
-            `etcdutl snapshot restore` to create a new data directory for each member.""",
+            """backup.db contains the orders, but you haven't restored it yet. Use `etcdutl snapshot restore` to create
+            a new data directory for each member.""",
             [events.request("deleteRange", "/orders/(?!late)").with_remark("the orders are lost")],
         )
 
@@ -182,12 +198,9 @@ def check_restored_as_one_cluster(lab):
 
 
 def check_orders(lab, expected):
-    """Each member's local copy must have exactly the orders from the backup."""
+    """Each member's local copy must have the original orders, which only the backup can bring back."""
     for name in MEMBERS:
-        orders = lab.keys("/orders/", name)
-        if orders == expected:
-            continue
-        if LATE_ORDER in orders:
+        if lab.missing_keys(expected, name) and LATE_ORDER in lab.stored_keys(name):
             raise Mistake(
                 "still using the old data directory",
                 f"""{name} is still serving the data from after the accident. A restore only creates a new directory and
@@ -199,7 +212,7 @@ def check_orders(lab, expected):
                     f"{name}.flags: --data-dir <- not the restored directory",
                 ],
             )
-        raise Mistake("wrong orders", f"{name} has {len(orders)} orders, but the backup had {len(expected)}.")
+        lab.check_keys_kept(expected, name, REMEDY)
 
 
 LAB = labs.LocalLab(HINTS, start, check)

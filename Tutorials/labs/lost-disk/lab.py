@@ -25,13 +25,12 @@ def start(lab, rng):
     for _ in range(PHOTO_COUNT):
         key = f"/photos/{rng.randrange(100000, 999999)}"
         photos[key] = rng.choice(["cat", "sea", "moon"])
-    for key, value in photos.items():
-        lab.etcdctl("put", key, value)
+    lab.secrets["keys"] = lab.put_keys(photos)
 
     # Destroy one member's disk. Its replacement will have the same name, so the check needs the old ID.
     lost = rng.choice(MEMBERS)
     header = lab.status_of(lost)["header"]
-    lab.secrets.update(keys=photos, old=header["member_id"], cluster=header["cluster_id"])
+    lab.secrets.update(old=header["member_id"], cluster=header["cluster_id"])
     lab.stop_program(lost, signal.SIGKILL)
     shutil.rmtree(lab.path(f"{lost}.etcd"))
 
@@ -57,7 +56,7 @@ def check(lab):
     check_new_member_added(lab, lost, members)
     check_new_member_started(lab, lost, members)
     labs.check_no_learners(members)
-    if lab.keys("/photos/", lost) != lab.secrets["keys"]:
+    if lab.missing_keys(lab.secrets["keys"], lost):
         raise Mistake("a member lags behind", f"{lost} doesn't have all the keys yet. Check again in a moment.")
     return f"""{lost} has joined with a new member ID and received all {len(lab.secrets["keys"])} keys from the leader.
         You predicted `{prediction}`. The cluster kept accepting writes throughout, because two out of three members
@@ -71,13 +70,14 @@ def is_in_original_cluster(lab, name):
 def check_survivors_untouched(lab, lost):
     survivors = [name for name in MEMBERS if name != lost]
     for name in survivors:
-        if not is_in_original_cluster(lab, name) or lab.keys("/photos/", name) != lab.secrets["keys"]:
+        if not is_in_original_cluster(lab, name):
             raise Mistake(
                 "a new cluster instead of a new member",
-                f"""{name} no longer has its original data. Two members were healthy, so there was no need to restart or
-                restore them. Run `labs reset` to start over.""",
+                f"""{name} is no longer in the original cluster. Two members were healthy, so there was no need to
+                restart or restore them. Run `labs reset` to start over.""",
                 [events.started().on(name)],
             )
+        lab.check_keys_kept(lab.secrets["keys"], name)
 
 
 def check_old_member_removed(lab, lost, members):

@@ -18,6 +18,10 @@ HINTS = [
 ]
 MEMBERS = ["n1", "n2", "n3"]
 ACCOUNT_COUNT = 8
+#: The revision of a store that has never been written to.
+EMPTY_REVISION = 1
+#: How to get back accounts that were lost during the repair.
+REMEDY = "rebuild the cluster from your copy of the survivor's data (without one, start over with `labs reset`)"
 
 
 def start(lab, rng):
@@ -26,9 +30,7 @@ def start(lab, rng):
     for _ in range(ACCOUNT_COUNT):
         account = f"/accounts/{rng.randrange(100000, 999999)}"
         accounts[account] = str(rng.randrange(10, 5000))
-    for account, amount in accounts.items():
-        lab.etcdctl("put", account, amount)
-    lab.secrets["accounts"] = accounts
+    lab.secrets["accounts"] = lab.put_keys(accounts)
 
     survivor = rng.choice(MEMBERS)
     lost = [name for name in MEMBERS if name != survivor]
@@ -63,8 +65,9 @@ def check(lab):
 
     accounts = lab.secrets["accounts"]
     for name in MEMBERS:
-        if lab.keys("/accounts/", name) != accounts:
+        if lab.missing_keys(accounts, name):
             raise Mistake("a member lags behind", f"{name} doesn't have all the accounts yet. Check again in a moment.")
+        lab.check_keys_kept(accounts, name, REMEDY)
     return f"""All three members are serving the {len(accounts)} accounts. You predicted `{prediction}`. The survivor
         did answer serializable reads, which don't need a quorum. Those reads can be stale, though, and it couldn't
         acknowledge any writes."""
@@ -129,17 +132,18 @@ def check_force_flag_removed(lab, survivor):
 
 
 def check_data_kept(lab, survivor):
-    accounts = lab.keys("/accounts/", survivor)
-    if accounts != lab.secrets["accounts"]:
+    accounts = lab.secrets["accounts"]
+    if lab.status_of(survivor)["header"]["revision"] == EMPTY_REVISION:
         raise Mistake(
             "data thrown away",
-            f"""{survivor} has {len(accounts)} of the {len(lab.secrets["accounts"])} accounts, and its data directory
-            was the only copy left. Always back up the surviving data before you repair a cluster.""",
+            f"""{survivor} has none of the {len(accounts)} accounts, and its original data directory was the only copy
+            left. Always back up the surviving data before you repair a cluster.""",
             [
                 events.written("/accounts/").on(survivor).with_remark("the last account"),
                 events.named("raft-started").on(survivor).with_remark("an empty disk"),
             ],
         )
+    lab.check_keys_kept(accounts, survivor, REMEDY)
 
 
 def check_learner_started(lab, members):

@@ -7,6 +7,7 @@ forgotten.
 
 from __future__ import annotations
 
+import base64
 import json
 import os
 import re
@@ -34,6 +35,17 @@ class MemberStatus(TypedDict, total=False):
     storageVersion: str
     dbSize: int
     dbSizeQuota: int
+
+
+class StoredKey(TypedDict):
+    """A key's value and revisions. A backup preserves the revisions, but typing the key in again doesn't."""
+
+    value: str
+    create_revision: int
+    mod_revision: int
+
+
+StoredKeys = dict[str, StoredKey]
 
 
 @dataclass
@@ -223,13 +235,98 @@ class Lab(Workspace):
         """Returns the ID of the cluster that a member belongs to. Raises a Mistake if it doesn't respond."""
         return self.status_of(name)["header"]["cluster_id"]
 
-    def keys(self, prefix: str, name: str | None = None) -> dict[str, str]:
-        """Returns the key-value pairs under a prefix. Given a member's name, reads that member's local copy."""
-        local_read_flags = ["--endpoints", self.endpoint(name), "--consistency=s"] if name else []
-        lines = self.etcdctl(*local_read_flags, "get", "--prefix", prefix).splitlines()
+    # ---- The data that a student must keep
 
-        # etcdctl prints keys and values on alternate lines.
-        return dict(zip(lines[::2], lines[1::2]))
+    def put_keys(self, values: dict[str, str]) -> StoredKeys:
+        """Writes a lab's initial data, and returns the originals for `check_keys_kept`."""
+        # Writing the first key twice shifts the others' revisions. Otherwise, typing the keys into an empty cluster in
+        # the same order would reproduce them exactly.
+        pairs = list(values.items())
+        for key, value in [pairs[0], *pairs]:
+            self.etcdctl("put", key, value)
+        return self.stored_keys()
+
+    def stored_keys(self, name: str | None = None) -> StoredKeys:
+        """Returns every key in the cluster. Given a member's name, reads that member's local copy."""
+        local_read_flags = ["--endpoints", self.endpoint(name), "--consistency=s"] if name else []
+        output = self.etcdctl(*local_read_flags, "get", "--prefix", "", "-w", "json")
+
+        # The first line is the response, which omits empty fields.
+        keys = {}
+        for pair in json.loads(output.splitlines()[0]).get("kvs", []):
+            keys[decode(pair["key"])] = StoredKey(
+                value=decode(pair.get("value", "")),
+                create_revision=pair["create_revision"],
+                mod_revision=pair["mod_revision"],
+            )
+        return keys
+
+    def keys(self, prefix: str) -> dict[str, str]:
+        """Returns the key-value pairs under a prefix."""
+        return {key: stored["value"] for key, stored in self.stored_keys().items() if key.startswith(prefix)}
+
+    def missing_keys(self, originals: StoredKeys, name: str | None = None) -> list[str]:
+        """Returns the original keys that the cluster, or the given member, doesn't have."""
+        return sorted(originals.keys() - self.stored_keys(name).keys())
+
+    def check_keys_kept(
+        self, originals: StoredKeys, name: str | None = None, remedy: str = "start over with `labs reset`"
+    ) -> None:
+        """Raises a Mistake unless the cluster, or the given member, still has the original keys and their values.
+
+        The student is free to add keys, compact the history, and put an original value back after overwriting it.
+        """
+        holder = name or "The cluster"
+        keys = self.stored_keys(name)
+        check_none_missing(originals, keys, holder, remedy)
+        check_none_replaced(originals, keys, holder, remedy)
+        check_none_overwritten(originals, keys, holder, remedy)
+
+
+def decode(field: str) -> str:
+    """Decodes a key or value in etcdctl's JSON output."""
+    return base64.b64decode(field).decode(errors="replace")
+
+
+def exactly(key: str) -> str:
+    """Returns an event selector's pattern for this key alone."""
+    return f"{re.escape(key)}$"
+
+
+def check_none_missing(originals: StoredKeys, keys: StoredKeys, holder: str, remedy: str) -> None:
+    if missing := sorted(originals.keys() - keys.keys()):
+        raise Mistake(
+            "keys are missing",
+            f"""{holder} is missing {len(missing)} of the {len(originals)} keys that you need to keep, starting with
+            {missing[0]}. To get the data back, {remedy}.""",
+            [events.deleted(exactly(missing[0]))],
+        )
+
+
+def check_none_replaced(originals: StoredKeys, keys: StoredKeys, holder: str, remedy: str) -> None:
+    for key, original in originals.items():
+        revision = original["mod_revision"]
+        is_recreated = keys[key]["create_revision"] != original["create_revision"]
+        is_older = keys[key]["mod_revision"] < revision
+        if is_recreated or is_older:
+            raise Mistake(
+                "keys were replaced",
+                f"""{holder} has {key}, but its revisions show that it isn't the original. It was either written anew or
+                rolled back, and watches and transactions rely on those revisions. To get the original back,
+                {remedy}.""",
+                [events.written(exactly(key)).with_remark(f"the original was at revision {revision}")],
+            )
+
+
+def check_none_overwritten(originals: StoredKeys, keys: StoredKeys, holder: str, remedy: str) -> None:
+    for key, original in originals.items():
+        if keys[key]["value"] != original["value"]:
+            raise Mistake(
+                "a value was overwritten",
+                f"""{holder} has {key}, but not with its original value from revision {original["mod_revision"]}. Put
+                that value back, or {remedy}.""",
+                [events.written(exactly(key)).with_remark("a different value")],
+            )
 
 
 def parse_member_list(output: str) -> list[ListedMember]:
