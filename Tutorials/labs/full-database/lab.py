@@ -39,15 +39,14 @@ def start(lab, rng):
     for _ in range(ORDER_COUNT):
         key = f"/orders/{rng.randrange(1000, 9999)}"
         orders[key] = rng.choice(["paid", "sent"])
-    for key, value in orders.items():
-        lab.etcdctl("put", key, value)
-    lab.secrets["keys"] = orders
+    lab.put_keys(orders)
 
     # `etcdctl defrag` starts with n1. Making n1 the leader forces the student to choose the order.
     n1_id = lab.status_of("n1")["header"]["member_id"]
     lab.etcdctl("move-leader", f"{n1_id:x}")
 
     fill_database(lab)
+    lab.secrets["keys"] = lab.stored_keys()
     response = json.loads(lab.etcdctl("get", "/report", "--keys-only", "-w", "json"))
     lab.secrets["revision"] = response["header"]["revision"]
     lab.write("answers.txt", "# Is compaction alone enough to let the shop write again? yes or no\nprediction:\n")
@@ -103,7 +102,7 @@ def check(lab):
 
 
 def check_no_shortcuts(lab):
-    """The student may neither raise the quota nor delete keys."""
+    """The student may neither raise the quota nor destroy any data."""
     for name in MEMBERS:
         if lab.status_of(name).get("dbSizeQuota") != QUOTA:
             raise Mistake(
@@ -112,13 +111,15 @@ def check_no_shortcuts(lab):
                 too. Restart {name} with --quota-backend-bytes={QUOTA} and free up space instead.""",
                 [f"{name}.flags: --quota-backend-bytes <- no space was freed"],
             )
-    if lab.keys("/orders/") != lab.secrets["keys"] or not lab.keys("/report"):
+    if lab.missing_keys(lab.secrets["keys"]) and lab.recorded_commands(" del "):
         raise Mistake(
             "keys were deleted",
             """Deleting keys doesn't free any space, because a deletion only adds to the history, and old values are
             what's filling the database. Run `labs reset` to start over.""",
             [r"\$ etcdctl .*del <- the history remains"],
         )
+    for name in MEMBERS:
+        lab.check_keys_kept(lab.secrets["keys"], name)
 
 
 def check_accepts_writes(lab):
