@@ -21,11 +21,14 @@ HINTS = [
     "Take the snapshot from a single member: `etcdctl --endpoints $N1 snapshot save before.db`.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
-#: A client that keeps placing orders, and prints the key of each one that's acknowledged.
-SHOP = (
-    "trap exit TERM; while sleep 0.2; do key=/orders/$(date +%s%N); etcdctl put $key paid >/dev/null 2>&1 && echo "
-    "$key; done"
-)
+#: A client that keeps placing orders, and prints the key and revision of each one that's acknowledged.
+SHOP = """
+trap exit TERM
+while sleep 0.2; do
+    key=/orders/$(date +%s%N)
+    etcdctl put $key paid -w fields 2>/dev/null | sed -n "s|^.Revision. : |$key at revision |p"
+done
+"""
 OLD_VERSION = "3.6"
 NEW_VERSION = "3.7"
 #: A flag that the server rejects at startup.
@@ -96,9 +99,8 @@ def check(lab):
     check_snapshot(lab)
     check_all_upgraded(lab, not_upgraded)
 
-    # The client is still running, so only count the lines that it has finished writing.
-    acked = re.findall(r"(?m)^/orders/\d+(?=\n)", lab.read("logs/client.log"))
-    check_no_orders_lost(lab, acked)
+    acked = acknowledged_orders(lab)
+    lab.check_keys_kept(acked)
     return f"""The cluster is on 3.7 and has all {len(acked)} orders it acknowledged. You predicted `{prediction}`.
         The cluster version stayed at 3.6 until the last member was upgraded. Run `versions` to see the timeline."""
 
@@ -156,14 +158,12 @@ def check_all_upgraded(lab, not_upgraded):
     wait_for_storage_version(lab, NEW_VERSION)
 
 
-def check_no_orders_lost(lab, acked):
-    if missing := set(acked) - set(lab.keys("/orders/")):
-        raise Mistake(
-            "orders were lost",
-            f"""{len(missing)} acknowledged orders are missing. You don't need a restore to roll back, because the
-            members keep their data directories. Run `labs reset` to start over.""",
-            diagram(lab),
-        )
+def acknowledged_orders(lab):
+    """Returns the orders in the client's log. It's still running, so we skip a line that it hasn't finished writing."""
+    orders = {}
+    for key, revision in re.findall(r"(?m)^(/orders/\d+) at revision (\d+)\n", lab.read("logs/client.log")):
+        orders[key] = {"value": "paid", "create_revision": int(revision), "mod_revision": int(revision)}
+    return orders
 
 
 def check_quorum_kept(lab):
