@@ -40,6 +40,11 @@ def start(lab, rng):
         place_order(region)
     lab.etcdctl("snapshot", "save", "backup.db")
 
+    # A repair may have to write any of the other orders again, but has no reason to touch these.
+    deleted_prefix = f"/orders/{affected_region}/"
+    backed_up = lab.stored_keys()
+    lab.secrets["unaffected"] = {key: backed_up[key] for key in backed_up if not key.startswith(deleted_prefix)}
+
     # These changes come after the backup. They include a cancellation, which the student must not undo.
     repeated = place_order(affected_region)
     lab.etcdctl("del", canceled)
@@ -49,7 +54,6 @@ def start(lab, rng):
     place_order(affected_region)
 
     # The mistake, followed by writes that must survive the repair. One of them reuses a deleted key.
-    deleted_prefix = f"/orders/{affected_region}/"
     lab.etcdctl("del", "--prefix", deleted_prefix)
     later = [place_order(region) for region in rng.sample(REGIONS, 2)]
     orders[repeated] = "1-cake"
@@ -78,6 +82,7 @@ def check(lab):
     deletion = events.prefix_deletion(f"/orders/{lab.values['region']}/")
     check_deleted_orders_restored(lab, orders, deletion)
     check_later_writes_kept(lab, orders, deletion)
+    lab.check_keys_kept(lab.secrets["unaffected"], "n1")
     check_nothing_else_changed(orders, wanted)
     return f"""All {len(wanted)} orders are there, from both before and after the mistake. You predicted `{prediction}`.
         Compaction removes old revisions from the database, but the WAL still has the commands that created them."""
