@@ -119,6 +119,7 @@ def check(lab):
     check_started_on_salvaged_data(lab)
     orders = lab.keys("/orders/")
     check_orders(orders, expected=lab.secrets["orders"])
+    check_banner(lab)
     return f"""All {len(orders)} orders are back. You predicted `{prediction}`. Every key survived in at least one file,
         and only one value was corrupt in both. You were lucky, so your next step should be to take a backup."""
 
@@ -169,6 +170,17 @@ def check_orders(orders, expected):
             """All the keys are back, but not every order matches what the customer wrote. Only the WAL has checksums.
             When a WAL record is corrupt, the value is taken from the database, where it may be corrupt too.""",
             [r"\$ etcdutl salvage <- its report names the keys to check"],
+        )
+
+
+def check_banner(lab):
+    """The shop's only other key must survive too. We ignore revisions, since this repair involves retyping values."""
+    if lab.keys("/banner").get("/banner") != FILLER:
+        raise Mistake(
+            "the banner was lost",
+            """The orders are back, but the shop also had a /banner key, which is now missing or has a different value.
+            Salvage the original data directory again, or run `labs reset` to start over.""",
+            [events.any_of(events.written("/banner$"), events.deleted("/banner$"))],
         )
 
 
