@@ -66,7 +66,7 @@ ready() {
                 return 1
             elif ((SECONDS > start + 3)) && [[ -z $has_told ]] && ! grep -qE '"leader":"[^0]|elected leader' "$log"; then
                 echo "ready: waiting for $log, whose server has no leader. That takes a quorum, so check that a majority of its" \
-                    'cluster is running. Ctrl-C stops waiting.' >&2
+                    'cluster is running, and read the log. Ctrl-C stops waiting.' >&2
                 has_told=yes
             fi
             sleep 0.05
@@ -205,13 +205,14 @@ _page_save() {
     return $_status
 }
 
-# Prints the page among these directories that was last started or resumed. Resuming runs its .shell file, so it must be this user's.
+# Prints the page among these directories that was last started or resumed, going by the time of its .entered file. Resuming runs its
+# .shell file, so it must belong to this user.
 _page_newest() {
     local newest='' directory
     (($#)) || set -- "${TMPDIR:-/tmp}"/tmp.*.page
     for directory; do
         [[ -O $directory && ! -L $directory && -f $directory/.shell ]] || continue
-        if [[ -z $newest || $directory/Tutorials -nt $newest/Tutorials ]]; then newest=$directory; fi
+        if [[ -z $newest || $directory/.entered -nt $newest/.entered ]]; then newest=$directory; fi
     done
     echo "$newest"
 }
@@ -225,23 +226,35 @@ _page_previous() {
     _page_newest ${used[@]+"${used[@]}"}
 }
 
+# _page_owns DATA: fails if a symlink or a mount leads to this data directory, or if a server has locked it, perhaps from a container.
+_page_owns() {
+    [[ $(realpath "$1/member") == "$1/member" ]] || return
+    ! mountpoint -q "$1" && ! mountpoint -q "${1%/*}" || return
+    flock --nonblock --conflict-exit-code 99 "$1/member/snap/db" true
+    (($? != 99)) # A Mac has neither of these commands.
+} 2>/dev/null
+
 # _page_free_space PREVIOUS: deletes the etcd data directories of the pages before this one, unless a process is using the page.
 _page_free_space() {
     local page data in_use=$(_page_paths_in_use) has_deleted=''
     for page in "${TMPDIR:-/tmp}"/tmp.*.page; do
-        [[ $(_page_newest "$page") && $page/Tutorials -ot $1/Tutorials && $in_use != *"/${page##*/}"* ]] || continue
+        [[ $(_page_newest "$page") && $page/.entered -ot $1/.entered && $in_use != *"/${page##*/}"* ]] || continue
         page=$(realpath "$page")
 
         # The pages only keep data at these two depths. A playground's is always deeper, and a lab's is next to its .lab directory.
         for data in "$page"/* "$page"/*/*; do
             [[ -d $data/member/wal && -d $data/member/snap && ! -e $data/../.lab ]] || continue
-            [[ $(realpath "$data/member") == "$data/member" ]] || continue # Don't follow a symlink.
+            _page_owns "$data" || continue
             command rm -rf --one-file-system "$data/member"
             rmdir "$data" 2>/dev/null # unless the reader has put other files in it
             has_deleted=yes
         done
     done
     [[ -z $has_deleted ]] || echo 'Deleted the etcd data directories of the pages before the last one, to free temporary space.'
+}
+
+_page_offer() {
+    [[ -z $1 || $1 -ef $PWD ]] || echo "To get back to the last page's files: source Tutorials/scripts/begin.sh --same-page ${1@Q}"
 }
 
 _page_start() {
@@ -255,6 +268,7 @@ _page_start() {
     builtin cd -P "$(mktemp -d --suffix=.page)" || return
     _page_directory=$PWD
     declare -p PATH _page_binaries >.shell
+    touch .entered
     # We've left the checkout, but the commands that start the next page or a lab should still work from here.
     mkdir -p Tutorials/{scripts,labs}
     for script in scripts/begin.sh labs/labs; do ln -s "$TUTORIALS/$script" Tutorials/$script; done
@@ -263,10 +277,10 @@ _page_start() {
     [[ -z $(_page_processes) ]] || echo 'Stopping what an earlier page left running.'
     stop --all
     jobs >/dev/null # Keeps bash from reporting the killed jobs in the middle of the new page.
-    [[ -z $previous ]] || echo "To get back to the last page's files: source Tutorials/scripts/begin.sh --same-page ${previous@Q}"
+    _page_offer "$previous"
     if [[ $- == *i* ]] && timeout 2 bash -c ': </dev/tcp/127.0.0.1/2379' 2>/dev/null; then
         echo "Don't continue yet: port 2379 belongs to a server that no page started, and this page's commands would change ITS data."
-        echo "Find it with \`sudo ss -ltnp sport = 2379\` or \`sudo lsof -i :2379\`. Stop it, or use another machine."
+        echo "Find it with \`jobs\`, \`sudo ss -ltnp sport = 2379\` or \`sudo lsof -i :2379\`. Stop it, or use another machine."
     fi
 }
 
@@ -275,8 +289,9 @@ _page_resume() {
     [[ $newest ]] || { echo 'There is no page to resume. To start one, leave out --same-page.'; return 1; }
     builtin cd -P "$newest" || return
     _page_directory=$PWD
-    touch -c Tutorials # for `_page_newest`
+    touch .entered
     echo "Resuming the page in $PWD. Its servers and clients still running: $(_page_processes | wc -l)."
+    _page_offer "$(_page_previous)" # in case this page was started by mistake
 }
 
 case ${1-} in

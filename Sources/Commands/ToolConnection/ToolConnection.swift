@@ -67,6 +67,7 @@ package struct Connection {
         self.invocation = invocation
         client = try attempt(failingAs: .arguments) { try EtcdCaller(settings, on: other?.loop) }
         warnOfUnresponsiveMembers()
+        warnOfMissingLeader()
         guard settings.user != nil, let loginFailure else { return }
         // Log in now and not with the first call, because a failed login has a different exit code.
         do throws(GRPCStatus) { try client.logIn() } catch { throw CommandFailure(error, loginFailure) }
@@ -83,6 +84,16 @@ package struct Connection {
             StandardStream.error.write(
                 "Warning: \(endpoint) isn't responding. A member doesn't serve clients until it has joined a quorum, so "
                     + "check that a majority of the members are running and can reach each other.\n")
+        }
+    }
+
+    /// Says once why a watch has gone quiet. Go's etcdctl exits at this point, but we keep trying the endpoints.
+    private func warnOfMissingLeader() {
+        var hasWarned = false
+        client.retryObserver = { _, status in
+            guard status.apiError == .noLeader, !hasWarned else { return }
+            hasWarned = true
+            StandardStream.error.write("Warning: a member has no leader, and may have lost quorum. Still trying.\n")
         }
     }
 

@@ -493,6 +493,14 @@ def test_a_member_that_waits_for_a_quorum_is_not_mistaken_for_a_tls_problem(keys
     shell.prints(with_server + f"first 1 etcdctl --endpoints={client} watch a < /dev/null", warning + "$", status=None)
 
 
+def test_a_watch_says_when_its_member_has_lost_quorum(shell):
+    shell.prints(
+        "etcdctl member add m2 --peer-urls=http://127.0.0.1:1 > out; first 1 etcdctl watch a < /dev/null",
+        "^Warning: a member has no leader",
+        status=None,
+    )
+
+
 def test_get_and_del_have_the_flags_of_newer_versions(shell):
     shell.prints(
         "etcdctl put n/1 a; r=$(etcdctl put n/2 b -w json | jq .header.revision); etcdctl put n/1 c; "

@@ -55,24 +55,36 @@ def test_the_first_seven_tutorials_fit_in_one_gibibyte():
             RUNNER["run_step"](shell, step, record=False)
             peak = max(peak, shutil.disk_usage(disk).used)
 
+    assert any("member remove" in line for step in steps_of(7) for line in step.lines), "no member was replaced"
+
     # A server does without its spare WAL segment if there's no room, so a full disk might not have shown.
     print(f"The tutorials used up to {peak >> 20} MiB.")
     assert peak < 950 << 20
 
 
+#: Slips that used to be dead ends. Each has a tutorial, a line that identifies a block, and the blocks that the reader
+#: pastes before getting that one right, by their distance from it.
+SLIPS = {
+    "4: finds the new leader before restarting the old one": (4, "start_member $", [1]),
+    "5: issues the expired certificate twice": (5, "-days 0", [0]),
+    "6: starts the members before restoring n2 and n3": (6, "restore=", [0, 2]),
+    "7: starts n3 before adding it": (7, "member add n3", [1]),
+}
+
+
+@pytest.mark.prerelease
 @pytest.mark.own_network
-def test_tutorial_7_replaces_a_member_and_survives_a_second_try_at_starting_n3():
+@pytest.mark.parametrize("slip", SLIPS)
+def test_a_reader_can_go_back_after_a_slip(slip):
+    number, text, distances = SLIPS[slip]
     shell = terminal(work_directory())
     shell.paste([BEGIN])
-    steps = steps_of(7)
-    assert any("member remove" in line for step in steps for line in step.lines), "no member is replaced"
-    (start_n3,) = (step for step in steps if "ready n3.log" in step.lines)
-    add_n3 = steps[steps.index(start_n3) - 1]
+    steps = steps_of(number)
+    (position,) = (index for index, step in enumerate(steps) if text in "\n".join(step.lines))
 
-    for step in steps:
-        # The reader overlooks that n3 hasn't been added yet, sees it fail, and goes back one block.
-        if step is add_n3:
-            assert "A server is not ready" in "".join(shell.paste(start_n3.lines))
+    for index, step in enumerate(steps):
+        for distance in distances if index == position else []:
+            shell.paste(steps[position + distance].lines)
         RUNNER["run_step"](shell, step, record=False)
 
 
@@ -122,16 +134,20 @@ def test_a_new_page_only_deletes_the_data_of_old_pages_that_nothing_uses():
     (root / "tmp.link.page").symlink_to(root / "outside")
     visited = start_page("make_data n1.etcd", "sleep 600 & sleeper=$!")
     opened = start_page("make_data n1.etcd; touch log; exec 9< log")
+    mounted = start_page("mkdir n1.etcd")
+    output("mount", "--bind", root / "outside/own.etcd", mounted / "n1.etcd")
+    at_end(output, "umount", mounted / "n1.etcd")
     resumed = start_page("make_data n1.etcd")
     last = start_page("make_data n1.etcd")
 
-    # Go back to an earlier page, and then forget --same-page twice.
-    shell.paste([f"{BEGIN} --same-page {resumed}", "cd"])
+    # Go back to an earlier page and tidy it up. Then forget --same-page twice, and add it too late.
+    shell.paste([f"{BEGIN} --same-page {resumed}", "rm -r Tutorials; cd"])
     shell.paste([f"source {TUTORIALS}/scripts/begin.sh"])
-    assert shell.paste([BEGIN])[-1].endswith(f"--same-page '{resumed}'")
+    for command in BEGIN, f"{BEGIN} --same-page":
+        assert shell.paste([command])[-1].endswith(f"--same-page '{resumed}'")
     shell.paste(["kill $sleeper"])
 
     remaining = {wal.parents[1] for wal in map(Path, output("find", root, "-name", "wal").splitlines())}
-    in_use = {page / "n1.etcd" for page in (visited, opened, resumed)}
+    in_use = {page / "n1.etcd" for page in (visited, opened, resumed, mounted)}
     assert remaining == in_use | {root / "outside/own.etcd", old / "lab/n1.etcd", old / "playground/tag/n1/data"}
     assert (old / "backup.db").exists() and (old / "noted/notes").exists() and not (last / "n1.etcd").exists()
