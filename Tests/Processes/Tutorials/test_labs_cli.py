@@ -98,6 +98,17 @@ def test_asking_a_client_for_help_is_not_recorded_as_work(lab):
     assert re.findall(r"etcdctl (\w+)", (lab / ".lab/trace").read_text()) == ["version"]
 
 
+@pytest.mark.own_network
+def test_a_recorded_command_shows_which_member_the_student_chose():
+    lab = Path(work_directory(), "mvcc-and-watch")
+    at_end(run, LABS, "stop", lab)
+    output(LABS, "start", lab.name, folder=lab.parent)
+    url = state(lab)["values"]["n1"]
+    commands = ["etcdctl get a", f"ETCDCTL_ENDPOINTS={url},{url} etcdctl get a", f"etcdctl --endpoints {url} get a"]
+    output("bash", "-ec", "; ".join(["source ./env", *commands]), folder=lab)
+    assert re.findall(r"\t(.*) \t", (lab / ".lab/trace").read_text()) == commands
+
+
 def test_asking_for_help_does_not_stop_the_nodes(tmp_path):
     assert "nodes enter" in output(TUTORIALS / "scripts/nodes/nodes", "stop", "--help", folder=tmp_path)
     assert "nodes enter" in run(TUTORIALS / "scripts/nodes/nodes", "stop", "cp2", folder=tmp_path)[1]

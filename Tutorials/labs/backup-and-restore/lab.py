@@ -10,8 +10,8 @@ import labs
 from labs import Mistake, events, server_log
 
 HINTS = [
-    "A backup is a snapshot of one member: `etcdctl --endpoints $N1 snapshot save backup.db`. Save it before you run "
-    "./accident.",
+    "A backup is a snapshot of one member: `ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save backup.db`. Save it before "
+    "you run ./accident.",
     "Run `etcdutl snapshot restore backup.db` once per member. Give each its own --name, "
     "--initial-advertise-peer-urls and --data-dir, and give all three the same --initial-cluster. You'll find the "
     "values in n1.flags, n2.flags and n3.flags.",

@@ -1,7 +1,7 @@
 # Tutorials/labs/backup-and-restore/solution.sh: save a snapshot, then restore one data directory per member.
 # The uppercase variables are set in `env`.
 sed -i 's/^prediction:.*/prediction: no/' answers.txt
-etcdctl --endpoints "$N1" snapshot save backup.db
+ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save backup.db
 ./accident
 
 # Each member gets its own directory, but they all use the same --initial-cluster.

@@ -9,7 +9,7 @@ serve() { # serve FLAG...
     sed -i "s|client-urls=.*|client-urls=$URL|" n1.flags
     printf '%s\n' --cert-file=server.crt --key-file=server.key "$@" >>n1.flags
     member restart
-    until etcdctl --endpoints "$URL" --cacert ca.crt --cert client.crt --key client.key endpoint health; do sleep 0.2; done
+    until ETCDCTL_ENDPOINTS=$URL etcdctl --cacert ca.crt --cert client.crt --key client.key endpoint health; do sleep 0.2; done
 }
 create server "$ADDRESS"
 create client 127.0.0.1

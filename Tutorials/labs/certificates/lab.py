@@ -18,7 +18,8 @@ HINTS = [
     "file, and pass `-extfile FILE` to `openssl x509`.",
     "Add --cert-file, --key-file, --trusted-ca-file and --client-cert-auth=true to n1.flags, and use https in both "
     "client URLs.",
-    "Try it as a client: `etcdctl --endpoints $URL --cacert ca.crt --cert client.crt --key client.key endpoint health`",
+    "Try it as a client: `ETCDCTL_ENDPOINTS=$URL etcdctl --cacert ca.crt --cert client.crt --key client.key endpoint "
+    "health`",
 ]
 #: The openssl arguments that create a self-signed CA.
 CREATE_CA = (
@@ -122,12 +123,12 @@ def check_server_flags(lab, url):
 
 def check_client_access(lab, url):
     """A read must succeed with the client certificate, and fail without it."""
-    client = ["etcdctl", f"--endpoints={url}", "--cacert=ca.crt", "--command-timeout=3s"]
+    client = ["etcdctl", "--cacert=ca.crt", "--command-timeout=3s"]
     certificate_flags = ["--cert=client.crt", "--key=client.key"]
-    status, output = lab.run(*client, *certificate_flags, "get", "color")
+    status, output = lab.run(*client, *certificate_flags, "get", "color", ETCDCTL_ENDPOINTS=url)
     if status != 0:
         raise Mistake("the client is rejected", f"With client.crt, etcdctl printed: {output.strip()[:300]}")
-    if lab.run(*client, "get", "color").succeeded:
+    if lab.run(*client, "get", "color", ETCDCTL_ENDPOINTS=url).succeeded:
         raise Mistake(
             "clients without a certificate are accepted",
             """The connection is encrypted, but anyone can still read and write every key. Set --trusted-ca-file=ca.crt

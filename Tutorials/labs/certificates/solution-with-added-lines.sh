@@ -5,4 +5,4 @@ mv n1.etcd data
 printf '%s\n' "--data-dir data" "--listen-client-urls $URL" "--advertise-client-urls $URL" \
     "--cert-file server.crt" "--key-file server.key" "--trusted-ca-file ca.crt" --client-cert-auth >>n1.flags
 labs start
-until etcdctl --endpoints "$URL" --cacert ca.crt --cert client.crt --key client.key endpoint health; do sleep 0.2; done
+until ETCDCTL_ENDPOINTS=$URL etcdctl --cacert ca.crt --cert client.crt --key client.key endpoint health; do sleep 0.2; done

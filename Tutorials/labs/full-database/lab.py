@@ -14,8 +14,8 @@ from labs import Mistake, events, server_log
 HINTS = [
     "Start by discarding the old values with `etcdctl compaction REVISION`. `etcdctl get /report --keys-only -w "
     "fields` prints the revision to use.",
-    "Compaction only frees space inside the files. To shrink one member's file, run `etcdctl --endpoints $N1 defrag`. "
-    "Do the leader last.",
+    "Compaction only frees space inside the files. To shrink one member's file, run `ETCDCTL_ENDPOINTS=$N1 etcdctl "
+    "defrag`. Do the leader last.",
     "Once all three files have shrunk, run `etcdctl alarm disarm`.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
@@ -116,7 +116,7 @@ def check_no_shortcuts(lab):
             "keys were deleted",
             """Deleting keys doesn't free any space, because a deletion only adds to the history, and old values are
             what's filling the database. Run `labs reset` to start over.""",
-            [r"\$ etcdctl .*del <- the history remains"],
+            ["etcdctl .*del <- the history remains"],
         )
     for name in MEMBERS:
         lab.check_keys_kept(lab.secrets["keys"], name)
@@ -128,7 +128,7 @@ def check_accepts_writes(lab):
             "alarm not cleared",
             """There's free space now, but the members will keep rejecting writes until you clear the alarm. Run
             `etcdctl alarm disarm`.""",
-            [events.out_of_space(), r"\$ etcdctl .*defrag <- the alarm remains"],
+            [events.out_of_space(), "etcdctl .*defrag <- the alarm remains"],
         )
     lab.etcdctl("put", "/check", "written")
 
@@ -145,21 +145,21 @@ def check_compacted_and_defragmented(lab, steps, defragmentations):
             "alarm cleared too early",
             """The alarm is only a symptom. As long as any member's file is full, the next large write will raise it
             again. Compact, defragment all three members, and then clear the alarm.""",
-            [events.out_of_space(), r"\$ etcdctl .*disarm <- a file is still full"],
+            [events.out_of_space(), "etcdctl .*disarm <- a file is still full"],
         )
     if not is_compacted:
         raise Mistake(
             "history not compacted",
             f"""Defragmentation only reclaims free pages, and the pages holding old values of /report are still in use.
             Run `etcdctl compaction {lab.secrets["revision"]}` first.""",
-            [events.out_of_space(), r"\$ etcdctl .*(defrag|compact) <- old values remain"],
+            [events.out_of_space(), "etcdctl .*(defrag|compact) <- old values remain"],
         )
     if missing:
         raise Mistake(
             "a member was not defragmented",
             f"""Compaction is replicated to every member through the Raft log, but defragmentation only affects the
             endpoint you send it to. You still need to defragment {" and ".join(missing)}.""",
-            [r"\$ etcdctl .*compact <- all members", r"\$ etcdctl .*defrag <- only this member"],
+            ["etcdctl .*compact <- all members", "etcdctl .*defrag <- only this member"],
         )
 
 
@@ -172,7 +172,7 @@ def check_compacted_first(lab, steps):
             "defragmented before the compaction",
             """The files couldn't shrink because they had no free pages yet. Wait until `etcdctl endpoint status -w
             table` shows that the space in use has dropped, then defragment again.""",
-            [r"\$ etcdctl .*defrag <- nothing is free yet", r"\$ etcdctl .*compact <- frees pages inside the files"],
+            ["etcdctl .*defrag <- nothing is free yet", "etcdctl .*compact <- frees pages inside the files"],
         )
 
 
@@ -183,9 +183,9 @@ def check_leader_last(defragmentations):
             raise Mistake(
                 "leader defragmented before a follower",
                 f"""{name} was the leader, and in Go etcd all writes stall while the leader is defragmenting. Start with
-                the followers, so you learn how long it takes while the other two members keep serving. Use --endpoints
-                to defragment again in that order.""",
-                [events.elected().on(name), rf"\$ etcdctl .*defrag <- {name} was not the last"],
+                the followers, so you learn how long it takes while the other two members keep serving. Defragment
+                again in that order, choosing each member as in `ETCDCTL_ENDPOINTS=$N2 etcdctl defrag`.""",
+                [events.elected().on(name), f"etcdctl .*defrag <- {name} was not the last"],
             )
 
 

@@ -90,7 +90,7 @@ def check_old_member_removed(lab, lost, members):
             members running, which would block all writes. That's why etcd rejects `member add` with `unhealthy
             cluster`. Remove the old member, {lab.secrets["old"]:x}, first.""",
             [
-                r"\$ etcdctl .*member add",
+                "etcdctl .*member add",
                 events.named("request-rejected", why="etcdserver: unhealthy cluster").with_remark(
                     "2 of 4 would not be a quorum"
                 ),
@@ -126,7 +126,7 @@ def check_new_member_added(lab, lost, members):
                 --initial-advertise-peer-urls, {peer_url}, not the client endpoint. Fix it with `etcdctl
                 member update {member.hex_id} --peer-urls={peer_url}`.""",
                 [
-                    r"\$ etcdctl .*member add",
+                    "etcdctl .*member add",
                     f"{lost}.flags: --listen-client <- for clients",
                     f"{lost}.flags: --initial-advertise <- for peers",
                 ],

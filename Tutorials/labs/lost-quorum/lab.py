@@ -12,9 +12,10 @@ HINTS = [
     "Stop the survivor and back up its data directory, since it's the only copy left. Add a --force-new-cluster line "
     "to its .flags file and start it. Remove that line as soon as the member is healthy.",
     "Add the others one at a time, as learners. A learner doesn't vote, so a typo can't cost you quorum again. "
-    "`etcdctl --endpoints $SURVIVOR_URL member add NAME --learner --peer-urls=URL` prints the --initial-cluster and "
-    "--initial-cluster-state to start it with. Once it's running, make it a voter with `etcdctl --endpoints "
-    "$SURVIVOR_URL member promote ID`. If either command is rejected, try again in 5 seconds.",
+    "`ETCDCTL_ENDPOINTS=$SURVIVOR_URL etcdctl member add NAME --learner --peer-urls=URL` prints the --initial-cluster "
+    "and --initial-cluster-state to start it with. Once it's running, make it a voter with "
+    "`ETCDCTL_ENDPOINTS=$SURVIVOR_URL etcdctl member promote ID`. If either command is rejected, try again in 5 "
+    "seconds.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
 ACCOUNT_COUNT = 8
@@ -37,7 +38,7 @@ def start(lab, rng):
     lab.values.update(survivor=survivor, lost1=lost[0], lost2=lost[1], survivor_url=lab.endpoint(survivor))
 
     # The survivor must have every write before we destroy the other disks. A linearizable read waits for that.
-    lab.etcdctl("--endpoints", lab.endpoint(survivor), "get", "--prefix", "/accounts/")
+    lab.etcdctl("get", "--prefix", "/accounts/", member=survivor)
     for name in lost:
         lab.stop_program(name, signal.SIGKILL)
         shutil.rmtree(lab.path(f"{name}.etcd"))
@@ -52,7 +53,7 @@ def check(lab):
     lab.check_responds(survivor)
 
     # Listing the members needs a quorum. If there's none, work out how far the student has got.
-    listing = lab.run("etcdctl", "--endpoints", lab.endpoint(survivor), "--command-timeout=2s", "member", "list")
+    listing = lab.run("etcdctl", "--command-timeout=2s", "member", "list", ETCDCTL_ENDPOINTS=lab.endpoint(survivor))
     if not listing.succeeded:
         lab.check_restarted(survivor)
         check_no_pending_member(lab, survivor)
@@ -88,7 +89,7 @@ def check_no_pending_member(lab, survivor):
         f"""A two-member cluster needs both members for quorum, so {survivor} can't accept writes until the one
         you added is running. Copy the --initial-cluster and --initial-cluster-state that `member add` printed
         into the new member's .flags file, and start it. Next time, add it with --learner, which keeps quorum.""",
-        [r"\$ etcdctl .*member add", events.reconfigured().with_remark("both are needed for quorum")],
+        ["etcdctl .*member add", events.reconfigured().with_remark("both are needed for quorum")],
     )
 
 
@@ -162,7 +163,7 @@ def check_learner_started(lab, members):
                 "added with the wrong URL",
                 f"""You added a learner at {member.peer_urls[0]}, which isn't $N1_PEER, $N2_PEER or $N3_PEER. The
                 cluster still has quorum, so run `etcdctl member remove {member.hex_id}` and add it again.""",
-                [r"\$ etcdctl .*member add <- not a peer URL"],
+                ["etcdctl .*member add <- not a peer URL"],
             )
 
 

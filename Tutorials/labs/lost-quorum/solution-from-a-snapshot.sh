@@ -1,6 +1,6 @@
 # Tutorials/labs/lost-quorum/solution-from-a-snapshot.sh: a member without a majority can still save a snapshot.
 sed -i 's/^prediction:.*/prediction: yes/' answers.txt
-etcdctl --endpoints "$SURVIVOR_URL" snapshot save snapshot.db
+ETCDCTL_ENDPOINTS=$SURVIVOR_URL etcdctl snapshot save snapshot.db
 member stop
 for name in n1 n2 n3; do
     etcdutl snapshot restore snapshot.db --data-dir "$name-restored.etcd" --name "$name" --initial-cluster "$CLUSTER" \

@@ -1,7 +1,7 @@
 # Tutorials/labs/lost-quorum/solution.sh: restart the survivor as a single-member cluster, then add the others.
 sed -i 's/^prediction:.*/prediction: yes/' answers.txt
 peer() { eval echo "\$${1^^}_PEER"; }
-until_healthy() { until etcdctl --endpoints "$1" endpoint health; do sleep 0.2; done; }
+until_healthy() { until ETCDCTL_ENDPOINTS=$1 etcdctl endpoint health; do sleep 0.2; done; }
 member stop "$SURVIVOR"
 cp -r "$SURVIVOR.etcd" the-only-copy
 
@@ -16,12 +16,12 @@ sed -i '/--force-new-cluster/d' "$SURVIVOR.flags"
 # and rejects a promotion until the learner has caught up.
 cluster=$SURVIVOR=$(peer "$SURVIVOR")
 for name in "$LOST1" "$LOST2"; do
-    until etcdctl --endpoints "$SURVIVOR_URL" member add "$name" --learner --peer-urls="$(peer "$name")"; do sleep 0.5; done
+    until ETCDCTL_ENDPOINTS=$SURVIVOR_URL etcdctl member add "$name" --learner --peer-urls="$(peer "$name")"; do sleep 0.5; done
     cluster=$cluster,$name=$(peer "$name")
     sed -i "s|--initial-cluster=.*|--initial-cluster=$cluster|; s/--initial-cluster-state=.*/--initial-cluster-state=existing/" "$name.flags"
     member start "$name"
-    id=$(etcdctl --endpoints "$SURVIVOR_URL" member list | grep -F ", $(peer "$name")," | cut -d, -f1)
-    until etcdctl --endpoints "$SURVIVOR_URL" member promote "$id"; do sleep 0.5; done
+    id=$(ETCDCTL_ENDPOINTS=$SURVIVOR_URL etcdctl member list | grep -F ", $(peer "$name")," | cut -d, -f1)
+    until ETCDCTL_ENDPOINTS=$SURVIVOR_URL etcdctl member promote "$id"; do sleep 0.5; done
     until_healthy "$(eval echo "\$${name^^}")"
 done
 

@@ -76,7 +76,7 @@ def check_deleted_value_readable(lab):
             "compacted too much",
             f"""Revision {secrets["revision"]} is no longer readable, and compaction can't be undone. Run `labs reset`
             to start over, and remember that `compaction N` keeps revision N.""",
-            [REVISION_TABLE, rf"\$ etcdctl .*compact <- you need revision {secrets['revision']}"],
+            [REVISION_TABLE, f"etcdctl .*compact <- you need revision {secrets['revision']}"],
         )
 
 

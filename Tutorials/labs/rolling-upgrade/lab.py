@@ -18,7 +18,7 @@ HINTS = [
     "the others while it's down.",
     "For each member: edit its .flags file, run `member restart NAME`, and repeat `etcdctl endpoint health` until all "
     "three are healthy.",
-    "Take the snapshot from a single member: `etcdctl --endpoints $N1 snapshot save before.db`.",
+    "Take the snapshot from a single member: `ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save before.db`.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
 #: A client that keeps placing orders, and prints the key and revision of each one that's acknowledged.

@@ -10,7 +10,7 @@ restart() {
 }
 restart "$BROKEN" 3.6
 restart "$FIRST" 3.6
-etcdctl --endpoints "$N1" snapshot save before.db
+ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save before.db
 for name in n1 n2 n3; do restart $name 3.7; done
 until versions | grep -q '3.7   3.7   3.7   3.7'; do sleep 0.2; done
 versions

@@ -7,8 +7,8 @@ A lab's check raises a Mistake that lists the diagram's steps in chronological o
     time      n1  n2  n3  │ follower
     16:44:09  │   │   ?   n3 receives the request: delete /orders/west/ --prefix
                           <- the orders are lost
-    16:44:09              $ etcdctl --endpoints http://127.0.0.1:24891 snapshot save
-                          backup.db  <- too late
+    16:44:09              $ ETCDCTL_ENDPOINTS=http://127.0.0.1:24891 etcdctl
+                          snapshot save backup.db  <- too late
 
 Each step selects one line from one of these sources:
 

@@ -166,16 +166,18 @@ class Lab(Workspace):
 
     # ---- Inspecting the cluster
 
-    def etcdctl(self, *arguments: str, text: str | None = None) -> str:
-        """Returns etcdctl's output. Raises a Mistake if it fails."""
-        result = self.run("etcdctl", *arguments, text=text)
+    def etcdctl(self, *arguments: str, member: str | None = None, text: str | None = None) -> str:
+        """Returns etcdctl's output, from any member unless one is named. Raises a Mistake if it fails."""
+        variables = {"ETCDCTL_ENDPOINTS": self.endpoint(member)} if member else {}
+        result = self.run("etcdctl", *arguments, text=text, **variables)
         if not result.succeeded:
+            command = [*(f"{name}={value}" for name, value in variables.items()), "etcdctl", *arguments]
             excerpt = result.output.strip()[:MAX_QUOTED_CHARACTERS]
-            raise Mistake("the cluster does not respond", f"`etcdctl {' '.join(arguments)}` printed: {excerpt}")
+            raise Mistake("the cluster does not respond", f"`{' '.join(command)}` printed: {excerpt}")
         return result.output
 
     def is_healthy(self, name: str) -> bool:
-        return self.run("etcdctl", "--endpoints", self.endpoint(name), "endpoint", "health").succeeded
+        return self.run("etcdctl", "endpoint", "health", ETCDCTL_ENDPOINTS=self.endpoint(name)).succeeded
 
     def log_entries(self, name: str) -> list[server_log.Entry]:
         return server_log.entries(self.read(f"logs/{name}.log"))
@@ -220,7 +222,7 @@ class Lab(Workspace):
     def status_of(self, name: str) -> MemberStatus:
         """Returns a member's `endpoint status`. Raises a Mistake if it doesn't respond."""
         self.check_running(name)
-        result = self.run("etcdctl", "--endpoints", self.endpoint(name), "endpoint", "status", "-w", "json")
+        result = self.run("etcdctl", "endpoint", "status", "-w", "json", ETCDCTL_ENDPOINTS=self.endpoint(name))
         if not result.succeeded:
             raise Mistake(
                 "a member does not respond",
@@ -248,8 +250,8 @@ class Lab(Workspace):
 
     def stored_keys(self, name: str | None = None) -> StoredKeys:
         """Returns every key in the cluster. Given a member's name, reads that member's local copy."""
-        local_read_flags = ["--endpoints", self.endpoint(name), "--consistency=s"] if name else []
-        output = self.etcdctl(*local_read_flags, "get", "--prefix", "", "-w", "json")
+        local_read_flags = ["--consistency=s"] if name else []
+        output = self.etcdctl("get", "--prefix", "", "-w", "json", *local_read_flags, member=name)
 
         # The first line is the response, which omits empty fields.
         keys = {}

@@ -34,7 +34,7 @@ from labs.definition import SOLVED, CaseResults, Definition, Tool
 from labs.diagram import WIDTH, draw
 from labs.lab import Lab
 from labs.mistake import Mistake
-from labs.workspace import is_workspace
+from labs.workspace import GO_REJECTS, is_workspace
 
 MAX_DIAGRAM_LINES = 20
 #: The test case that runs no script, and which the check must therefore reject.
@@ -45,14 +45,19 @@ PLACEHOLDER = re.compile(r"\{\{(\w+)\}\}")
 STEP_START = re.compile(r"(?m)^(?=# \d\. )")
 CLIENTS = ["etcdctl", "etcdutl"]
 #: Runs the real client and records the command, so `labs check` can explain what went wrong. Requests for help aren't
-#: recorded, or `etcdctl defrag --help` would look like a successful defragmentation.
+#: recorded, or `etcdctl defrag --help` would look like a successful defragmentation. If the student has changed
+#: ETCDCTL_ENDPOINTS, it's recorded too, to show which member the command went to.
 WRAPPER = """#!/bin/sh
 for word; do case $word in --) break;; -h|--help) exec {program} "$@";; esac; done
+command={name}
+if [ {name} = etcdctl ] && [ -n "$ETCDCTL_ENDPOINTS" ] && [ "$ETCDCTL_ENDPOINTS" != {endpoints} ]; then
+    command="ETCDCTL_ENDPOINTS=$ETCDCTL_ENDPOINTS $command"
+fi
 trap : INT
 start=$(date +%s.%N)
 {program} "$@"
 status=$?
-printf '%s\\t%s\\t%s\\n' "$status" "$(echo {name} "$@" | tr '\\n\\t' '  ')" "$start" >>{directory}/.lab/trace
+printf '%s\\t%s\\t%s\\n' "$status" "$(echo "$command" "$@" | tr '\\n\\t' '  ')" "$start" >>{directory}/.lab/trace
 exit $status
 """
 
@@ -77,10 +82,13 @@ class LocalLab(Definition):
             program(client)
 
     def start(self, lab: Lab, rng: random.Random) -> None:
-        for client in CLIENTS:
-            wrapper = WRAPPER.format(program=quote(program(client)), name=client, directory=quote(lab.directory))
-            lab.write(f"bin/{client}", wrapper, executable=True)
         self._start(lab, rng)
+        endpoints = str(lab.values.get("etcdctl_endpoints", ""))
+        for client in CLIENTS:
+            wrapper = WRAPPER.format(
+                program=quote(program(client)), name=client, directory=quote(lab.directory), endpoints=quote(endpoints)
+            )
+            lab.write(f"bin/{client}", wrapper, executable=True)
 
     def task(self, lab: Lab) -> str:
         return fill_placeholders(self.content(lab, "task.md"), lab.values)
@@ -167,6 +175,8 @@ class LocalLab(Definition):
         script = self.run_script(lab, case, quiet=True, step=step)
         if script.returncode != 0:
             return f"the script exited with status {script.returncode}:\n{script.stdout}"
+        if warning := GO_REJECTS.search(script.stdout):
+            return f"the script caused a warning: {warning[0]}"
         if not is_checked:
             return None
 

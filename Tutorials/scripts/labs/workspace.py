@@ -39,6 +39,8 @@ STATE = ".lab/state.json"
 #: A `name: answer` line in answers.txt. Any quotes around the answer aren't captured.
 ANSWER_LINE = re.compile(r"^(\w+):[ \t]*[\"'`]?(.*?)[\"'`]?[ \t]*$", re.M)
 ABBREVIATIONS = {"y": "yes", "n": "no"}
+#: Our etcdctl's warning about a command line that only it accepts. The labs must not teach or use those.
+GO_REJECTS = re.compile(r"Go's etcdctl won't accept .*")
 
 
 class CommandResult(NamedTuple):
@@ -212,8 +214,11 @@ class Workspace:
             "PATH": f"{self.path('bin')}:{binaries_directory()}:{os.environ['PATH']}",
         }
 
-    def run(self, *command: str, text: str | None = None) -> CommandResult:
-        """Runs a command with `text` as its input. Returns its exit status, and its stdout followed by its stderr."""
+    def run(self, *command: str, text: str | None = None, **variables: str) -> CommandResult:
+        """Runs a command with `text` as its input. Returns its exit status, and its stdout followed by its stderr.
+
+        To choose a member, set ETCDCTL_ENDPOINTS in `variables`. Go's etcdctl rejects --endpoints while that's set.
+        """
         result = subprocess.run(
             [program(command[0]), *command[1:]],
             cwd=self.directory,
@@ -221,10 +226,12 @@ class Workspace:
             capture_output=True,
             text=True,
             errors="replace",
-            env=self.environment(),
+            env={**self.environment(), **variables},
             timeout=3 * TIMEOUT,
             check=False,
         )
+        if command[0] == "etcdctl" and (warning := GO_REJECTS.search(result.stderr)):
+            raise ValueError(f"the lab's own `{' '.join(command)}` caused a warning: {warning[0]}")
         return CommandResult(result.returncode, result.stdout + result.stderr)
 
     def start_program(self, name: str, command: Sequence[str], **variables: str) -> None:

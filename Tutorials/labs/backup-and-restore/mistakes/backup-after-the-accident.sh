@@ -2,4 +2,4 @@
 # The diagram shows: request: delete /orders/$REGION/ ... snapshot save backup.db <- too late
 sed -i 's/^prediction:.*/prediction: yes/' answers.txt
 ./accident
-etcdctl --endpoints "$N1" snapshot save backup.db
+ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save backup.db

@@ -1,7 +1,7 @@
 # Tutorials/labs/backup-and-restore/mistakes/not-all-members-restored.sh: the others shall copy the data from n1.
 # The diagram shows: etcdutl snapshot restore ... PreVote ... (never received) ... PreVote ... (never received)
 sed -i 's/^prediction:.*/prediction: no/' answers.txt
-etcdctl --endpoints "$N1" snapshot save backup.db
+ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save backup.db
 ./accident
 member stop
 etcdutl snapshot restore backup.db --data-dir restored.etcd --name n1 --initial-advertise-peer-urls "$N1_PEER" --initial-cluster "$CLUSTER"

@@ -1,7 +1,7 @@
 # Tutorials/labs/backup-and-restore/mistakes/one-restored-directory-copied-to-all-members.sh: a restore, and then `cp` instead of two more.
 # The diagram shows: etcdutl snapshot restore ... <- this is one member ... starts ... starts ... starts ... <- three members with the same ID
 sed -i 's/^prediction:.*/prediction: no/' answers.txt
-etcdctl --endpoints "$N1" snapshot save backup.db
+ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save backup.db
 ./accident
 member stop
 etcdutl snapshot restore backup.db --data-dir n1-restored.etcd --name n1 --initial-advertise-peer-urls "$N1_PEER" --initial-cluster "$CLUSTER"

@@ -1,7 +1,7 @@
 # Tutorials/labs/backup-and-restore/mistakes/still-using-the-old-data-directory.sh: a restore, but --data-dir stays as it was.
 # The diagram shows: etcdutl snapshot restore ... n1 starts ... n1.flags: --data-dir=n1.etcd <- not the restored
 sed -i 's/^prediction:.*/prediction: no/' answers.txt
-etcdctl --endpoints "$N1" snapshot save backup.db
+ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save backup.db
 ./accident
 etcdutl snapshot restore backup.db --data-dir restored.etcd --name n1 --initial-advertise-peer-urls "$N1_PEER" --initial-cluster "$CLUSTER"
 member restart

@@ -1,5 +1,5 @@
 # Tutorials/labs/full-database/mistakes/a-member-was-not-defragmented.sh: each member has its own file.
-# The diagram shows: compaction ... <- all members ... $N2 defrag <- only this member
+# The diagram shows: compaction ... <- all members ... ETCDCTL_ENDPOINTS=$N2 etcdctl defrag <- only this member
 sed -i 's/^prediction:.*/prediction: no/' answers.txt
 etcdctl compaction "$(etcdctl get /report --keys-only -w fields | sed -n 's/^"Revision" : //p')"
-etcdctl --endpoints "$N2" defrag
+ETCDCTL_ENDPOINTS=$N2 etcdctl defrag

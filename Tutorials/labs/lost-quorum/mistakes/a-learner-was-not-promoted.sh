@@ -3,7 +3,7 @@
 source "$FOLDER/solution.sh"
 member stop "$LOST2"
 rm -r "$LOST2.etcd"
-etcdctl --endpoints "$SURVIVOR_URL" member remove "$(etcdctl --endpoints "$SURVIVOR_URL" member list | grep ", $LOST2, " | cut -d, -f1)"
-until etcdctl --endpoints "$SURVIVOR_URL" member add "$LOST2" --learner --peer-urls="$(peer "$LOST2")"; do sleep 0.5; done
+ETCDCTL_ENDPOINTS=$SURVIVOR_URL etcdctl member remove "$(ETCDCTL_ENDPOINTS=$SURVIVOR_URL etcdctl member list | grep ", $LOST2, " | cut -d, -f1)"
+until ETCDCTL_ENDPOINTS=$SURVIVOR_URL etcdctl member add "$LOST2" --learner --peer-urls="$(peer "$LOST2")"; do sleep 0.5; done
 member start "$LOST2"
-until etcdctl --endpoints "$(eval echo "\$${LOST2^^}")" endpoint status; do sleep 0.2; done
+until ETCDCTL_ENDPOINTS=$(eval echo "\$${LOST2^^}") etcdctl endpoint status; do sleep 0.2; done

@@ -4,4 +4,4 @@ sed -i 's/^prediction:.*/prediction: no/' answers.txt
 member stop "$SURVIVOR"
 echo --force-new-cluster >>"$SURVIVOR.flags"
 member start "$SURVIVOR"
-until etcdctl --endpoints "$SURVIVOR_URL" endpoint health; do sleep 0.2; done
+until ETCDCTL_ENDPOINTS=$SURVIVOR_URL etcdctl endpoint health; do sleep 0.2; done

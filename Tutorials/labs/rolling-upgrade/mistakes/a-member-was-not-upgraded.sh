@@ -4,6 +4,6 @@ sed -i 's/^prediction:.*/prediction: 3.6/' answers.txt
 source "$FOLDER/restart.sh"
 restart "$BROKEN" 3.6
 restart "$FIRST" 3.6
-etcdctl --endpoints "$N1" snapshot save before.db
+ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save before.db
 restart n1 3.7
 restart n2 3.7

@@ -122,7 +122,7 @@ class QuorumLoss(Scenario):
         current, stale = self.members[:2]
         for writes in history.before_backup:
             write(lab, current, writes)
-        lab.etcdctl("--endpoints", lab.endpoint(current), "snapshot", "save", backup)
+        lab.etcdctl("snapshot", "save", backup, member=current)
         for writes in history.after_backup:
             write(lab, stale, writes)
         lab.stop_program(stale)

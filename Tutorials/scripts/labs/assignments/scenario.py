@@ -76,5 +76,5 @@ def write(lab: labs.Lab, member: str, writes: Writes) -> int:
     """
     requests = "".join(f"del {key}\n" if value is None else f"put {key} {value}\n" for key, value in writes.items())
     # `etcdctl txn` reads three sections that each end with a blank line: comparisons, success and failure requests.
-    response = lab.etcdctl("--endpoints", lab.endpoint(member), "txn", "-w", "json", text=f"\n{requests}\n\n")
+    response = lab.etcdctl("txn", "-w", "json", member=member, text=f"\n{requests}\n\n")
     return json.loads(response)["header"]["revision"]
