@@ -32,6 +32,7 @@ TOUR = [
     "5",
     "snapshot-with-the-password",
     "6",
+    "objects-were-replaced",
 ]
 KEY = "/registry/secrets/default/database"
 CLEAN = "/opt/backup/clean.db"
@@ -64,6 +65,8 @@ def start(lab, rng):
         cp1, "create", "secret", "generic", "database", f"--from-literal=password={password}", "-o", "json"
     )
     lab.secrets.update(password=password, revision=json.loads(created)["metadata"]["resourceVersion"])
+    # The secret's own UID may change, because `kubectl replace --force` is a valid way to rewrite it.
+    lab.secrets["uids"] = node.uids(cp1, node.SYSTEM_NAMESPACE)
 
     # Give the student a configuration template, and an old backup in which to find the password.
     cp1.path("/opt/backup").mkdir()
@@ -85,6 +88,7 @@ def check(lab):
     check_api_server(cp1)
     check_etcd(lab, cp1, password)
     check_secret_readable(cp1, password)
+    node.check_objects_kept(cp1, lab.secrets["uids"])
     check_snapshot(lab, cp1, password)
     return """The password is gone from etcd's database and from clean.db, and kubectl can still read it. It's still in
         last-night.db, though, and in etcd's write-ahead log until that segment is purged. Always change a password that

@@ -24,6 +24,7 @@ TOUR = [
     "a-broken-manifest",
     "a-misspelled-flag",
     "2",
+    "objects-were-replaced",
 ]
 CP1_ADDRESS = "10.0.0.11"
 
@@ -31,6 +32,7 @@ CP1_ADDRESS = "10.0.0.11"
 def start(lab, rng):
     cp1 = node.create(lab, only_api_server=True)
     node.kubectl(cp1, "create", "deployment", "shop", "--image=nginx", f"--replicas={rng.randrange(2, 9)}")
+    lab.secrets["uids"] = node.uids(cp1, "deployment/shop")
     old_address = cp1.cluster.translate(f"10.0.0.{rng.randrange(20, 250)}")
     lab.values.update(old=old_address)
     lab.secrets.update(listens=node.manifest_of(cp1, "etcd").flag("listen-client-urls"))
@@ -59,6 +61,7 @@ def check(lab):
             "the deployment is gone",
             """kubectl works, but the `shop` deployment is missing. Is etcd still using its original data directory?""",
         )
+    node.check_objects_kept(cp1, lab.secrets["uids"])
 
     # A wrong answer doesn't fail the lab. Ignore punctuation and spaces, so that "API server" counts too.
     if "apiserver" in re.sub(r"\W", "", component):

@@ -27,6 +27,7 @@ TOUR = [
     "data-dir-changed-instead-of-the-host-path",
     "3",
     "4",
+    "objects-were-replaced",
     "a-copy-next-to-the-manifest",
 ]
 PREFIX = "/registry/deployments/default/"
@@ -44,6 +45,7 @@ def start(lab, rng):
     # Save the older snapshot.
     for name in (lost, kept):
         node.kubectl(cp1, "create", "deployment", name, "--image=nginx")
+    lab.secrets["uids"] = node.uids(cp1, f"deployment/{lost}", f"deployment/{kept}")
     cp1.path("/opt/backup").mkdir()
     node.must_etcdctl(cp1, "snapshot", "save", cp1.path("/opt/backup/previous.db"))
 
@@ -62,6 +64,7 @@ def check(lab):
     check_snapshot(lab, cp1)
     check_etcd(lab, cp1)
     check_api_server(lab, cp1)
+    node.check_objects_kept(cp1, lab.secrets["uids"], "restore /opt/backup/previous.db and switch etcd over to it")
     return f"""etcd and kubectl both show the deployments from previous.db. You predicted `{prediction}`. The API server
         caches objects in memory, so kubectl only sees restored data right away if you restore with --bump-revision and
         --mark-compacted."""

@@ -30,6 +30,7 @@ TOUR = [
     "4",
     "removed-but-not-added-again",
     "5",
+    "objects-were-replaced",
 ]
 NODE_COUNT = 3
 #: `break-a-node` fills the first block of each WAL segment with this pattern.
@@ -38,7 +39,8 @@ BLOCK_BYTES = 4096
 
 
 def start(lab, rng):
-    node.create(lab, count=NODE_COUNT)
+    cp1 = node.create(lab, count=NODE_COUNT)
+    lab.secrets["uids"] = node.uids(cp1, node.SYSTEM_NAMESPACE)
     lab.secrets.update(victim=rng.choice(["cp2", "cp3"]))
 
 
@@ -91,6 +93,7 @@ def check(lab):
     if "broken" not in lab.secrets:
         raise Mistake("nothing has broken yet", "All three nodes have joined. Now run `break-a-node`.", diagram)
     check_all_are_ready(nodes, listed, diagram)
+    node.check_objects_kept(cp1, lab.secrets["uids"])
     return f"""etcd has three healthy voters, and each node has a ready API server. The member on {victim.name} has a
         new ID and a new copy of the data."""
 

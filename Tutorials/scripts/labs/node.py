@@ -36,6 +36,8 @@ from manifest import Invalid, Manifest
 PKI = "/etc/kubernetes/pki/etcd"
 #: The fixed texts with which Go's flag libraries reject a flag: the first in Kubernetes, and the second in etcd.
 UNKNOWN_FLAG_ERRORS = ("unknown flag", "not defined")
+#: Kubernetes doesn't let anyone delete this namespace, so its UID changes only if etcd loses all its data.
+SYSTEM_NAMESPACE = "namespace/kube-system"
 
 
 class KubernetesLab(LocalLab):
@@ -167,6 +169,23 @@ def kubectl(node: Node, *arguments: str, text: str = "") -> str:
         excerpt = output[-MAX_QUOTED_CHARACTERS:]
         raise Mistake("kubectl fails", f"On {node.name}, `kubectl {' '.join(arguments)}` printed: {excerpt}")
     return output
+
+
+def uids(node: Node, *objects: str) -> dict[str, str]:
+    """Returns the UIDs of objects such as deployment/shop, for `check_objects_kept`."""
+    return {name: kubectl(node, "get", name, "-o", "jsonpath={.metadata.uid}") for name in objects}
+
+
+def check_objects_kept(node: Node, originals: dict[str, str], remedy: str = "start over with `labs reset`") -> None:
+    """Raises a Mistake if an object was created again. An update or a restore preserves its UID."""
+    for name, uid in uids(node, *originals).items():
+        if uid != originals[name]:
+            raise Mistake(
+                "objects were replaced",
+                f"""The cluster has {name}, but its UID shows that it's a new object with the same name. Creating
+                objects again doesn't bring back the data that etcd had. To get the original back, {remedy}.""",
+                f"{name}\n  original UID:  {originals[name]}\n  current UID:   {uid}",
+            )
 
 
 def wait_for_kubelet(node: Node) -> None:
