@@ -216,7 +216,7 @@ private struct LostQuorum {
             let majority = members.contains(where: \.hasTornWrite) ? "Apart from that, a majority" : "A majority"
             output.line("\(majority) has every acknowledged write. Start \(whichMembers)\(followUp).")
             guard members.count > 1 else { return }
-            return output.line("If you can only keep one of them, keep \(newest.directory). No other log is newer.")
+            return output.line("If you can only keep one, keep \(newest.directory). No intact log is newer.")
         }
 
         // Otherwise, one member has to continue alone. But if a corrupt directory has applied entries that this member

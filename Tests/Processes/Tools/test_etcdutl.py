@@ -96,7 +96,7 @@ def test_recover_names_the_member_to_keep_although_a_majority_is_intact():
     leader.stop()
 
     text = must("ours", "recover", *(member.directory for member in (stale, leader, other)))
-    assert f"keep {leader.directory}. No other log is newer" in text
+    assert f"keep {leader.directory}. No intact log is newer" in text
 
 
 def test_recover_and_backup_ask_for_a_log_that_is_in_another_directory():

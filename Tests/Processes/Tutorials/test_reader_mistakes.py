@@ -93,7 +93,7 @@ def test_ready_soon_says_why_it_is_waiting():
     script = f"""{BEGIN}
         etcd --initial-cluster default=http://localhost:2380,n2=http://localhost:22380 &> alone.log &
         etcd --no-such-flag &> failed.log &
-        sleep 600 &
+        sleep 600 > /dev/null 2>&1 &
         ready failed.log
         ready alone.log"""
     environment = os.environ | {"ETCD_PROGRAMS": str(RUNNER["PROGRAMS"]), "TMPDIR": work_directory()}
