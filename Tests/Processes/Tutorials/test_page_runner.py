@@ -85,6 +85,7 @@ SMALL_PAGES = {
         "```output\n3\n```",
         None,
     ),
+    "a slow election": ("```sh run\necho 'Still waiting: the members are electing a leader.'\n```", None),
     "a retry": ("```sh run retry\necho $((++tries))\n```\n```output\n3\n```", None),
     "a sample": ("```sh run\necho n1 stalled\n```\n```output sample=stalled\nn2 stalled\n```", None),
     "a sample without its word": ("```sh run\necho n1 ran\n```\n```output sample=stalled\nn2 stalled\n```", "+n1 ran"),
