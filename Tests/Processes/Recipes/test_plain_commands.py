@@ -49,7 +49,8 @@ def add_member(cluster, role, forgets_settings=False):
     address = cluster.run(role, "echo $HOST")
     printed = cluster.follow_plain("add-member", 0, edits={"n3": role, "10.0.0.13": address}, retry=True)
     cluster.run("n1", "etcdctl put still-has-quorum yes")
-    member_id = id_of(cluster, role) | {"10.0.0.11": cluster.run("n1", "echo $HOST")}
+    member_id = id_of(cluster, role) | {"10.0.0.11": cluster.run("n1", "echo $HOST"), "10.0.0.13": address}
+    check_that_it_fails_harmlessly(cluster, "add-member", 1, "n1", member_id)
     if forgets_settings:
         cluster.follow_plain("add-member", 1, on=role, edits=member_id)
         cluster.run(role, "until journalctl -u etcd | grep -m1 'permanently removed'; do sleep 0.2; done")
@@ -122,6 +123,10 @@ def test_moving_every_member(flagged):
 
 
 def test_renewing_expired_certificates(flagged):
+    # Someone who has missed a block mustn't restart with a certificate that's about to expire.
+    flagged.run("admin", EXPIRE.replace("-not_after 20210101000000Z", "-days 7"))
+    check_that_it_fails_harmlessly(flagged, "renew-certificates", 2, "n1", {})
+
     flagged.run("admin", EXPIRE)
     expired = flagged.run("n1", "cat $PKI/member.crt")
 
@@ -148,12 +153,21 @@ def test_recovering_data_and_access(flagged):
     flagged.run("n1", "etcdctl snapshot save backup.db; scp backup.db n2:; scp backup.db n3:; etcdctl del /shop/price")
     seen = flagged.revision()
     flagged.run("n3", f"systemctl disable --now etcd; rm -r $DATA; {PREPARE_DISK}; mount --bind $DATA $DATA")
+
+    # Neither the example's values nor a corrupt snapshot may leave anything that the next blocks would use.
+    own = {"NAME peer=https://ADDRESS": "n1 peer=https://10.0.0.11"}
+    flagged.run("n1", "(head -c -4 backup.db; printf oops) > corrupt.db")
+    for mistake in {}, own | {"backup.db": "corrupt.db"}:
+        for index in 0, 1, 2:
+            check_that_it_fails_harmlessly(flagged, "restore", index, "n1", mistake)
+
     for role in MEMBERS.split(","):
-        own = {"name=n1 peer=https://10.0.0.11": f"name={role} peer=https://10.0.0.1{role[1]}"}
-        flagged.follow_plain("restore", 0, on=role, edits=own)
+        edits = {"NAME peer=https://ADDRESS": f"{role} peer=https://10.0.0.1{role[1]}"}
+        flagged.follow_plain("restore", 0, on=role, edits=edits)
+    check_that_it_fails_harmlessly(flagged, "restore", 2, "n1", {})
     for path in WRONG_PATHS:
         for index in 0, 1:
-            check_that_it_fails_harmlessly(flagged, "restore", index, "n1", path)
+            check_that_it_fails_harmlessly(flagged, "restore", index, "n1", own | path)
     flagged.follow_plain("restore", 1)
     flagged.follow_plain("restore", 2)
     flagged.check_data()

@@ -15,7 +15,9 @@ from harness.servers import Server
 
 NOT_RECIPES = {"README", "faq", "production", "troubleshooting", "tuning"}
 #: Names, addresses, paths and placeholders that a reader has to replace.
-EXAMPLE_VALUE = re.compile(r"\b(n|cp)[123]\b|10\.0\.0\.|/var/lib/etcd|/etc/etcd|etcd-ca|backup\.db|MEMBER_ID|REVISION")
+EXAMPLE_VALUE = re.compile(
+    r"\b(n|cp)[123]\b|10\.0\.0\.|/var/lib/etcd|/etc/etcd|etcd-ca|backup\.db|MEMBER_ID|REVISION|1000000000"
+)
 
 
 @pytest.mark.parametrize(
@@ -81,6 +83,7 @@ def test_the_plain_restore_works_with_etcd_3_4_when_changed_as_the_page_says():
     assert "use `etcdctl` instead of `etcdutl`, delete the `--bump-revision` line" in instructions
     lines = [line for line in blocks_of("restore", ["The plain commands"])[0].lines if "--bump-revision" not in line]
     restore = "\n".join(lines).replace("etcdutl", "etcdctl").replace("/var/lib/etcd/", "~/")
+    restore = restore.replace("NAME", "n1").replace("ADDRESS", "10.0.0.11")
 
     shell = Shell([ORIGINALS["3.4"]], ETCDCTL_API="3", ETCDCTL_ENDPOINTS=Server("old").start().address)
     result = shell.run(f"HOME=$PWD; mkdir -p data/member; etcdctl snapshot save backup.db\n{restore} && ls restored")
