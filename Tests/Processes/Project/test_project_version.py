@@ -31,6 +31,7 @@ ETCDUTL_LINES = ["etcdutl version", "API version"]
 )
 def test_the_changelogs_version_follows_the_lines_that_scripts_parse(run, command, labels):
     done = run(*command.split())
-    before, ours, _ = done.stdout.partition(f"etcd-swift {VERSION} (built from source)\n")
+    output = done.stdout.removeprefix("Warning: Go's etcdctl won't accept --version. Use `etcdctl version`.\n")
+    before, ours, _ = output.partition(f"etcd-swift {VERSION} (built from source)\n")
     assert done.returncode == 0 and ours, done.stdout
     assert [line.partition(":")[0] for line in before.splitlines()] == labels

@@ -433,7 +433,8 @@ def only_errors(text):
     """Removes what only one of the programs prints.
 
     The original logs each request that failed and each step of a snapshot, it recommends etcdutl, and it warns that
-    `del` will be slower in later versions. Ours says how to start a restored member, and what to do after an error.
+    `del` will be slower in later versions. Ours says how to start a restored member, what to do after an error, and
+    what the original wouldn't accept.
     """
     text = re.sub(
         r'^(\{"level":.*|\S+\tinfo\t.*|Deprecated: .*\n|(INFO|WARNING): \d{4}/.*|In etcd v3.6, .*)\n',
@@ -441,7 +442,7 @@ def only_errors(text):
         text,
         flags=re.MULTILINE,
     )
-    text = without_removals(text)
+    text = re.sub(r"(?m)^Warning: Go's etcdctl won't accept .*\n", "", without_removals(text))
     text = re.sub(
         r"^(Restored revision|The copy has the identity|finished defragmenting) .*",
         "",
