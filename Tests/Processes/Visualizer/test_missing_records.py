@@ -41,6 +41,11 @@ def trace_file(lab, member):
     return max(lab.traces.glob(f"*{lab.cluster.identity(member):x}-*.ndjson"))
 
 
+def complete_lines(trace):
+    """The text of a trace file that's still being written, without the unfinished line at its end."""
+    return trace.read_text().rpartition("\n")[0] + "\n"
+
+
 @pytest.mark.parametrize("size", [1, 3])
 def test_an_acknowledged_write_never_looks_failed_wherever_its_leaders_trace_ends(size):
     lab = Lab(f"killed after an OK of {size}", size=size, flags=STEADY)
@@ -79,6 +84,51 @@ def test_a_write_that_was_forwarded_to_a_dying_leader_blames_nobody():
 
     diagram = lab.drawn("write", r"^`put color` (got no reply|returned an error)")
     assert not bands(diagram) and "don't show why" in flat(diagram), diagram
+
+
+def test_messages_that_waited_for_a_frozen_member_do_not_make_their_dead_sender_unknown():
+    lab = Lab("backlog", flags=STEADY)
+    leader, *followers = lab.leader_first()
+    trace = trace_file(lab, leader)
+    put(leader, b"color", b"blue")
+    wait_until_traced(lab, "blue", 3)
+
+    # The leader's heartbeats pile up at the followers. A kill loses the latest events, and we make it lose these sends.
+    lab.freeze(followers)
+    recorded = complete_lines(trace)
+    wait_for(lambda: trace.read_text()[len(recorded) :].count("raft-message-sent") >= 4, "more heartbeats")
+    leader.kill()
+    trace.write_text(recorded)
+
+    # The followers read them seconds after the leader's last event, and not at the same time.
+    time.sleep(2)
+    for follower in followers:
+        time.sleep(0.5)
+        follower.resume()
+    leader.spawn()
+    put(leader, b"color", b"red")
+
+    timeline = lab.drawn("timeline", "put color red")
+    assert f"{leader.name} crashes" in timeline and "unknown" not in timeline, timeline
+
+
+def test_a_leader_whose_last_files_are_missing_does_not_lead_when_it_restarts():
+    lab = Lab("restart after a gap", flags=STEADY)
+    leader = lab.cluster.leader()
+    trace = trace_file(lab, leader)
+    put(leader, b"color", b"blue")
+    wait_until_traced(lab, "blue", 3)
+
+    # Lose three seconds of the leader's trace, in which the followers keep hearing from it.
+    recorded = complete_lines(trace)
+    time.sleep(3)
+    leader.kill()
+    trace.write_text(recorded)
+    leader.spawn()
+    put(leader, b"color", b"red")
+
+    timeline = lab.drawn("timeline", "put color red")
+    assert f"{leader.name}'s state is unknown" in timeline and f"{leader.name} leads" not in timeline, timeline
 
 
 @pytest.mark.etcd

@@ -90,12 +90,8 @@ extension HistoryLoader {
 
         // After an undated crash, the disappearance lasts until the restarted member has a role again.
         for lane in history.lanes where undatedCrashes.contains(TraceOrigin(member: lane.member, epoch: lane.epoch)) {
-            let nextRole = history.roles.first {
-                $0.event >= lane.events.upperBound && history.member(at: $0.event) == lane.member
-            }
             let start = history.moments[lane.events.upperBound - 1]
-            let end = nextRole.map { history.moments[$0.event] } ?? .max
-            history.disappearances.append(Interval(start, end, lane.member))
+            history.disappearances.append(Interval(start, history.nextRole(after: lane), lane.member))
         }
 
         for last in history.unexplainedLastEvents() {

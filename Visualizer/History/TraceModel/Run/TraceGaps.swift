@@ -25,7 +25,8 @@ private struct UnknownPeriod {
 extension CausalHistory {
     /// How long we trust an untraced member's last known role when it sends nothing that confirms it.
     private static let inferredRoleLifetime: Int64 = 2_000_000_000
-    /// Messages that arrive within this time of a lane's last event may have been sent just before a crash.
+    /// Messages that arrive within this time of a lane's last event, or of the end of their receiver's stall, may have
+    /// been sent just before a crash.
     private static let lateMessageAllowance: Int64 = 2_000_000_000
     /// Messages that all arrive within this time are taken for a backlog rather than a sign that their sender is alive.
     private static let messageBacklogDuration: Int64 = 100_000_000
@@ -67,7 +68,7 @@ extension CausalHistory {
 
             // Trace files are missing. After an exit, the member counts as down until it's heard from again.
             let start = exitEvent(ofLane: laneIndex) == nil ? moments[lane.events.upperBound - 1] : heardAt
-            periods.append(UnknownPeriod(member: lane.member, start: start, end: nextStart(afterLane: laneIndex)))
+            periods.append(UnknownPeriod(member: lane.member, start: start, end: nextRole(after: lane)))
         }
 
         for member in members {
@@ -173,27 +174,44 @@ extension CausalHistory {
         return moments[lanes[next].events.lowerBound]
     }
 
+    /// When a lane's member first reports its role after a restart, or `Int64.max` if it never does. Until then, the
+    /// last role on record is that of its previous process.
+    func nextRole(after lane: Lane) -> Int64 {
+        let next = roles.first { $0.event >= lane.events.upperBound && member(at: $0.event) == lane.member }
+        return next.map { moments[$0.event] } ?? .max
+    }
+
     /// If peers kept hearing from a member well after its lane ended, returns when they first did. A trace that just
     /// ends looks like a crash, but such messages show that trace files are missing instead.
     func firstHeard(afterLane lane: Int) -> Int64? {
         let sender = lanes[lane].member
-        let start = moments[lanes[lane].events.upperBound - 1] + Self.lateMessageAllowance
+        let start = moments[lanes[lane].events.upperBound - 1]
         let end = nextStart(afterLane: lane)
 
-        // Collect the messages from this member that have no send event in any trace.
         var receiveTimes: [Int64] = []
         for receiver in lanes {
             let firstEvent = receiver.events.partitioningIndex { moments[$0] > start }
             let eventsInWindow = receiver.events[firstEvent...].prefix { moments[$0] < end }
-            for event in eventsInWindow where partner(of: event) == nil {
-                if payload(RaftMessageReceived.self, at: event)?.message.from == sender {
-                    receiveTimes.append(moments[event])
-                }
+
+            // Collect the messages from this member that have no send event in any trace.
+            let unexplained = eventsInWindow.filter {
+                partner(of: $0) == nil && payload(RaftMessageReceived.self, at: $0)?.message.from == sender
+            }
+
+            // A crash loses its last few send events too. Those messages arrive right away or, if the peer was stalled,
+            // when it runs again, so messages near those times prove nothing.
+            let backlogTimes = [start] + eventsInWindow.filter(endsStall).map(moment)
+            receiveTimes += unexplained.map(moment).filter { time in
+                backlogTimes.allSatisfy { abs(time - $0) > Self.lateMessageAllowance }
             }
         }
 
-        // A peer that resumes from a pause also receives old messages, but all at once.
+        // A slow link can hold them up as well, but then they arrive all at once.
         guard let first = receiveTimes.min(), let last = receiveTimes.max() else { return nil }
         return last - first > Self.messageBacklogDuration ? first : nil
+    }
+
+    private func endsStall(_ event: Int) -> Bool {
+        payload(SymptomObserved.self, at: event)?.symptom == .processStalled
     }
 }
