@@ -1,8 +1,7 @@
 """test_newer_releases.py: compares our server and tools with recorded output from etcd 3.6 and 3.7.
 
-These versions aren't packaged, so the tests can't run them. Instead, newer_releases/ has the output of each line of
-commands.txt, and the names of all flags and metrics. To record them again from the binaries in DIR/3.6 and
-DIR/3.7:
+Debian doesn't package these versions, so the tests don't run them. Instead, newer_releases/ has the output of each line
+of commands.txt, and the names of all flags and metrics. To record them again from the binaries in DIR/3.6 and DIR/3.7:
 
     ETCD_REFRESH=1 ETCD_RELEASES=DIR pytest Tests/Processes/API/test_newer_releases.py
 """

@@ -1,7 +1,7 @@
 """test_newer_etcd.py: mixed clusters of our server and etcd 3.6 or 3.7, under load.
 
-These releases aren't packaged, so the tests only run nightly. DIR/3.6 and DIR/3.7 must each contain etcd, etcdctl
-and etcdutl:
+Debian doesn't package these releases, so you have to download them and run the tests by hand. DIR/3.6 and DIR/3.7 must
+each contain etcd, etcdctl and etcdutl:
 
     ETCD_RELEASES=DIR pytest Tests/Processes/Cluster/test_newer_etcd.py
 
