@@ -110,7 +110,7 @@ extension Peers: HTTPService {
         if let rejection = validateIdentity(in: head) { return rejection }
         guard kind != nil else { return PeerRejection(status: PeerStatus.notFound, reason: "invalid path") }
         guard let sender else { return PeerRejection(status: PeerStatus.notFound, reason: "invalid from") }
-        if isRemoved(sender) { return PeerRejection(status: PeerStatus.gone, reason: "removed member") }
+        if isRemoved(sender) { return .streamOfRemovedMember }
         guard let peer = self[sender], !peer.isRemote else {
             addRemote(sender, advertisedIn: head)
             return PeerRejection(status: PeerStatus.notFound, reason: "error sender not found")

@@ -72,7 +72,7 @@ package enum PeerReport: Hashable, Sendable {
     case drained(MemberID)
     /// A snapshot transfer has ended. `isDelivered` is true if the peer acknowledged storing it.
     case snapshotSent(to: MemberID, isDelivered: Bool)
-    /// Another member says that this member was removed from the cluster. It can never return.
+    /// A member of our cluster says that this member was removed from it. It can never return.
     case wasRemoved
     /// The peer belongs to a different cluster, so one side rejected the other's request. Reported once per cluster.
     case inOtherCluster(MemberID, ClusterID)

@@ -4,10 +4,7 @@
 // fall back on what etcd calls the pipeline, which costs a whole HTTP request per message:
 //
 //     POST /raft          body: one Message          204: received
-//                                                    403: the sender has been removed from the cluster
-//
-// Although the protocol defines 403, etcd 3.5 answers a removed member's message with 500, and so does
-// PeerService.swift.
+//                                                    anything else: rejected (PeerRejection.swift)
 //
 // Messages wait in a bounded queue, and up to four requests are in flight at once. Each uses its own connection, so
 // messages can arrive out of order, which Raft tolerates.
@@ -105,11 +102,13 @@ final class Pipeline {
     private func handleReply(_ reply: HTTPReply, to post: Post, from address: PeerAddress) {
         switch reply {
         case .reply(PeerStatus.noContent, _, _): peer.counters.sentBytes += UInt64(post.body.count)
-        case .reply(PeerStatus.forbidden, _, _): peer.transport.report(.wasRemoved)
         case .reply(let status, let head, let body):
+            let rejection = PeerRejection(head: head, body: body.view)
+            if rejection.provesRemoval(from: peer.transport.identity.cluster, head: head) {
+                return peer.transport.report(.wasRemoved)
+            }
             peer.transport.checkClusterID(of: peer.id, head)
-            let firstLine = body.lossyText.prefix { $0 != "\n" }
-            peer.recordFailure(address, because: "rejected a message with status \(status): \(firstLine)")
+            peer.recordFailure(address, because: "rejected a message with status \(status): \(rejection.reason)")
             peer.reportLostMessages()
         case .failed(let reason, _):
             peer.recordFailure(address, because: reason)

@@ -49,8 +49,8 @@ final class SnapshotSender: HTTP1ResponseHandler {
     private let address: PeerAddress
     private var connection: HTTP1ClientConnection?
     private var isReadingChunk = false
-    /// The response's HTTP status, or 0 until its headers arrive.
-    private var status = 0
+    /// The response's status and headers. Empty until they arrive.
+    private var responseHead = HeaderList()
     /// Fails the transfer if it stalls.
     private let progressDeadline = Deadline()
     /// The duration that `progressDeadline` was last armed with, in nanoseconds.
@@ -133,15 +133,20 @@ final class SnapshotSender: HTTP1ResponseHandler {
 
     // MARK: The response
 
-    func response(_ connection: HTTP1ClientConnection, head: HeaderList) { status = head[":status"]?.decimal ?? 0 }
+    func response(_ connection: HTTP1ClientConnection, head: HeaderList) { responseHead = head }
 
+    /// Only a rejection has a body. We don't wait for more than its first part, so as to stop sending the database.
     func response(_ connection: HTTP1ClientConnection, body bytes: ByteView) {
-        guard status != PeerStatus.noContent else { return }
-        let firstLine = bytes.lossyText.prefix { $0 != "\n" }
-        end(failure: "rejected the snapshot with status \(status): \(firstLine)")
+        guard !hasEnded else { return }
+        let rejection = PeerRejection(head: responseHead, body: bytes)
+        if rejection.provesRemoval(from: peer.transport.identity.cluster, head: responseHead) {
+            peer.transport.report(.wasRemoved)
+        }
+        end(failure: "rejected the snapshot with status \(rejection.status): \(rejection.reason)")
     }
 
     func responseEnded(_ connection: HTTP1ClientConnection) {
+        let status = responseHead[":status"]?.decimal ?? 0
         end(failure: status == PeerStatus.noContent ? nil : "rejected the snapshot with status \(status)")
     }
 
@@ -160,7 +165,6 @@ final class SnapshotSender: HTTP1ResponseHandler {
     /// snapshot.
     private func end(failure: String?) {
         guard !hasEnded else { return }
-        if status == PeerStatus.forbidden { peer.transport.report(.wasRemoved) }
         if let failure { peer.recordFailure(address, because: failure) }
         finish(isDelivered: failure == nil)
     }

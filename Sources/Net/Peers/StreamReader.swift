@@ -13,7 +13,7 @@
 // The peer rejects the request in these cases:
 //
 //     404  The peer has not applied the change that adds this member yet. Normal for a new member; try again.
-//     410  This member was removed from the cluster. Never try again.
+//     410  This member was removed from the cluster. If the response proves it (PeerRejection.swift), never try again.
 //     412  The peer's cluster ID, member ID or version doesn't match. We keep trying, but an operator has to fix it.
 //     503  The peer is still starting. Try again.
 //
@@ -29,7 +29,7 @@ internal import Trace
 
 /// The receiving end of one stream from a peer.
 final class StreamReader: HTTP1ResponseHandler {
-    /// How much of an error response's body we keep for the server's logs.
+    /// How much of an error response's body we keep.
     private static let maxRejectionBytes = 1024
 
     private let kind: StreamKind
@@ -46,8 +46,8 @@ final class StreamReader: HTTP1ResponseHandler {
     /// Identifies the current connection in traces.
     private var connectionID = ConnectionID.random()
     private var frameReader: FrameReader
-    /// The response's HTTP status, or 0 until its headers arrive.
-    private var status = 0
+    /// The status and headers of the response that rejected the stream, if it was rejected.
+    private var rejectionHead: HeaderList?
     private var rejectionBody = ByteBuffer()
     private var isStopped = false
     /// Whether the peer has accepted the stream.
@@ -93,7 +93,7 @@ final class StreamReader: HTTP1ResponseHandler {
         self.connection = connection
         connectionID = .random()
         frameReader = FrameReader(kind, from: peer.id, to: identity.member)
-        status = 0
+        rejectionHead = nil
         rejectionBody = ByteBuffer()
         connection.inactivityTimeout = peer.transport.options.readTimeout
         connection.request(
@@ -128,8 +128,10 @@ final class StreamReader: HTTP1ResponseHandler {
 
     func response(_ connection: HTTP1ClientConnection, head: HeaderList) {
         guard connection === self.connection else { return }
-        status = head[":status"]?.decimal ?? 0
-        guard status == PeerStatus.ok else { return peer.checkRejection(head) }
+        guard head[":status"]?.decimal == PeerStatus.ok else {
+            rejectionHead = head
+            return peer.checkRejection(head)
+        }
 
         // The peer's version determines what we may send it. Record it now, because messages can arrive on this stream
         // before the peer has made any request of its own.
@@ -170,15 +172,14 @@ final class StreamReader: HTTP1ResponseHandler {
     func responseEnded(_ connection: HTTP1ClientConnection) {
         guard connection === self.connection else { return }
         connection.close()
+        guard let rejectionHead else { return handleFailure("the peer ended the \(kind.name) stream") }
 
-        switch status {
-        case PeerStatus.ok: handleFailure("the peer ended the \(kind.name) stream")
-        case PeerStatus.gone:
+        let rejection = PeerRejection(head: rejectionHead, body: rejectionBody.view)
+        if rejection.provesRemoval(from: peer.transport.identity.cluster, head: rejectionHead) {
             peer.transport.report(.wasRemoved)
             stop()
-        default:
-            let firstLine = rejectionBody.view.lossyText.prefix { $0 != "\n" }
-            handleFailure("rejected the \(kind.name) stream with status \(status): \(firstLine)")
+        } else {
+            handleFailure("rejected the \(kind.name) stream with status \(rejection.status): \(rejection.reason)")
         }
     }
 
