@@ -219,7 +219,7 @@ extension Raft {
     /// sooner. This only speeds up failover.
     ///
     /// The caller often finds out about a crash early, because the operating system closes the dead leader's
-    /// connections.
+    /// connections and refuses new ones.
     mutating func forgetLeader() {
         // Lease-based reads count on followers not electing anyone else for a full election timeout, so in that mode we
         // have to ignore the hint.

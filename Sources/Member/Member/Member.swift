@@ -216,11 +216,15 @@ package struct Member: ~Copyable {
     package mutating func peer(_ peer: MemberID, isConnected: Bool, into output: inout Output) {
         consensus.note(peer, isConnected: isConnected)
         if !isConnected { symptoms?.disconnected(from: peer) }
-
-        // An optimization for faster failover. If the leader's connections have closed, it has probably crashed, so the
-        // follower needn't sit out a full election timeout (Raft/Elections.swift).
-        if !isConnected, options.electsEarly, peer == leader { operate(.forgetLeader, into: &output) }
         reactToRaft(into: &output)
+    }
+
+    /// Reports that after losing every connection to a peer, we couldn't open a new one.
+    package mutating func reconnectFailed(to peer: MemberID, into output: inout Output) {
+        // An optimization for faster failover. If this is the leader, it has probably crashed, so the follower needn't
+        // sit out a full election timeout (Raft/Elections.swift). Closed connections alone are too little evidence: a
+        // proxy may have reset them, and we'd reject requests that require a leader while that leader is healthy.
+        if options.electsEarly, peer == leader { operate(.forgetLeader, into: &output) }
     }
 
     /// Reports that this member is no longer in the cluster. If it was down when it was removed, it only finds out when

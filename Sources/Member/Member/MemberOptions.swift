@@ -96,7 +96,7 @@ extension Member {
         package var clientURLs: [String] = []
         /// Whether a member that has just started can skip most of its first election timeout once it reaches a peer.
         package var shortensFirstElection = true
-        /// Whether to start an election early when all connections to the leader close, which suggests it has crashed.
+        /// Whether to start an election early when the leader's connections close and reconnecting fails.
         package var electsEarly = true
         /// Whether to reject membership changes that could make the cluster lose quorum (MemberChanges.swift).
         package var checksReconfiguration = true

@@ -20,6 +20,10 @@
 // closes those streams. The incoming ones time out after five seconds without a heartbeat, and we then close the
 // outgoing ones too. If the peer is still running, it'll open new ones.
 //
+// Closed streams don't mean that the peer is down, because a proxy or firewall can reset a healthy peer's connections.
+// We therefore report two things: `disconnected` right away, and `reconnectFailed` if we can't open new streams either.
+// After a crash, the second follows within a round trip, since the peer's operating system refuses the connection.
+//
 // READ NEXT  PeerAddress.swift
 
 import Bytes
@@ -89,6 +93,8 @@ final class Peer {
     private var hasReportedOtherCluster = false
     /// When the peer connected, on the event loop's clock. Nil while no stream is open.
     private(set) var connectedSince: UInt64?
+    /// Whether the peer has disconnected, and we don't know yet if we can reconnect.
+    private var isReconnecting = false
     var counters = PeerCounters()
     /// Which server the peer runs, according to its latest Raft request or stream response. Nil until we've seen one.
     var implementation: PeerImplementation?
@@ -326,22 +332,34 @@ final class Peer {
         return count
     }
 
-    /// Tells the delegate if the peer has just connected or disconnected. Call it whenever a stream opens or closes.
+    /// Tells the delegate if the peer has just connected, disconnected or failed to reconnect. Call it whenever a stream
+    /// opens, closes or can't be opened.
     func updateConnectionState() {
         let wasConnected = connectedSince != nil
         let isConnected = openStreamCount > 0
-        guard isConnected != wasConnected else { return }
-
-        if isConnected {
+        if isConnected, !wasConnected {
             connectedSince = transport.loop.now
+            isReconnecting = false
             reportedFailures = []
             hasReportedOtherCluster = false
             transport.report(.connected(id))
-        } else {
+        } else if wasConnected, !isConnected {
             connectedSince = nil
+            isReconnecting = true
             counters.disconnections += 1
             transport.report(.disconnected(id))
         }
+
+        if isReconnecting, hasReconnectFailed {
+            isReconnecting = false
+            transport.report(.reconnectFailed(id))
+        }
+    }
+
+    /// Whether we've stopped trying to open streams, or each reader has failed once for every URL. One failure isn't
+    /// enough, since the peer may advertise a URL that we can't reach along with one that works.
+    private var hasReconnectFailed: Bool {
+        isStopped || readers.allSatisfy { $0.failedAttempts >= addresses.count }
     }
 
     // MARK: Measurements

@@ -66,6 +66,8 @@ package enum PeerReport: Hashable, Sendable {
     case writerOpened(MemberID, StreamKind)
     /// All streams to and from this peer are closed.
     case disconnected(MemberID)
+    /// After `disconnected`, our first attempts to open new streams have failed too. At most once per disconnection.
+    case reconnectFailed(MemberID)
     /// Appends to this peer may have been lost, because a connection failed. At most once per turn.
     case unreachable(MemberID)
     /// The congestion that `checkCongestion` found has ended.

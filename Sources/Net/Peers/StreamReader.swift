@@ -52,6 +52,8 @@ final class StreamReader: HTTP1ResponseHandler {
     private var isStopped = false
     /// Whether the peer has accepted the stream.
     private(set) var isOpen = false
+    /// How many attempts to open the stream have failed since it was last open.
+    private(set) var failedAttempts = 0
 
     init(_ kind: StreamKind, from peer: Peer) {
         self.kind = kind
@@ -118,8 +120,10 @@ final class StreamReader: HTTP1ResponseHandler {
             isOpen = false
             let hasTimedOut = peer.transport.loop.now - lastReceivedAt >= peer.transport.options.readTimeout
             if hasTimedOut { peer.handleReadTimeout() }
-            peer.updateConnectionState()
+        } else {
+            failedAttempts += 1
         }
+        peer.updateConnectionState()
         peer.recordFailure(address, because: reason)
         scheduleRedial()
     }
@@ -137,6 +141,7 @@ final class StreamReader: HTTP1ResponseHandler {
         // before the peer has made any request of its own.
         peer.implementation = PeerImplementation(of: head)
         isOpen = true
+        failedAttempts = 0
         connection.markAsPeerConnection()
         lastReceivedAt = peer.transport.loop.now
         peer.updateConnectionState()

@@ -131,7 +131,7 @@ enum FlagTable {
             "How long a follower waits for a heartbeat before it starts an election, in milliseconds."),
         Flag(
             "experimental-early-election", .boolean(\.electsEarly), "true",
-            "Do not wait that long if all connections to the leader have closed. (Not in etcd.)"),
+            "Do not wait that long if the leader disconnects and reconnecting fails. (Not in etcd.)"),
         Flag(
             "listen-peer-urls", .urls(\.listenPeers), "http://localhost:2380",
             "Comma-separated URLs on which to accept connections from other members."),

@@ -38,7 +38,7 @@ package struct Settings: Sendable {
     package var heartbeatMilliseconds: UInt64 = 100
     /// How long a follower waits for its leader before it starts an election.
     package var electionMilliseconds: UInt64 = 1_000
-    /// Whether a follower campaigns early when all its connections to the leader have closed.
+    /// Whether a follower campaigns early when its connections to the leader have closed and reconnecting fails.
     package var electsEarly = true
     /// Whether the first election timeout after startup is shortened.
     package var shortensFirstElection = true

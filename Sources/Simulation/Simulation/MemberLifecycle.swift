@@ -225,7 +225,10 @@ extension Cluster {
             guard !changed.isEmpty else { continue }
             member(id).connected = connected
             turn(member(id)) { process, output in
-                for peer in changed { process.peer(peer, isConnected: connected.contains(peer), into: &output) }
+                for peer in changed {
+                    process.peer(peer, isConnected: connected.contains(peer), into: &output)
+                    if !connected.contains(peer) { process.reconnectFailed(to: peer, into: &output) }
+                }
             }
         }
     }

@@ -155,6 +155,7 @@ final class PeerMessages: PeersDelegate {
             server.member.peer(id, isConnected: false, into: &server.output)
             if wipedMemberCheck.ignores(id) { break }
             log.warn("peer became inactive (message send to peer failed)") { $0.text("peer-id", "\(id)") }
+        case .reconnectFailed(let id): server.member.reconnectFailed(to: id, into: &server.output)
         case .unreachable(let id): server.member.unreachable(id, into: &server.output)
 
         // The congestion has cleared. Calling `prepareForInput` was enough, because the member forwards its waiting

@@ -80,7 +80,7 @@ struct PublishingTests {
     @Test("a member without a leader reports that as an error in its status")
     func statusReportsNoLeader() throws {
         let (_, leader, follower) = try ReadTests.three()
-        follower.member.peer(leader.member.id, isConnected: false, into: &follower.output)
+        follower.member.reconnectFailed(to: leader.member.id, into: &follower.output)
         follower.send(.status, StatusRequest())
         #expect(follower.responses().joined().contains("errors=[\"etcdserver: no leader\"]"))
     }

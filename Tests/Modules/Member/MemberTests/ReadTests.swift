@@ -211,7 +211,7 @@ struct ReadTests {
         follower.get("a")
         follower.turn()
         follower.outbox = []
-        follower.member.peer(leader.member.id, isConnected: false, into: &follower.output)
+        follower.member.reconnectFailed(to: leader.member.id, into: &follower.output)
         group.wait(milliseconds: 600)
         #expect(follower.responses() == ["#1 [] at 1"])
     }
@@ -366,12 +366,12 @@ struct DeadlineTests {
         #expect(follower.responses() == ["#1 rejected: etcdserver: request timed out, possibly due to connection lost"])
     }
 
-    @Test("if all connections to a leader are lost at once, the others do not wait for the whole election timeout")
+    @Test("if the others can't reconnect to their leader, they do not wait for the whole election timeout")
     func crashedLeader() throws {
         let (group, leader, follower) = try ReadTests.three()
         group.isolated = [leader.member.id.rawValue]
         for shell in group.shells.values where shell !== leader {
-            shell.member.peer(leader.member.id, isConnected: false, into: &shell.output)
+            shell.member.reconnectFailed(to: leader.member.id, into: &shell.output)
         }
         let begin = follower.now
         _ = try group.elect()
@@ -379,7 +379,7 @@ struct DeadlineTests {
     }
 
     @Test(
-        "a follower only gives up on its leader if that connection closes and early elections are on",
+        "a follower only gives up on its leader if it can't reconnect and early elections are on",
         arguments: [false, true])
     func keepsLeader(electsEarly: Bool) throws {
         var options = TestShell.options
@@ -387,9 +387,10 @@ struct DeadlineTests {
         let (_, leader, follower) = try ReadTests.three(options)
         let id = leader.member.id
         follower.member.peer(id, isConnected: true, into: &follower.output)
-        follower.member.peer(9, isConnected: false, into: &follower.output)
-        #expect(follower.member.leader == id)
+        follower.member.reconnectFailed(to: 9, into: &follower.output)
         follower.member.peer(id, isConnected: false, into: &follower.output)
+        #expect(follower.member.leader == id)
+        follower.member.reconnectFailed(to: id, into: &follower.output)
         #expect(follower.member.leader == (electsEarly ? MemberID.none : id))
     }
 

@@ -133,8 +133,10 @@ struct PeersTests {
         #expect(cluster.loop.run { first.hasLogged("connection refused") })
         #expect(first.hasLogged("\(second.url): the server closed the connection"))
         #expect(first.isConnected(to: 2), "the streams that the second member has opened still work")
+        #expect(!first.reports.contains(.reconnectFailed(2)))
         first.server.closeAll()
         #expect(cluster.loop.run { first.reports.contains(.disconnected(2)) })
+        #expect(cluster.loop.run { first.reports.contains(.reconnectFailed(2)) })
         #expect(first.reports.contains(.unreachable(2)))
         // Without any connection, a message is accepted and then reported as lost.
         let before = first.reports.count
@@ -144,6 +146,7 @@ struct PeersTests {
         try second.listen(on: cluster.loop)
         #expect(cluster.loop.run { first.peers.openStreamCount == 4 && second.peers.openStreamCount == 4 })
         #expect(first.reports.last == .connected(2))
+        #expect(first.reports.count { $0 == .reconnectFailed(2) } == 1)
         first.peers.send(message(.app, from: 1, to: 2))
         #expect(cluster.loop.run { second.received.count == 1 })
     }

@@ -94,9 +94,18 @@ class Connection:
         self.task = asyncio.current_task()
         #: How the dialer's latest chunk starts. Without TLS, this tells a Raft stream's path.
         self.request = b""
+        #: The proxy's sockets: the one it accepted, and then the one it opened.
+        self.sockets = []
+
+    def reset(self):
+        """Ends the connection with a TCP reset, which is how the kernel closes a socket that may not linger."""
+        for one in self.sockets:
+            one.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        self.task.cancel()
 
     async def run(self, client):
         """Connects to the target, and relays data in both directions until either end closes."""
+        self.sockets.append(client)
         self.links[True].connections += 1
         if self.links[True].is_closed:
             return
@@ -104,6 +113,7 @@ class Connection:
         for link in self.links.values():
             await link.propagate(time.monotonic())
         with proxy_socket() as server:
+            self.sockets.append(server)
             await self.network.loop.sock_connect(server, ("127.0.0.1", self.target.peer_port))
             async with asyncio.TaskGroup() as tasks:
                 for source, sink, is_request in (client, server, True), (server, client, False):
@@ -261,6 +271,10 @@ class Network:
         self.for_connections(
             members, others, lambda connection: path in connection.request and connection.task.cancel()
         )
+
+    def reset_connections(self, members, others):
+        """Resets the current connections between these members and those. They can reconnect at once."""
+        self.for_connections(members, others, Connection.reset)
 
     def silence_connections(self, members, others):
         """Leaves the current connections open, but they never carry anything again, as after a power failure.
