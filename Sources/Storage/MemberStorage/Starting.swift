@@ -99,6 +99,10 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         lostSnapshot = stored.lostSnapshot
         corruptSnapshots = stored.corrupt
         receivedDatabase = stored.receivedDatabase
+
+        // Raft assumes that the term it starts in is durable. The entry that revealed the term won't do as a record of
+        // it, because a later leader can overwrite that entry.
+        if stored.hasLostTerm { writes.batch.add(persistentState.hardState) }
     }
 
     /// The path of the file that `snapshot` was read from, or should have been.

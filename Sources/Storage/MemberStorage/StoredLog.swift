@@ -34,6 +34,8 @@ package struct StoredLog {
     let lostSnapshot: LogIndex?
     /// The state that Raft restarts from.
     package let persistentState: Raft.PersistentState
+    /// Whether a crash lost the record of the member's latest term, so `persistentState` has a later one than the WAL.
+    let hasLostTerm: Bool
     /// Where the valid records end, and why.
     package let end: LogEnd
     /// The errors from snapshot files that are newer than `snapshot` but unusable.
@@ -145,6 +147,7 @@ extension DataDirectory {
         return StoredLog(
             owner: owner, snapshot: start.snapshot, lostSnapshot: lostSnapshot,
             persistentState: Self.persistentState(of: contents, after: start.metadata),
+            hasLostTerm: contents.last.term > contents.state?.term ?? .zero,
             end: contents.end, corrupt: start.corrupt, isEmpty: isEmpty,
             receivedDatabase: awaitsDatabase ? received : nil)
     }
@@ -232,6 +235,15 @@ extension DataDirectory {
     {
         var persistentState = Raft.PersistentState()
         persistentState.hardState = contents.state ?? HardState()
+
+        // A member that learns of a new term from a leader's append writes the entries first and the hard state last,
+        // so a torn write can keep entry 8 from term 3 and leave the hard state in term 2. Raft relies on no entry
+        // being from a later term than its own, so we move on to that term. The old vote doesn't carry over, and we
+        // can't be forgetting a new one: a vote is only sent once its record is durable, along with the term.
+        if contents.last.term > persistentState.hardState.term {
+            persistentState.hardState.term = contents.last.term
+            persistentState.hardState.vote = .none
+        }
 
         // Everything in a snapshot is committed, whatever the last hard state says.
         persistentState.hardState.commit = max(persistentState.hardState.commit, snapshot.index)

@@ -7,10 +7,12 @@
 `stop` ends a member with SIGTERM, `kill` with SIGKILL, and `pause` suspends it with SIGSTOP until `resume`.
 """
 
+import json
 import os
 import shutil
 import signal
 import time
+import urllib.request
 
 import grpc
 
@@ -81,6 +83,14 @@ class Member(Server):
         try:
             return self.ask("Status", timeout=1) if self.is_running else None
         except grpc.RpcError:
+            return None
+
+    def known_members(self):
+        """The member list that peers get, or None until the member is up. Unlike `status`, it needs no leader."""
+        try:
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.peer_port}/members", timeout=5) as reply:
+                return json.load(reply)
+        except OSError:
             return None
 
     @property

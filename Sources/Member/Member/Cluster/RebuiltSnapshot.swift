@@ -53,7 +53,6 @@ package struct RebuiltSnapshot: Sendable {
 
         // The database has applied everything up to the snapshot, so it's committed, whatever the WAL says.
         self.persistentState = persistentState
-        self.persistentState.hardState.term = max(persistentState.hardState.term, last.term)
         self.persistentState.hardState.commit = max(persistentState.hardState.commit, index)
         self.persistentState.snapshot = snapshot.metadata
         self.persistentState.entries.removeAll { $0.index <= index }
