@@ -3,7 +3,7 @@
 // A member keeps its state in two places. The write-ahead log (WAL) holds its Raft log and its vote, and the database
 // holds the result of applying that log. We read and check both before we write to the WAL:
 //
-//     1  planBootstrap    With no WAL, this is a first start. Find the other members (DNSDiscovery.swift) and ask them
+//     1  planFirstStart   If the WAL is missing or unused, find the other members (DNSDiscovery.swift) and ask them
 //                         for their member lists (BootstrapQueries.swift).
 //     2  openStorage      Lock and map the database, and read the WAL. If a snapshot file is lost, plan to rebuild it.
 //     3  makeComponents   Rebuild the member in memory. Then create or repair the WAL and start the storage threads.
@@ -60,52 +60,62 @@ struct MemberLoader {
     let listeners: Listeners
     /// Where the storage threads will report finished writes.
     let reports: Mailbox<StorageReport>
+    /// The result of `planFirstStart`, which we keep so that the other members are only asked once.
+    var firstEntries: FirstEntries?
 
     /// Restores or bootstraps the member and starts its storage threads. Blocks while the directory is locked.
     mutating func load() throws(StartupError) -> ServerComponents {
         log.warnAboutUnexpectedFiles(in: settings.directory)
-        let isFirstStart = try StartupError.wrapping(dataDirectory: settings.directory) { try !directory.hasLog() }
-        let bootstrap = try planBootstrap(isFirstStart: isFirstStart)
-        log.announceStart(settings, isInitialized: !isFirstStart)
-
         return try StartupError.wrapping(dataDirectory: settings.directory) { () throws in
-            var storage = try openStorage(bootstrap, isFirstStart: isFirstStart)
-            try rebuildLostSnapshot(&storage, isFirstStart: isFirstStart)
-            if settings.forceNewCluster { try forceNewCluster(&storage, isFirstStart: isFirstStart) }
+            try checkBeforeCreatingFiles()
+            log.announceStart(settings, isInitialized: try directory.hasLog())
+
+            var storage = try openStorage()
+            try rebuildLostSnapshot(&storage)
+            if settings.forceNewCluster { try forceNewCluster(&storage) }
             return try makeComponents(from: &storage)
         }
     }
 
-    /// Works out the IDs and Raft entries that a new member starts with. A restarting member has those in its WAL, so
-    /// on a restart, an error in the bootstrap flags just returns nil.
-    private mutating func planBootstrap(isFirstStart: Bool) throws(StartupError) -> Bootstrap? {
+    /// If the WAL or the database is missing, checks that the member can start without it. Doing that first means a
+    /// refusal doesn't leave new directories or an empty database behind.
+    private mutating func checkBeforeCreatingFiles() throws {
+        if try directory.hasLog(), try directory.hasDatabase() { return }
+
+        // Without a database, we'd create an empty one and refill it by replaying the WAL. Without a WAL, or with one
+        // that has never been used, this is a first start.
+        let stored = try directory.checkLog(against: AppliedState())
+        if stored?.isFirstStart ?? true { _ = try planFirstStart() }
+    }
+
+    /// Works out the IDs and Raft entries that a new member starts with. Throws if the flags are inconsistent, or if
+    /// the running members' replies show that it must not start. A restart ignores these flags and asks nobody.
+    private mutating func planFirstStart() throws(StorageError) -> FirstEntries? {
+        if let firstEntries { return firstEntries }
         do throws(SettingsError) {
-            var runningMembers = RunningMembers()
-            if isFirstStart {
-                try settings.discoverCluster(log)
-                runningMembers = try listeners.peers.queryRunningMembers(settings)
-            }
-            return try settings.bootstrap(with: runningMembers) { Digest.sha1.of($0) }
+            try settings.discoverCluster(log)
+            let runningMembers = try listeners.peers.queryRunningMembers(settings)
+            let bootstrap = try settings.bootstrap(with: runningMembers) { Digest.sha1.of($0) }
+            firstEntries = FirstEntries(
+                of: bootstrap.membership.ownID, in: bootstrap.membership.clusterID, bootstrap.entries,
+                bootstrap.hardState)
+            return firstEntries
         } catch {
-            if isFirstStart { throw StartupError(error.description + directory.missingWALHint) }
-            return nil
+            throw StorageError(error.description + directory.missingWALHint)
         }
     }
 
     /// Opens the database and reads the WAL. Any changes that the WAL needs are only planned at this point.
-    private func openStorage(_ bootstrap: Bootstrap?, isFirstStart: Bool) throws -> MemberStorage<FileSystem> {
+    private mutating func openStorage() throws -> MemberStorage<FileSystem> {
+        let directory = directory
         try directory.prepare()
-
-        // If the database is missing, we create an empty one and refill it by replaying the WAL. Check first that this
-        // can work, so a refusal doesn't leave an empty database behind.
-        if !isFirstStart, try !directory.hasDatabase() { _ = try directory.checkLog(against: AppliedState()) }
         let database = try openDatabaseWhenUnlocked()
         try directory.checkIsWritable()
 
-        let firstEntries = bootstrap.map {
-            FirstEntries(of: $0.membership.ownID, in: $0.membership.clusterID, $0.entries, $0.hardState)
-        }
-        return try directory.open(database, beginningWith: firstEntries, acceptsAnyDatabase: settings.forceNewCluster)
+        // A joining member creates its files before it hears from the leader. If it was stopped in between, we only
+        // find out now that this is still its first start, and it has to pass the same checks again.
+        let isForced = settings.forceNewCluster
+        return try directory.open(database, beginningWith: planFirstStart(), acceptsAnyDatabase: isForced)
     }
 
     /// Opens and locks the database. Like etcd, we wait indefinitely if another process holds the lock, since it may be
@@ -133,7 +143,7 @@ struct MemberLoader {
     }
 
     /// Plans to replace a snapshot that the Raft log has lost, if there is one (RebuiltSnapshot.swift).
-    private func rebuildLostSnapshot(_ storage: inout MemberStorage<FileSystem>, isFirstStart: Bool) throws {
+    private func rebuildLostSnapshot(_ storage: inout MemberStorage<FileSystem>) throws {
         let membership = try storage.membershipAtLogStart(settings)
         let backend = try storage.database.backend()
 
@@ -149,7 +159,7 @@ struct MemberLoader {
 
         // With --force-new-cluster, we accept a database that belongs to another WAL, or to none. That amounts to a
         // restore, so it needs a snapshot too.
-        let lost = isFirstStart || isForeign ? backend.applied.index : storage.lostSnapshot
+        let lost = storage.isFirstStart || isForeign ? backend.applied.index : storage.lostSnapshot
         let rebuilt = try RebuiltSnapshot(at: lost, storage.persistentState, membership, backend)
         guard let rebuilt else { return }
         storage.append(rebuilt.snapshot, [], leadingTo: rebuilt.persistentState)
@@ -159,10 +169,11 @@ struct MemberLoader {
     }
 
     /// Handles `--force-new-cluster` by planning Raft entries that remove all other members (ForcedCluster.swift).
-    private func forceNewCluster(_ storage: inout MemberStorage<FileSystem>, isFirstStart: Bool) throws {
+    private func forceNewCluster(_ storage: inout MemberStorage<FileSystem>) throws {
         // A member without data has nothing to recover, and may be about to join a running cluster. Obeying the flag
-        // would start a second cluster with the same ID, so we ignore it, as etcd does.
-        if isFirstStart, try storage.database.backend().applied.index == .zero {
+        // would start a second cluster with the same ID, so we ignore it, as etcd does on a first start.
+        let isLogEmpty = storage.snapshot == nil && storage.persistentState.entries.isEmpty
+        if storage.isFirstStart || isLogEmpty, try storage.database.backend().applied.index == .zero {
             log.warn("ignored --force-new-cluster, because this member has no data yet. Remove the flag")
             return
         }

@@ -73,9 +73,9 @@ package struct DataDirectory<Store: Disk> {
         return status.size > 0
     }
 
-    /// A hint to append to the error when startup fails and there's no WAL. Empty if there's no database either.
+    /// A hint to append to the error when a first start fails. Empty unless there's a database but no WAL.
     package var missingWALHint: String {
-        guard (try? disk.status(of: databasePath)) != nil else { return "" }
+        guard (try? hasLog()) == false, (try? disk.status(of: databasePath)) != nil else { return "" }
         return ". But there is a database in \(snapshotDirectory), so perhaps only the WAL is missing. If it is not in "
             + "\(logDirectory), correct --wal-dir. If its disk is not mounted, mount it. Then start again"
     }

@@ -10,7 +10,7 @@
 //
 //     what we find                       what it means                          what startup does
 //     no WAL                             this member has never sent a message   creates the WAL and its first entries
-//     a WAL with no entries or state     a crash interrupted the first start    writes the first entries again
+//     a WAL without a whole first write  the first start was interrupted        starts over, with the same IDs
 //     any other WAL                      the member is restarting               reads the newest snapshot, then the WAL
 //
 // In the first two cases the database must be empty too. If it isn't, the WAL has been lost and we refuse to start.
@@ -57,6 +57,8 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
     package let database: DatabaseFile<Store>
     /// The member and cluster IDs.
     package let owner: Metadata
+    /// Whether the WAL is missing or has never been used, so the member's identity comes from its flags.
+    package let isFirstStart: Bool
     /// The state that Raft starts from: what's in the WAL, plus any planned writes.
     package private(set) var persistentState = Raft.PersistentState()
     /// The snapshot that the Raft log starts from, or nil if it goes back to the first entry.
@@ -70,7 +72,7 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
     /// The records that `beginWriting` will append.
     private var writes = LogWrites()
 
-    /// Plans a first start, which writes the first entries to a new or empty WAL.
+    /// Plans a first start, which writes the first entries to a new or unused WAL.
     fileprivate init(
         _ first: FirstEntries, in directory: DataDirectory<Store>, _ log: consuming WriteAheadLog<Store>?,
         _ database: DatabaseFile<Store>
@@ -79,13 +81,14 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         self.log = log
         self.database = database
         owner = first.owner
+        isFirstStart = true
         persistentState.hardState = first.state
         persistentState.entries = first.entries
         writes.batch.add(first.entries)
         writes.batch.add(first.state)
     }
 
-    /// Plans a restart from an existing WAL.
+    /// Plans to continue from what's in an existing WAL.
     fileprivate init(
         _ stored: StoredLog, in directory: DataDirectory<Store>, _ log: consuming WriteAheadLog<Store>?,
         _ database: DatabaseFile<Store>
@@ -94,6 +97,7 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         self.log = log
         self.database = database
         owner = stored.owner
+        isFirstStart = stored.isFirstStart
         persistentState = stored.persistentState
         snapshot = stored.snapshot
         lostSnapshot = stored.lostSnapshot
@@ -158,16 +162,19 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
 }
 
 extension DataDirectory {
-    /// Locks and reads the WAL without changing anything, and returns the startup plan. `first` is only needed for a
-    /// first start. Throws if the database has data but the WAL is missing or empty, unless `acceptsAnyDatabase` is
-    /// set, as it is for a restore or `--force-new-cluster`.
+    /// Locks and reads the WAL without changing anything, and returns the startup plan. Throws if the database has
+    /// data but the WAL is missing or empty, unless `acceptsAnyDatabase` is set, as it is for a restore or
+    /// `--force-new-cluster`.
+    ///
+    /// `first` is only evaluated if this turns out to be a first start, since a server has to ask other members for it.
     package func open(
-        _ database: DatabaseFile<Store>, beginningWith first: FirstEntries?, acceptsAnyDatabase: Bool = false
+        _ database: DatabaseFile<Store>, beginningWith first: @autoclosure () throws(StorageError) -> FirstEntries?,
+        acceptsAnyDatabase: Bool = false
     ) throws(StorageError) -> MemberStorage<Store> {
         // Choose the snapshot to read the WAL from. If there's no WAL at all, this is a first start.
         let applied = try database.backend().applied
         guard let start = try chooseStart(for: applied, acceptsAnyDatabase: acceptsAnyDatabase) else {
-            guard let first else { preconditionFailure("\(path): a first start needs the first entries") }
+            guard let first = try first() else { preconditionFailure("\(path): a first start needs the first entries") }
             return MemberStorage(first, in: self, nil, database)
         }
 
@@ -177,19 +184,23 @@ extension DataDirectory {
         let stored = try check(opened.contents, from: start, against: applied, acceptsAnyDatabase: acceptsAnyDatabase)
         let log = opened.takeLog()
 
-        // If there's anything in it, this is a restart. A leader's database may still be waiting to be installed, and
-        // in that case we open it where it is, so the caller's checks see the database that the member will really use.
-        guard stored.isEmpty else {
+        // Usually this is a restart. A leader's database may still be waiting to be installed, and in that case we open
+        // it where it is, so the caller's checks see the database that the member will really use.
+        guard stored.isFirstStart else {
             guard let received = stored.receivedDatabase else { return MemberStorage(stored, in: self, log, database) }
             return MemberStorage(stored, in: self, log, try openUnusedDatabase(at: received))
         }
 
-        // The WAL is empty, so a crash interrupted the first start. It's safe to start over: a member fsyncs its first
-        // entries before it sends any message, and the same flags produce the same entries. We do compare the flags
-        // with the member ID in the WAL's header, so that different flags can't hand the directory to another member.
-        guard let first, first.owner.nodeID == stored.owner.nodeID else {
-            throw wrongMember(stored.owner, first?.owner, isEmpty: !acceptsAnyDatabase)
+        // The first start was interrupted. It's safe to start over, because a member fsyncs a hard state before it
+        // votes or acknowledges an entry. But the WAL's header keeps its member and cluster IDs, and the next restart
+        // will use those, so they have to be the ones that we start with now.
+        guard let first = try first() else { throw StorageError("\(path): this member has no data yet.") }
+        guard first.owner == stored.owner else {
+            throw wrongOwner(stored.owner, first.owner, hasData: applied.index > .zero)
         }
+
+        // An initial member writes its bootstrap entries again. One that's joining has none, and waits for the leader.
+        if first.entries.isEmpty { return MemberStorage(stored, in: self, log, database) }
         return MemberStorage(first, in: self, log, database)
     }
 
@@ -197,11 +208,15 @@ extension DataDirectory {
         try inLog(WriteAheadLog.create(logDirectory, on: disk, metadata: owner.encoded(), segmentBytes: segmentBytes))
     }
 
-    private func wrongMember(_ found: Metadata, _ wanted: Metadata?, isEmpty: Bool) -> StorageError {
-        let described = wanted.map { "member \($0.nodeID)" } ?? "no new member"
-        let alternative = isEmpty ? ", or remove the directory; it contains no data" : ""
+    private func wrongOwner(_ found: Metadata, _ wanted: Metadata, hasData: Bool) -> StorageError {
+        let advice =
+            hasData
+            ? "To continue with the database, move \(logDirectory) away."
+            : "If the flags are right, remove \(logDirectory), which contains no data, and start again."
         return StorageError(
-            "\(path): member \(found.nodeID) started using this directory and crashed before it wrote its first entry. "
-                + "The flags now describe \(described). Use the same flags as at that start\(alternative).")
+            "\(path): member \(found.nodeID) of cluster \(found.clusterID) started using this directory and stopped "
+                + "before it had saved anything. The flags now describe member \(wanted.nodeID) of cluster "
+                + "\(wanted.clusterID).",
+            advice: advice)
     }
 }

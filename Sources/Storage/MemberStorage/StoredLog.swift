@@ -40,8 +40,9 @@ package struct StoredLog {
     package let end: LogEnd
     /// The errors from snapshot files that are newer than `snapshot` but unusable.
     let corrupt: [SnapshotFileError]
-    /// Whether the WAL has no snapshot, entries or hard state.
-    let isEmpty: Bool
+    /// Whether the member stopped before it had finished its first write, and so has never voted or acknowledged an
+    /// entry.
+    package let isFirstStart: Bool
     /// The path of a leader's database that arrived with `snapshot` but hasn't replaced the member's own yet.
     package let receivedDatabase: String?
 }
@@ -136,8 +137,15 @@ extension DataDirectory {
         if start.snapshot == nil { try checkHasRestoredKeys(applied, contents, start.recorded) }
         try checkIsNotOldLog(applied, contents)
         try checkHoleWasNotApplied(applied, contents)
-        let isEmpty = start.snapshot == nil && contents.entries.isEmpty && contents.state == nil
+
+        // A joining member begins with an empty hard state, which says no more than having none.
+        let hasNoState = start.snapshot == nil && (contents.state ?? HardState()).isEmpty
+        let isEmpty = hasNoState && contents.entries.isEmpty
         if isEmpty, !acceptsAnyDatabase { try checkIsEmpty(applied.index, because: "the WAL contains no entries") }
+
+        // An initial member's first write has the bootstrap entries, all in term 1, and then the hard state that
+        // commits them. If it was torn and we took that for a restart, the member would never become a voter.
+        let hasTornBootstrap = hasNoState && contents.last.term == 1 && applied.index == .zero
 
         // If the database is older than the snapshot and we have a leader's database for that index, the member crashed
         // while installing the leader's snapshot (see `keepDatabase`). Startup will finish the installation.
@@ -148,7 +156,7 @@ extension DataDirectory {
             owner: owner, snapshot: start.snapshot, lostSnapshot: lostSnapshot,
             persistentState: Self.persistentState(of: contents, after: start.metadata),
             hasLostTerm: contents.last.term > contents.state?.term ?? .zero,
-            end: contents.end, corrupt: start.corrupt, isEmpty: isEmpty,
+            end: contents.end, corrupt: start.corrupt, isFirstStart: isEmpty || hasTornBootstrap,
             receivedDatabase: awaitsDatabase ? received : nil)
     }
 
