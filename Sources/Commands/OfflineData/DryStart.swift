@@ -17,6 +17,8 @@ internal import Raft
 internal import RaftMessages
 internal import Trace
 
+internal import struct StateMachine.StopReason
+
 extension StoredLog {
     /// Returns the membership at the start of the log, or throws the `StopReason` that a real startup would. If there's
     /// no database, the member gets an empty one, as it would in a server.
@@ -37,6 +39,9 @@ extension StoredLog {
     /// Constructs a member only to run its startup checks, and returns its membership.
     private func restoreMember(from backend: consuming Backend) throws -> Membership {
         let members = try Member.checkedMembership(of: owner, snapshot, persistentState.entries, backend)
+        if try members.isForeign(backend, after: persistentState.entries) {
+            throw StopReason("its database comes from another cluster than its WAL.", fault: .databaseCorrupt)
+        }
         _ = try Member(
             id: owner.nodeID, cluster: owner.clusterID, persistentState: persistentState, backend: backend,
             membership: members,

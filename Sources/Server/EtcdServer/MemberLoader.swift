@@ -13,7 +13,8 @@
 //   - A hole in the fsynced part of the WAL. Acknowledged entries may be missing (WriteAheadLog/Recovery.swift).
 //   - A database without its WAL. The member has forgotten its vote, so it could vote twice in one term.
 //     `--force-new-cluster` overrides this.
-//   - A database from another cluster, unless `--force-new-cluster` is set.
+//   - A database from another cluster than the WAL. Replaying the WAL onto it would mix their data.
+//   - Another member's directory (IdentityCheck.swift). `--force-new-cluster` overrides this.
 //   - A cluster version newer than this binary or `--cluster-version` allows. The cluster may rely on its features.
 //   - Data that differs from the majority's, if that check's feature gate is on (InitialCorruptionCheck.swift).
 //
@@ -71,6 +72,7 @@ struct MemberLoader {
             log.announceStart(settings, isInitialized: try directory.hasLog())
 
             var storage = try openStorage()
+            if !storage.isFirstStart { try checkFilesAreOurs(storage) }
             try rebuildLostSnapshot(&storage)
             if settings.forceNewCluster { try forceNewCluster(&storage) }
             return try makeComponents(from: &storage)
@@ -142,24 +144,32 @@ struct MemberLoader {
         }
     }
 
+    /// Throws if an operator has evidently copied in the wrong files.
+    private func checkFilesAreOurs(_ storage: borrowing MemberStorage<FileSystem>) throws {
+        let membership = try storage.membershipAtLogStart(settings)
+        let entries = storage.persistentState.entries
+
+        // Not even --force-new-cluster can continue from another cluster's database, since it keeps the WAL's entries.
+        if try membership.isForeign(storage.database.backend(), after: entries) {
+            throw StartupError(
+                "\(settings.directory)/member/snap/db does not list member \(storage.owner.nodeID), so it comes from "
+                    + "another cluster than the WAL. If it is a backup, restore it to a new directory with "
+                    + "`etcdutl snapshot restore`. Otherwise, put this member's own database back.")
+        }
+
+        var latestMembership = membership.after(entries)
+        latestMembership.readAttributes(in: entries)
+        try settings.checkIdentity(in: latestMembership, log)
+    }
+
     /// Plans to replace a snapshot that the Raft log has lost, if there is one (RebuiltSnapshot.swift).
     private func rebuildLostSnapshot(_ storage: inout MemberStorage<FileSystem>) throws {
         let membership = try storage.membershipAtLogStart(settings)
         let backend = try storage.database.backend()
 
-        // Replaying our WAL onto another cluster's database would mix their data. If the two don't even line up, that
-        // error has the better advice.
-        let isForeign = try membership.isForeign(backend, after: storage.persistentState.entries)
-        if isForeign, !settings.forceNewCluster {
-            try Member.checkLogCoversDatabase(storage.persistentState, backend.applied)
-            throw StorageError(
-                "\(settings.directory)/member/snap/db does not list member \(storage.owner.nodeID), so it comes from "
-                    + "another cluster than the WAL. If it is a backup, restore it with `etcdutl snapshot restore`.")
-        }
-
-        // With --force-new-cluster, we accept a database that belongs to another WAL, or to none. That amounts to a
-        // restore, so it needs a snapshot too.
-        let lost = storage.isFirstStart || isForeign ? backend.applied.index : storage.lostSnapshot
+        // With --force-new-cluster, we accept a database that has no WAL. That amounts to a restore, so it needs a
+        // snapshot too.
+        let lost = storage.isFirstStart ? backend.applied.index : storage.lostSnapshot
         let rebuilt = try RebuiltSnapshot(at: lost, storage.persistentState, membership, backend)
         guard let rebuilt else { return }
         storage.append(rebuilt.snapshot, [], leadingTo: rebuilt.persistentState)

@@ -61,12 +61,17 @@ extension Membership {
     }
 
     /// Whether the database comes from another cluster: it has applied some of `entries`, which follow this membership,
-    /// and should list this member by then, but doesn't. Before storage version 3.6, its list proves nothing.
+    /// and should list this member by then, but doesn't. Before storage version 3.6, its list proves nothing. Nor can we
+    /// tell if both clusters were created with the same flags, which gives their members the same IDs.
     package func isForeign(_ backend: borrowing Backend, after entries: [Entry]) throws(BoltError) -> Bool {
         let index = backend.applied.index
         let applied = Array(entries.prefix { $0.index <= index })
         guard try Self.storageVersion(in: backend) ?? .v3_5 >= .v3_6, !applied.isEmpty else { return false }
-        return try !isStored(in: backend) && after(applied).own != nil
+        guard try !isStored(in: backend), after(applied).own != nil else { return false }
+
+        // A later backup of our own cluster may list this member as removed.
+        let key = ByteSlice(utf8: ownID.description)
+        return try backend.get(key.view, in: .membersRemoved) == nil
     }
 
     private mutating func readBuckets(of backend: borrowing Backend) throws(MembershipError) {

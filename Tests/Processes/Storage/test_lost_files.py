@@ -180,21 +180,6 @@ def test_a_restored_database_without_a_wal_is_passed_on_after_forcing_a_new_clus
     assert directory.starts(), directory.member.tail(2)
 
 
-def test_a_database_from_another_cluster_is_refused_unless_a_new_cluster_is_forced():
-    directory = ordinary(flags=[])
-    other = Server("ours").start()
-    ask(other, "Put", key=b"other")
-    other.stop()
-    (database,) = directory.files("db")
-    shutil.copy(Path(other.directory, "member/snap/db"), database)
-    assert not directory.starts() and f"{database} does not list member" in directory.member.tail(1)
-
-    # The rest of the WAL is replayed on top of that database, so we don't know what state to expect.
-    directory.member.flags = ["--force-new-cluster"]
-    state = state_of(directory.member.start())
-    assert state_of(directory.cluster.add("ours")) == state
-
-
 def test_a_database_with_more_revisions_than_the_wal_has_writes_is_passed_on():
     """The member list gives nothing away here, because the restored member has the same ID as the WAL's."""
     directory = restored(writes=1, saved_writes=10)

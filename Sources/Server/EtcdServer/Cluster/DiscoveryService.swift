@@ -17,7 +17,7 @@
 // If too many members register, the earliest ones form the cluster. Everyone sees the same creation revisions, so they
 // agree on the list without talking to each other.
 //
-// READ NEXT  InitialCorruptionCheck.swift
+// READ NEXT  IdentityCheck.swift
 
 internal import Bytes
 internal import EtcdAPI

@@ -1,0 +1,151 @@
+"""test_wrong_files.py: a server notices files that were copied in from another member or another cluster."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from harness.api import pb
+from harness.members import Cluster, wait_for
+from harness.servers import PROGRAMS, Server, free_ports
+from harness.storage import wal
+from harness.storage.salvage import backup, database_of, etcdutl, fingerprints, keys_of
+from harness.storage.snapshots import ask, refusal, state_of
+
+MISMATCH = "the flags do not match the member"
+
+
+def put_keys(server, prefix, count):
+    for number in range(count):
+        ask(server, "Put", key=b"%s%d" % (prefix, number))
+
+
+def check_is_refused(server, *reasons):
+    before = fingerprints(server.directory)
+    error = refusal(server)
+    assert all(reason in error for reason in reasons), error
+    assert fingerprints(server.directory) == before
+
+
+def log_of_start(member):
+    """Starts a member that may have no quorum, kills it again, and returns what it has logged."""
+    Path(member.log).write_text("")
+    member.spawn()
+    wait_for(lambda: not member.is_running or member.known_members() is not None, "the member to start or exit")
+    assert member.is_running, member.tail(1)
+    member.kill()
+    return Path(member.log).read_text()
+
+
+def stopped_cluster(kind="ours", flags=()):
+    """A cluster of two members that know each other's names. From here on, they run our server."""
+    cluster = Cluster([kind], [*flags, "--strict-reconfig-check=false"]).start()
+    cluster.add(kind)
+    for member in cluster.members:
+        wait_for(lambda: all(one.name for one in member.ask("MemberList").members), "every member to publish")
+    put_keys(cluster.members[0], b"key", 10)
+    for member in cluster.members:
+        member.stop()
+        member.kind = "ours"
+        member.program = PROGRAMS["ours"]
+    return cluster
+
+
+# ---- Another member's directory
+
+
+@pytest.mark.parametrize(
+    ("kind", "flags"),
+    [("ours", []), ("ours", ["--snapshot-count=5"]), pytest.param("real", [], marks=pytest.mark.etcd)],
+    ids=["names-in-wal", "names-in-snapshot", "written-by-go"],
+)
+def test_a_copy_of_another_members_directory_is_refused_unless_a_new_cluster_is_forced(kind, flags):
+    original, impostor = stopped_cluster(kind, flags).members
+    shutil.rmtree(impostor.directory)
+    shutil.copytree(original.directory, impostor.directory)
+    check_is_refused(impostor, f"({original.name}), but --name", f"Start {impostor.name} with its own data")
+    impostor.peer_host = "localhost"
+    check_is_refused(impostor, f"({original.name}), but --name")
+
+    impostor.flags = ["--force-new-cluster"]
+    assert len(keys_of(impostor.start())) == 10
+    assert MISMATCH in Path(impostor.log).read_text()
+
+
+def test_a_member_can_be_renamed_or_moved_with_only_a_warning():
+    member, other = stopped_cluster().members
+    own_name = member.name
+    own_port = member.advertised_port
+    assert MISMATCH not in log_of_start(member)
+    (new_port,) = free_ports(1)
+    for name, port in [
+        ("new", own_port),
+        (own_name, new_port),
+        ("new", new_port),
+        (other.name, own_port),
+        (other.name, new_port),
+        (own_name, other.advertised_port),
+        ("new", other.advertised_port),
+    ]:
+        member.name = name
+        member.advertised_port = port
+        assert MISMATCH in log_of_start(member)
+
+
+def test_a_replacement_restarts_while_its_log_still_lists_the_member_that_it_replaces():
+    cluster = Cluster(["ours"] * 3, ["--strict-reconfig-check=false"]).start()
+    member = cluster.members[0]
+    request = pb.MemberRemoveRequest(ID=cluster.identity(member))
+    member.close()
+    cluster.ask("MemberRemove", request, already="etcdserver: member not found")
+    cluster.ask("MemberAdd", pb.MemberAddRequest(peerURLs=[member.peer_url]), "etcdserver: Peer URLs already exists")
+    cluster.introduce(member, cluster.members, "existing")
+    member.start().kill()
+
+    # Turn back the clock to when it had only received the entries that add the initial members.
+    records = wal.read(member)
+    header = [record for record in records if record.type not in (wal.ENTRY, wal.HARD_STATE)]
+    entries = [record for record in records if record.type == wal.ENTRY]
+    wal.write(member, [*header, *entries[:3], wal.hard_state(term=2)])
+    database_of(member.directory).unlink()
+    for other in cluster.running:
+        other.kill()
+    assert MISMATCH not in log_of_start(member)
+
+
+# ---- Another cluster's database
+
+
+@pytest.mark.parametrize("writes", [3, 30], ids=["behind-the-wal", "ahead-of-the-wal"])
+def test_another_clusters_backup_is_refused_even_if_a_new_cluster_is_forced(writes):
+    other = Server("ours").start()
+    put_keys(other, b"other", writes)
+    (member,) = Cluster(["ours"]).start().members
+    put_keys(member, b"own", 10)
+    member.stop()
+    shutil.copy(backup(other), database_of(member.directory))
+    for member.flags in ([], ["--force-new-cluster"]):
+        check_is_refused(member, "does not list member", "etcdutl snapshot restore")
+    advice = etcdutl("recover", member.directory).stdout
+    assert "do not start a member with it" in advice and "Start " not in advice, advice
+
+    # Without the WAL, there's nothing to mix it with.
+    shutil.rmtree(Path(member.directory, "member/wal"))
+    assert state_of(member.start()) == state_of(other) == state_of(member.cluster.add("ours"))
+    member.flags = []
+    member.kill()
+    assert state_of(member.start()) == state_of(other)
+
+
+def test_a_new_cluster_can_be_forced_from_our_own_backup_even_if_it_lists_the_member_as_removed():
+    cluster = Cluster(["ours"] * 3, ["--strict-reconfig-check=false"]).start()
+    removed, survivor, _ = cluster.members
+    request = pb.MemberRemoveRequest(ID=cluster.identity(removed))
+    removed.stop()
+    cluster.ask("MemberRemove", request, already="etcdserver: member not found")
+    put_keys(survivor, b"key", 3)
+    shutil.copy(backup(survivor), database_of(removed.directory))
+    for member in cluster.running:
+        member.kill()
+    removed.flags = ["--force-new-cluster"]
+    assert len(keys_of(removed.start())) == 3
