@@ -40,7 +40,9 @@ extension StoredLog {
     private func restoreMember(from backend: consuming Backend) throws -> Membership {
         let members = try Member.checkedMembership(of: owner, snapshot, persistentState.entries, backend)
         if try members.isForeign(backend, after: persistentState.entries) {
-            throw StopReason("its database comes from another cluster than its WAL.", fault: .databaseCorrupt)
+            throw StopReason(
+                "its database comes from another cluster than its WAL. A backup needs `etcdutl snapshot restore`.",
+                fault: .databaseForeign)
         }
         _ = try Member(
             id: owner.nodeID, cluster: owner.clusterID, persistentState: persistentState, backend: backend,

@@ -153,9 +153,9 @@ private struct LostQuorum {
             // The directory is corrupt. If only the database is at fault and the member can start with an empty one,
             // then replaying the WAL will rebuild it.
             let stop = error as? StopReason
-            let isDatabaseCorrupt = database == nil || stop?.fault == .databaseCorrupt
+            let isDatabaseAtFault = database == nil || [.databaseCorrupt, .databaseForeign].contains(stop?.fault)
             let isLogComplete = (try? RemainingMember(directory, log: log, CheckedDatabase())) != nil
-            if isDatabaseCorrupt, isLogComplete { rebuildableDatabases.append(path) }
+            if isDatabaseAtFault, isLogComplete { rebuildableDatabases.append(path) }
             let details =
                 "its database cannot be read. For details: \(commandLine(["etcdutl", "db", "check", directory]))"
             // Keep only the reason. The error's advice assumes a working cluster.

@@ -87,7 +87,8 @@ struct MemberLoader {
         // Without a database, we'd create an empty one and refill it by replaying the WAL. Without a WAL, or with one
         // that has never been used, this is a first start.
         let stored = try directory.checkLog(against: AppliedState())
-        if stored?.isFirstStart ?? true { _ = try planFirstStart() }
+        guard stored?.isFirstStart ?? true, let first = try planFirstStart() else { return }
+        if let stored { try directory.checkCanStartOver(stored, with: first, hasData: false) }
     }
 
     /// Works out the IDs and Raft entries that a new member starts with. Throws if the flags are inconsistent, or if

@@ -69,7 +69,9 @@ extension Membership {
         guard try Self.storageVersion(in: backend) ?? .v3_5 >= .v3_6, !applied.isEmpty else { return false }
         guard try !isStored(in: backend), after(applied).own != nil else { return false }
 
-        // A later backup of our own cluster may list this member as removed.
+        // A later backup of our own cluster may list this member as removed. But so does one of a cluster that was
+        // forced off from ours, so we only allow for that if the WAL ends before it could have recorded the removal.
+        guard let last = entries.last, last.index < index else { return true }
         let key = ByteSlice(utf8: ownID.description)
         return try backend.get(key.view, in: .membersRemoved) == nil
     }

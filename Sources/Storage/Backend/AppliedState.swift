@@ -35,6 +35,8 @@ package enum StorageFault: Sendable {
     /// The database is unreadable or invalid. The error message doesn't name the file, so whoever reports it has to add
     /// the path.
     case databaseCorrupt
+    /// The database is intact, but comes from another cluster than the WAL.
+    case databaseForeign
 }
 
 /// The last applied log entry, and the Raft configuration as of that entry.

@@ -192,12 +192,9 @@ extension DataDirectory {
         }
 
         // The first start was interrupted. It's safe to start over, because a member fsyncs a hard state before it
-        // votes or acknowledges an entry. But the WAL's header keeps its member and cluster IDs, and the next restart
-        // will use those, so they have to be the ones that we start with now.
+        // votes or acknowledges an entry.
         guard let first = try first() else { throw StorageError("\(path): this member has no data yet.") }
-        guard first.owner == stored.owner else {
-            throw wrongOwner(stored.owner, first.owner, hasData: applied.index > .zero)
-        }
+        try checkCanStartOver(stored, with: first, hasData: applied.index > .zero)
 
         // An initial member writes its bootstrap entries again. One that's joining has none, and waits for the leader.
         if first.entries.isEmpty { return MemberStorage(stored, in: self, log, database) }
@@ -208,12 +205,17 @@ extension DataDirectory {
         try inLog(WriteAheadLog.create(logDirectory, on: disk, metadata: owner.encoded(), segmentBytes: segmentBytes))
     }
 
-    private func wrongOwner(_ found: Metadata, _ wanted: Metadata, hasData: Bool) -> StorageError {
+    /// Throws unless a first start that was interrupted is being repeated with the same member and cluster IDs. The
+    /// WAL's header keeps the old ones, and the next restart would use those. `hasData` is about the database.
+    package func checkCanStartOver(_ stored: StoredLog, with first: FirstEntries, hasData: Bool) throws(StorageError) {
+        let found = stored.owner
+        let wanted = first.owner
+        guard found != wanted else { return }
         let advice =
             hasData
             ? "To continue with the database, move \(logDirectory) away."
             : "If the flags are right, remove \(logDirectory), which contains no data, and start again."
-        return StorageError(
+        throw StorageError(
             "\(path): member \(found.nodeID) of cluster \(found.clusterID) started using this directory and stopped "
                 + "before it had saved anything. The flags now describe member \(wanted.nodeID) of cluster "
                 + "\(wanted.clusterID).",

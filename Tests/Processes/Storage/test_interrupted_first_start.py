@@ -159,4 +159,4 @@ def test_an_initial_member_is_refused_if_its_flags_describe_another_cluster():
     """Its member ID stays the same, but its next restart would go back to the cluster ID in the WAL."""
     cluster, founder = interrupted_founder(3, entries=0)
     cluster.introduce(founder, [founder], "new")
-    assert "The flags now describe member" in refusal(founder)
+    check_is_refused(founder, "The flags now describe member")

@@ -1,6 +1,7 @@
 """test_wrong_files.py: a server notices files that were copied in from another member or another cluster."""
 
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -11,8 +12,10 @@ from harness.servers import PROGRAMS, Server, free_ports
 from harness.storage import wal
 from harness.storage.salvage import backup, database_of, etcdutl, fingerprints, keys_of
 from harness.storage.snapshots import ask, refusal, state_of
+from harness.ui.visualizer import VISUALIZER
 
 MISMATCH = "the flags do not match the member"
+WRONG_FILES = "has files from another member or cluster"
 
 
 def put_keys(server, prefix, count):
@@ -25,6 +28,10 @@ def check_is_refused(server, *reasons):
     error = refusal(server)
     assert all(reason in error for reason in reasons), error
     assert fingerprints(server.directory) == before
+
+
+def explanation(evidence):
+    return " ".join(subprocess.run([VISUALIZER, "explain", evidence], capture_output=True, text=True).stdout.split())
 
 
 def log_of_start(member):
@@ -64,6 +71,7 @@ def test_a_copy_of_another_members_directory_is_refused_unless_a_new_cluster_is_
     shutil.rmtree(impostor.directory)
     shutil.copytree(original.directory, impostor.directory)
     check_is_refused(impostor, f"({original.name}), but --name", f"Start {impostor.name} with its own data")
+    assert WRONG_FILES in explanation(impostor.log)
     impostor.peer_host = "localhost"
     check_is_refused(impostor, f"({original.name}), but --name")
 
@@ -128,6 +136,11 @@ def test_another_clusters_backup_is_refused_even_if_a_new_cluster_is_forced(writ
         check_is_refused(member, "does not list member", "etcdutl snapshot restore")
     advice = etcdutl("recover", member.directory).stdout
     assert "do not start a member with it" in advice and "Start " not in advice, advice
+    assert WRONG_FILES in explanation(member.log)
+
+    # If the database is ahead of the WAL, the tools report that instead.
+    if writes == 3:
+        assert "snapshot restore" in advice and WRONG_FILES in explanation(member.directory)
 
     # Without the WAL, there's nothing to mix it with.
     shutil.rmtree(Path(member.directory, "member/wal"))
@@ -135,6 +148,23 @@ def test_another_clusters_backup_is_refused_even_if_a_new_cluster_is_forced(writ
     member.flags = []
     member.kill()
     assert state_of(member.start()) == state_of(other)
+
+
+def test_the_backup_of_a_cluster_that_was_forced_off_from_ours_is_refused():
+    cluster = Cluster(["ours"] * 3).start()
+    member, other, forced = cluster.members
+    forced.stop()
+    cluster.move_leader(member)
+    put_keys(member, b"own", 30)
+    member.stop()
+    other.stop()
+    forced.flags = ["--force-new-cluster"]
+    put_keys(forced.start(), b"other", 3)
+
+    # It lists this member as removed, at an index where the member's own log says otherwise.
+    shutil.copy(backup(forced), database_of(member.directory))
+    for member.flags in ([], ["--force-new-cluster"]):
+        check_is_refused(member, "does not list member")
 
 
 def test_a_new_cluster_can_be_forced_from_our_own_backup_even_if_it_lists_the_member_as_removed():

@@ -206,6 +206,7 @@ package struct StoredData {
         case .logCorrupt: Problem(reason: reason, entryName: "log-damaged")
         case .logMissing: Problem(reason: reason, entryName: "log-missing")
         case .databaseCorrupt: Problem(reason: reason, entryName: "database-damaged")
+        case .databaseForeign: Problem(reason: reason, entryName: "wrong-files")
         case .databaseOld:
             // A corrupt database is checked as if it were empty, so it also looks outdated. Don't report it twice.
             databaseCorruption == nil ? Problem(reason: reason, entryName: "database-old") : nil
