@@ -18,6 +18,10 @@
 //     3  adoptConfiguration   The leader adjusts to the new quorum, or prepares to step down if it was removed.
 //     4  leaveJointIfDue      After an automatic joint change, the leader proposes the entry that completes it.
 //
+// In the thesis, a change takes effect as soon as it's appended, so the log alone decides who votes. Waiting until it's
+// applied makes that depend on the commit index too, which a member can lose or never hear of. Two rules make up for
+// that: `impliedCommit` in Safety.swift and `learnCommit` in Elections.swift.
+//
 // READ NEXT  SnapshotTransfer.swift
 
 import Identifiers
@@ -71,11 +75,8 @@ extension Raft {
     /// with empty entries. `from` is the member that forwarded the batch, if any.
     mutating func screenChanges(in entries: inout [Entry], from: MemberID?, into output: inout Output) {
         // Fast path: most batches have no membership change, and the loop below would copy the array.
-        guard let first = entries.firstIndex(where: { if case .normal = $0.type { false } else { true } }) else {
-            return
-        }
-        for position in first..<entries.count {
-            if case .normal = entries[position].type { continue }
+        guard let first = entries.firstIndex(where: \.isChange) else { return }
+        for position in first..<entries.count where entries[position].isChange {
             let change = Change(entries[position])?.asV2
             if let rejection = rejection(of: change) {
                 // Like etcd, append an empty entry instead and let the rest of the batch go ahead. The client is told
@@ -204,6 +205,20 @@ extension Raft {
         // recount now.
         finishRoundIfConfirmed(into: &output)
     }
+}
+
+extension Entry {
+    /// Whether this entry is a membership change.
+    var isChange: Bool {
+        if case .normal = type { false } else { true }
+    }
+
+    /// Whether this is a bootstrap entry. An etcd cluster's log starts with one for each founder, which adds it as a
+    /// voter. No leader appended them: the founders write them in term 1, and hold the first election in term 2.
+    ///
+    /// `RaftNode` has no such entries, and elects a leader in term 1, whose changes are then mistaken for them. It only
+    /// goes without `impliedCommit` for those, and doesn't need it: it saves entries and commit index in one record.
+    var isBootstrap: Bool { term == 1 && isChange }
 }
 
 extension ConfChangeV2 {

@@ -138,8 +138,9 @@ extension Raft {
         if let restoring, restoring.ticket > writes.issued { snapshot = restoring.snapshot }
 
         // Other members will rely on our term, vote and log, so changes to those need an fsync and a new ticket for
-        // messages to wait on. The commit index doesn't. If a crash loses it, the entries are still committed, and
-        // we'll find that out again after the restart.
+        // messages to wait on. The commit index doesn't, although losing it isn't harmless: it decides which membership
+        // changes are in effect. But no fsync could save it from a torn write, so a restart makes up for that instead
+        // (`impliedCommit` in Safety.swift), and the next leader reports the rest.
         let mustSync = termOrVoteChanged || !unwritten.isEmpty || snapshot != nil
         let ticket = mustSync ? writes.issue(last: log.last.index) : writes.issued
         var write = Write(ticket: ticket, snapshot: snapshot, mustSync: mustSync)

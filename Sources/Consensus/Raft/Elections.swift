@@ -240,15 +240,15 @@ extension Raft {
 
     /// Whether the log holds a membership change that's committed but not yet applied.
     private var hasUnappliedChange: Bool {
-        log.entries(from: log.applied.next, through: log.committed, limit: .max).contains { $0.type != .normal }
+        log.changes(after: log.applied).contains { $0 <= log.committed }
     }
 
     /// Tries to become the leader, starting with a pre-vote if those are enabled. Does nothing if this member can't
     /// campaign right now. `isTransfer` means that the current leader has asked it to take over (Transfer.swift).
     mutating func campaign(isTransfer: Bool = false, into output: inout Output) {
         // Don't campaign with a configuration we know is out of date, because a majority of the old voters might not
-        // overlap with a majority of the new ones. With a hung disk there's no point, as our vote requests would never
-        // go out.
+        // overlap with a majority of the new ones. Only the log's last change can be uncommitted (`impliedCommit`), so
+        // this leaves us at most one behind. With a hung disk there's no point, as our requests would never go out.
         guard role != .leader, mayLead, !hasUnappliedChange, !diskHangs else { return }
 
         // A transfer needs no pre-vote. The leader has checked that our log is complete, and wants to be replaced.
@@ -282,16 +282,18 @@ extension Raft {
     }
 
     /// Asks every other voter for a vote or pre-vote. The request carries the index and term of the candidate's last
-    /// entry, which voters use to tell whether its log is up to date.
+    /// entry, which voters use to tell whether its log is up to date. It also says what's committed (`learnCommit`).
     private mutating func requestVotes(
         _ type: MessageType, in newTerm: Term, isTransfer: Bool = false, into output: inout Output
     ) {
         let last = log.last
+        let committed = commitToReport
         for member in configuration.voters.all where member != id {
             send(type, to: member, into: &output) {
                 $0.term = newTerm
                 $0.index = last.index
                 $0.logTerm = last.term
+                $0.committedEntry = committed
                 if isTransfer { $0.context = Raft.campaignTransfer }
             }
         }
@@ -299,8 +301,6 @@ extension Raft {
 
     /// Handles the reply to a vote or pre-vote request. `asked` is the role that sends that kind of request.
     mutating func receiveVote(_ reply: Message, as asked: Role, into output: inout Output) {
-        learnCommit(from: reply)
-
         // Replies can arrive after we've moved on. In particular, a candidate must never count a late pre-vote as a
         // real vote, because the sender is still free to vote for someone else.
         guard role == asked else { return }
@@ -407,38 +407,72 @@ extension Raft {
 
         // `send` defers the reply to a real request until the vote has been fsynced, so a crash can't make the voter
         // forget a vote that's been counted. A rejection also reports the voter's commit index (see `learnCommit`).
-        let committed = Position(index: log.committed, term: log.term(at: log.committed)!)
-        let reportsCommit = !granted && options.preventsElectionDeadlocks
+        let committed = granted ? nil : commitToReport
         send(isReal ? .voteResp : .preVoteResp, to: request.from, into: &output) {
             // A granted pre-vote echoes the request's term. The voter's own term may be behind the candidate's, which
             // would get the reply dropped as stale. A rejection carries the voter's own term.
             if granted { $0.term = request.term }
             $0.reject = !granted
-            if reportsCommit {
-                $0.commit = committed.index
-                $0.logTerm = committed.term
-            }
+            $0.committedEntry = committed
         }
     }
 
-    /// Advances the commit index to the one reported in a vote rejection, if this member has that entry. This breaks a
-    /// rare election deadlock.
-    private mutating func learnCommit(from reply: Message) {
-        // A membership change takes effect when it's applied, so a candidate counts votes using the last configuration
-        // it knows to be committed. Suppose voters 2 and 3 have been removed, leaving 5 and 6. Member 6 has the longer
-        // log, but only 5 knows that the removal is committed:
-        //
-        //                  log ends   commit index   so it needs
-        //     6  voter        94           67        a vote from 2 or 3, whose logs are longer: rejected
-        //     5  voter        74           73        a vote from 6, whose log is longer: rejected
-        //     2, 3 removed    95           73        nothing, since they don't campaign
-        //
-        // Nobody can ever win, and etcd can get stuck this way. Our rejections add "entry 73 from term 15 is
-        // committed", which lets 6 apply the removal and then win with just 5's vote.
-        guard reply.reject, reply.logTerm != .zero, role != .leader, reply.commit <= log.last.index else { return }
+    // MARK: - Learning of commits without a leader
 
-        // The term has to match as well as the index. Only then is our log identical to the voter's up to that entry
-        // (log matching), so that we commit the same entries it did.
-        if log.contains(Position(index: reply.commit, term: reply.logTerm)) { commit(through: reply.commit) }
+    /// The last committed entry, for a vote request or a rejection to report.
+    private var commitToReport: Position? {
+        guard options.preventsElectionDeadlocks else { return nil }
+        return Position(index: log.committed, term: log.term(at: log.committed)!)
+    }
+
+    /// Commits through the entry that a vote request or rejection reports as committed, if this member has it. This
+    /// breaks election deadlocks that etcd can get stuck in.
+    mutating func learnCommit(from message: Message) {
+        if has(.ignoresCandidatesCommit), !message.reject { return }
+
+        // A membership change takes effect once it's known to be committed, and normally only the leader spreads that
+        // news. Suppose it dies just after promoting the learner 3, which has the longer log but missed the commit:
+        //
+        //              log ends   commit index   so it
+        //     2           20           20        needs a vote from 3, whose log is longer: rejected
+        //     3           21           19        never campaigns, since it thinks it's still a learner
+        //
+        // Two of the three voters are up, and neither can win. But 2's request adds "entry 20 from term 5 is
+        // committed", so 3 applies its promotion and wins with 2's vote. Rejections report the same, for a candidate
+        // that's waiting for the votes of members that have been removed. The cluster is still stuck if no running
+        // voter knows about the commit, or if the one that knows or the one that needs to runs etcd.
+        //
+        // The term has to match as well as the index. Only then is our log identical to the sender's up to that entry
+        // (log matching), so that we commit the same entries it did. A leader has its own way to commit (Raft-R3).
+        guard let entry = message.committedEntry, role != .leader, log.contains(entry) else { return }
+
+        // The commit may have happened in a term that we haven't entered. A deposed leader that lacks the entry could
+        // then take our commit index for an acknowledgment of its own entries (`receiveAppend`). That can't complete
+        // its quorum, which has to include a member that voted for a successor, and did so before the commit.
+        commit(through: entry.index)
+    }
+}
+
+extension Message {
+    /// An entry that the sender of a vote request or rejection knows to be committed. Nil in all other messages.
+    ///
+    /// etcd's messages have no place for this, so we use fields that it ignores and sets to zero. A request needs
+    /// `logTerm` for the candidate's last entry, which leaves `rejectHint` for the committed entry's term.
+    fileprivate var committedEntry: Raft.Position? {
+        get {
+            let term: Term =
+                switch type {
+                case .vote, .preVote: Term(rawValue: rejectHint.rawValue)
+                case .voteResp, .preVoteResp: reject ? logTerm : .zero
+                default: .zero
+                }
+            return term == .zero ? nil : Raft.Position(index: commit, term: term)
+        }
+        set {
+            guard let entry = newValue else { return }
+            commit = entry.index
+            let isRequest = type == .vote || type == .preVote
+            if isRequest { rejectHint = LogIndex(rawValue: entry.term.rawValue) } else { logTerm = entry.term }
+        }
     }
 }

@@ -7,8 +7,9 @@
 //     in a randomized run      a violated invariant (RaftInvariants.swift)       RandomFaultTests
 //     at a client              a lost write, a stale read, or no reply           Disasters.swift
 //
-// The correct decisions are in Safety.swift, except for those about snapshots (SnapshotTransfer.swift) and hanging
-// disks (HangingDisk.swift). The server never enables a flaw. Don't copy from this file: its code is wrong on purpose.
+// The correct decisions are in Safety.swift, except for those about snapshots (SnapshotTransfer.swift), hanging disks
+// (HangingDisk.swift) and vote requests (Elections.swift). The server never enables a flaw. Don't copy from this file:
+// its code is wrong on purpose.
 //
 // COST       One comparison per decision.
 // READ NEXT  RaftInvariants.swift
@@ -19,8 +20,8 @@ import RaftMessages
 extension Raft {
     /// A set of deliberate bugs.
     package struct Flaws: OptionSet, Hashable, Sendable {
-        package var rawValue: UInt16
-        package init(rawValue: UInt16) { self.rawValue = rawValue }
+        package var rawValue: UInt32
+        package init(rawValue: UInt32) { self.rawValue = rawValue }
 
         /// The vote isn't written to disk, so a member that crashes can vote twice in the same term.
         package static let voteNotPersisted = Flaws(rawValue: 1 << 0)
@@ -51,9 +52,17 @@ extension Raft {
         package static let acceptsTwoChanges = Flaws(rawValue: 1 << 12)
         /// A follower installs a snapshot that its log already covers, and loses the entries that came after it.
         package static let installsOldSnapshots = Flaws(rawValue: 1 << 13)
+        /// A member relies on the commit index that it stored or was sent, even if its log proves a higher one.
+        package static let infersNoCommit = Flaws(rawValue: 1 << 14)
+        /// An append may end between two bootstrap entries, so a follower takes some of the founders for all of them.
+        package static let splitsBootstrap = Flaws(rawValue: 1 << 15)
+        /// A member ignores the commit index in a vote request, so it may never learn of a membership change.
+        package static let ignoresCandidatesCommit = Flaws(rawValue: 1 << 16)
 
         /// The flaws that change what a leader commits.
         static var ofCommits: Flaws { [.commitsOldTerms, .quorumOffByOne, .jointQuorumOfOneHalf, .countsOwnCopyEarly] }
+        /// The flaws that keep a member from inferring a commit. Inference relies on one change being made at a time.
+        static var ofInference: Flaws { [.infersNoCommit, .acceptsTwoChanges, .forgetsInheritedChange] }
 
         /// Every flaw, with the name that reports use for it.
         package static let all: [(flaw: Flaws, name: String)] = [
@@ -68,6 +77,9 @@ extension Raft {
             (.countsOwnCopyEarly, "own copy counted before it is durable"),
             (.acceptsTwoChanges, "two membership changes at once"),
             (.installsOldSnapshots, "a snapshot that is older than the log"),
+            (.infersNoCommit, "commit not inferred from a later change"),
+            (.splitsBootstrap, "an append that splits the bootstrap entries"),
+            (.ignoresCandidatesCommit, "commit index in a vote request ignored"),
         ]
     }
 

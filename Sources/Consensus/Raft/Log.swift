@@ -128,6 +128,12 @@ extension Raft {
             return Array(entries[from - first...index - first])
         }
 
+        /// The indexes of the membership changes that come after `index`, in order.
+        func changes(after index: LogIndex) -> [LogIndex] {
+            let skipped = max(index, base.index) - base.index
+            return entries[skipped...].filter(\.isChange).map(\.index)
+        }
+
         // MARK: Appending and deleting
 
         /// Appends `new[start...]`. The entries must continue the log without a gap or a decrease in term.

@@ -165,3 +165,7 @@ extension Raft {
         trace.emit(EntriesApplied(applied: log.applied))
     }
 }
+
+extension Raft.LatestBatch {
+    init(_ entries: [Entry]) { self.init(entries: entries, bytes: entries.reduce(0) { $0 + $1.data.count }) }
+}

@@ -342,6 +342,13 @@ extension Raft {
         persisted.commit = max(persisted.commit, log.base.index)
         announced = Leadership(role: .follower, leader: .none, term: term)
         drawTimeout()
+
+        // The server tells us how far its state machine got, which can be between two bootstrap entries. `RaftNode`
+        // doesn't, and mustn't get here: its changes in term 1 look the same, but were committed one at a time.
+        if stored.committed > .zero { log.commit(through: keepingBootstrapTogether(log.committed)) }
+
+        // A crash can lose the commit index, and with it the news that the membership has changed (Safety.swift).
+        if let index = impliedCommit { log.commit(through: index) }
         checked = checkedState
     }
 
@@ -400,6 +407,9 @@ extension Raft {
     /// Checks a message's term, then dispatches it to the handler for its type.
     private mutating func handle(_ message: Message, into output: inout Output) {
         if let why = whyInvalid(message) { return reportBad(message, why, into: &output) }
+
+        // Election messages can report a commit. That holds even if we go on to ignore the message (Elections.swift).
+        learnCommit(from: message)
 
         // Terms act as a logical clock that exposes stale members (paper, 5.1). A higher term means we've missed the
         // start of an election, so whatever our role, we become a follower in that term before handling the message

@@ -81,6 +81,10 @@ extension Raft {
         /// The leader only appends a membership change once it has applied all earlier ones, and its log has no
         /// unapplied change past `pendingChange`.
         case oneChangeAtATime = "Raft-C2"
+        /// A candidate's configuration is at most one membership change behind its own log.
+        case candidatesAreCurrent = "Raft-C3"
+        /// Nobody campaigns with a configuration that has only some of the cluster's founders.
+        case foundersComeTogether = "Raft-C4"
 
         /// The leader doesn't serve reads until it has committed an entry from its own term (thesis 6.4).
         case readsFollowFirstCommit = "Raft-V1"
@@ -194,6 +198,7 @@ extension Raft {
         } catch {
             throw Violation(.configurationIsValid, error.description)
         }
+        if role == .preCandidate || role == .candidate { try checkCampaign() }
         guard role == .leader else { return }
         try checkChanges()
         for progress in tracker.progress { try check(progress) }
@@ -224,19 +229,19 @@ extension Raft {
         }
     }
 
+    /// Checks that a candidate counts votes with a configuration that's at most one change old (Raft-C3). An older one
+    /// could elect it with a majority that doesn't overlap the current one.
+    private func checkCampaign() throws(Violation) {
+        let unapplied = log.changes(after: log.applied)
+        guard unapplied.count > 1, options.validatesChanges else { return }
+        throw Violation(
+            .candidatesAreCurrent, "\(id) campaigns with \(configuration), without the changes at \(unapplied)")
+    }
+
     /// Checks that the leader makes one membership change at a time (Raft-C2).
     func checkChanges() throws(Violation) {
-        // Scan the log for unapplied changes, and note whether this leader appended any of them itself.
-        var unapplied: [LogIndex] = []
-        var hasOwn = false
-        var index = max(log.applied.next, log.first)
-        while index <= log.last.index {
-            if log[index].type != .normal {
-                unapplied.append(index)
-                hasOwn = hasOwn || log[index].term == term
-            }
-            index = index.next
-        }
+        let unapplied = log.changes(after: log.applied)
+        let hasOwn = unapplied.contains { log.term(at: $0) == term }
 
         // The leader accepts another change once it has applied `pendingChange`, so it would overlook one past that.
         let pendingChange = leaderState.pendingChange
@@ -370,6 +375,8 @@ extension Raft {
         private var committed: [LogIndex: Term] = [:]
         /// The highest entry that any member has committed.
         private var lastCommitted = Position(index: .zero, term: .zero)
+        /// The last of the bootstrap entries, which add the founders.
+        private var lastBootstrapIndex = LogIndex.zero
         /// How far we've checked each member's log, so that we only look at new entries.
         private var checked: [MemberID: Position] = [:]
         /// How far we've checked each member's committed entries.
@@ -394,6 +401,7 @@ extension Raft {
             try observeEntries(raft)
             try observeCommits(raft)
             ends[raft.id] = Position(index: raft.log.last.index, term: raft.term)
+            if raft.role != .follower { try checkKnowsFounders(raft) }
             guard raft.role == .leader else { return }
             try raft.checkChanges()
             try observeLeader(raft)
@@ -432,9 +440,19 @@ extension Raft {
                     throw Violation(
                         .logsMatch, "member \(raft.id) has a different entry \(entry.index) of term \(entry.term)")
                 }
+                if entry.isBootstrap, entry.index == lastBootstrapIndex.next { lastBootstrapIndex = entry.index }
                 previous = position
             }
             checked[raft.id] = log.last
+        }
+
+        /// Checks that a candidate or leader has applied all the bootstrap entries (Raft-C4). It can't check that for
+        /// itself, because the rest of them may be missing from its log.
+        private func checkKnowsFounders(_ raft: Raft) throws(Violation) {
+            guard raft.log.applied < lastBootstrapIndex else { return }
+            throw Violation(
+                .foundersComeTogether,
+                "\(raft.id) campaigns with \(raft.configuration), but the cluster has \(lastBootstrapIndex) founders")
         }
 
         /// Checks that no other member committed a different entry at any of this member's newly committed indexes

@@ -329,9 +329,9 @@ public struct RaftNode {
         for effect in output.effects {
             switch effect {
             case .persist(let write):
-                // A new commit index alone can wait for the next record, since a restarted node learns it again. For
-                // anything else, queue a save followed by `.durable`. By the time we reach that second step, the
-                // application has finished the fsync.
+                // A new commit index alone can wait for the next record (Durability.swift). For anything else, queue a
+                // save followed by `.durable`. By the time we reach that second step, the application has finished the
+                // fsync.
                 hardState = write.hardState ?? hardState
                 guard write.mustSync else { continue }
                 save(write.snapshot, write.entries)

@@ -39,7 +39,8 @@ extension Raft {
         package var checkQuorum = true
         /// How reads are made linearizable.
         package var readMode = ReadMode.safe
-        /// The size limit for the entries in one message. An oversized entry gets a message to itself.
+        /// The size limit for the entries in one message. An oversized entry gets a message to itself, and the
+        /// bootstrap entries always share one (Safety.swift).
         package var maxMessageBytes = 1 << 20
         /// The size limit for the entries in a probe, an append that tests where a follower's log matches the leader's.
         /// An oversized entry waits until the probe has succeeded.
@@ -65,8 +66,8 @@ extension Raft {
         package var validatesChanges = true
         /// Turns on three safeguards that etcd lacks. Without them, membership changes can leave a cluster unable to
         /// elect a leader (Elections.swift). A member always answers a leader or candidate from a stale term, it
-        /// reports its commit index when it refuses a vote, and a removed leader stays until a voter knows about the
-        /// removal.
+        /// reports its commit index when it requests or refuses a vote, and a removed leader stays until a voter knows
+        /// about the removal.
         package var preventsElectionDeadlocks = true
         /// The bugs that a test has turned on deliberately (Flaws.swift). Always empty in the server.
         package var flaws: Flaws = []

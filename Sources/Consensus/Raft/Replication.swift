@@ -72,19 +72,26 @@ extension Raft {
 
     /// Picks the entries for a follower's next append.
     private func nextBatch(for follower: MemberID) -> LatestBatch {
-        let next = tracker[follower].next
-        if tracker[follower].mode == .probe {
-            // A probe may be rejected, and it's repeated every heartbeat interval while the follower answers heartbeats
-            // but not the probe. We keep it small, or a slow link would spend its bandwidth on copies of the same
-            // megabyte. If even the first entry is too large, the probe goes out empty.
-            let batch = entries(from: next, limit: min(options.maxProbeBytes, options.maxMessageBytes))
-            return batch.bytes <= options.maxProbeBytes ? batch : LatestBatch()
-        }
-
         // With a full in-flight window, the leader can only send an empty append, which `retryAppend` triggers. If the
         // earlier appends were lost, the follower will reject this one and the leader will go back to probing.
         if tracker[follower].inflights.isFull { return LatestBatch() }
-        return entries(from: next, limit: options.maxMessageBytes)
+
+        let next = tracker[follower].next
+        let isProbe = tracker[follower].mode == .probe
+        let batch = isProbe ? probe(from: next) : entries(from: next, limit: options.maxMessageBytes)
+
+        // The entries that add the cluster's founders have to arrive together, whatever their size (Safety.swift).
+        let end = next.previous + batch.entries.count
+        let safeEnd = keepingBootstrapTogether(end)
+        return safeEnd == end ? batch : LatestBatch(log.entries(from: next, through: safeEnd, limit: .max))
+    }
+
+    /// Returns the entries for a probe, which is empty if even the first one is too large.
+    private func probe(from next: LogIndex) -> LatestBatch {
+        // A probe may be rejected, and it's repeated every heartbeat interval while the follower answers heartbeats but
+        // not the probe. We keep it small, or a slow link would spend its bandwidth on copies of the same megabyte.
+        let batch = entries(from: next, limit: min(options.maxProbeBytes, options.maxMessageBytes))
+        return batch.bytes <= options.maxProbeBytes ? batch : LatestBatch()
     }
 
     /// Returns as many entries from `next` on as fit in `limit` bytes. An oversized entry gets a batch to itself.
@@ -98,8 +105,7 @@ extension Raft {
         {
             return leaderState.latest
         }
-        let entries = log.entries(from: next, through: log.last.index, limit: limit)
-        return LatestBatch(entries: entries, bytes: entries.reduce(0) { $0 + $1.data.count })
+        return LatestBatch(log.entries(from: next, through: log.last.index, limit: limit))
     }
 
     /// Sends every follower a heartbeat, which keeps it from starting an election (paper, 5.2). Heartbeats also carry
@@ -125,7 +131,7 @@ extension Raft {
     mutating func receiveAppend(_ message: Message, into output: inout Output) {
         // `end` is the index the follower will acknowledge. If the append starts among its committed entries, typically
         // because it was delayed or duplicated, the follower ignores the contents and acknowledges its commit index.
-        // Committed entries always match the leader's, so the leader can continue from there.
+        // The leader can continue from there, since it has every committed entry unless it's been deposed.
         var end = log.committed
         if message.index >= end {
             // This is the consistency check (paper, 5.3). If the follower has the preceding entry, the logs match up to
@@ -143,6 +149,9 @@ extension Raft {
             merge(message.entries)
             end = message.index + message.entries.count
             commit(through: min(message.commit, end))
+
+            // A membership change proves that the previous one is committed, even if the leader has forgotten that.
+            if message.entries.contains(where: \.isChange), let index = impliedCommit { commit(through: index) }
         }
 
         // The leader will count this acknowledgment toward a quorum, so the entries must survive a crash. `send` defers
@@ -238,6 +247,7 @@ extension Raft {
         } else if reply.index <= log.last.index {
             acknowledge(follower, through: reply.index, into: &output)
         } else {
+            // A correct follower only does this to a leader that's been deposed (`learnCommit` in Elections.swift).
             reportBad(reply, "it acknowledges \(reply.index), the log ends at \(log.last.index)", into: &output)
         }
     }

@@ -13,6 +13,8 @@
 //     which entries a leader commits                5.4.2
 //     when a leader may answer a read               thesis 6.4
 //     when the next membership change may begin     thesis 4.1
+//     which membership change must be committed     neither, since they switch configurations earlier than etcd does
+//     where an append may end                       neither, since they have no bootstrap entries
 //
 // Skip the lines that begin with `if has`: they let a test replace the decision by a wrong one (Flaws.swift), and are
 // never true in the server. Tutorials/concepts/why-each-rule-exists.md shows the disaster that follows from each wrong decision.
@@ -150,5 +152,44 @@ extension Raft {
     var lastInheritedChange: LogIndex {
         if has(.forgetsInheritedChange) { return flawedLastInheritedChange }
         return log.last.index
+    }
+
+    /// The last membership change that this member's log proves to be committed, if its commit index doesn't cover it.
+    ///
+    /// Only consecutive configurations are sure to have overlapping majorities, so a candidate may be one change behind
+    /// its log, but not two. A member only applies changes that it knows to be committed, though, and a crash can keep
+    /// a write's entries while losing the commit index that came after them (etcd-io/raft issue 558):
+    ///
+    ///     the write        entry 8: add 4    entry 9: add 5    commit index 9
+    ///     after a crash    entry 8: add 4    entry 9: add 5
+    ///
+    /// This member would still count votes among 1 2 3. With one more of them that's behind, it could be elected while
+    /// the other three members commit writes in 1 2 3 4 5. Refusing to campaign isn't the answer, because it may have
+    /// the longest log, and then nobody else can win either.
+    var impliedCommit: LogIndex? {
+        if has(.ofInference) { return nil }
+
+        // The leader that appended the last change had applied the one before it (`isChangePending`), which must
+        // therefore be committed. By log matching, that's the same entry that this member has. It makes no difference
+        // whether the last change is ever committed itself, whether it's a joint one, or which leader appended it.
+        // (`--force-new-cluster` appends several at once, but it's about to declare them all committed anyway.)
+        let changes = log.changes(after: log.committed)
+        guard changes.count >= 2, options.validatesChanges else { return nil }
+
+        // Bootstrap entries prove nothing. No leader appended them, and this log may only have the first few.
+        guard let last = changes.last, !log[last].isBootstrap else { return nil }
+        return changes[changes.count - 2]
+    }
+
+    /// Returns `index`, unless it falls between two bootstrap entries. In that case, returns the last of those.
+    ///
+    /// The cluster never had a configuration with only some of its founders, so no member may stop at one. A founder
+    /// that committed just the entry that adds itself would be a sole voter, and elect itself while the others have a
+    /// leader of their own. A follower commits up to the end of an append, even an empty one, so none may end there.
+    func keepingBootstrapTogether(_ index: LogIndex) -> LogIndex {
+        if has(.splitsBootstrap) { return index }
+        var end = index
+        while end > .zero, end < log.last.index, log[end.next].isBootstrap { end = end.next }
+        return end
     }
 }

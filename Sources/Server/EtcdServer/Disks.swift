@@ -51,8 +51,8 @@ final class Disks {
 
     /// Hands the collected WAL records to the log thread. Call it at the end of a turn.
     ///
-    /// A new commit index on its own waits for the next write or tick. It's safe to lose in a crash, because a
-    /// restarted member learns it again from the leader.
+    /// A new commit index on its own waits for the next write or tick. A crash can lose it, and with it the news of a
+    /// membership change, so Raft infers the part it can't do without from the entries (Raft/Safety.swift).
     func submitLogWrites() {
         if logWrites.isDue { logThread.submit(&logWrites) }
     }

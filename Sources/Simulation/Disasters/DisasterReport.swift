@@ -26,6 +26,7 @@ package struct DisasterReport {
         case put(key: String)
         case leaseGrant
         case leaseRevocation
+        case addition(member: String)
         case removal(member: String)
         case jointChange
         case snapshot(keys: [String])
@@ -46,6 +47,7 @@ package struct DisasterReport {
             case .put(let key): key
             case .leaseGrant: "lease"
             case .leaseRevocation: "end"
+            case .addition(let member): "+\(member)"
             case .removal(let member): "-\(member)"
             case .jointChange: "joint"
             case .snapshot(let keys): keys.joined(separator: " ")

@@ -118,10 +118,12 @@ extension RunStep {
         case .heartbeat(let id): .heartbeat(swapped(id))
         case .deliver(let type, let from, let to, let age):
             .deliver(type, from: swapped(from), to: swapped(to), age: age)
+        case .request(.add(let added), let id): .request(.add(swapped(added)), at: swapped(id))
         case .request(.remove(let removed), let id): .request(.remove(swapped(removed)), at: swapped(id))
         case .request(let call, let id): .request(call, at: swapped(id))
         case .hang(let id): .hang(swapped(id))
         case .crash(let id): .crash(swapped(id))
+        case .tear(let id): .tear(swapped(id))
         case .wait(let paused): .wait(paused: paused.map(swapped))
         case .repeatSnapshot, .end: self
         }

@@ -67,6 +67,8 @@ package struct Disaster {
 
     /// Searches for a short disaster in a small cluster. Returns nil if none turns up within the budget.
     package static func search(without rule: SafetyRule, seed: UInt64) -> Disaster? {
+        if rule.allows(.additionsAndTornWrites) { return Disaster(rule, savedSteps: tornCatchUp) }
+
         for (size, maxRuns) in searchBudgets {
             var adversary = Adversary(rule, size: size, seed: seed)
             guard var best = adversary.findDisaster(within: maxRuns)?.shrunk() else { continue }

@@ -67,6 +67,7 @@ struct MemberTransition {
             if let restartOutcome { changes.append(restartOutcome) }
             return changes
         }
+        if case .tear = result.step { return tornWriteOutcome }
 
         // Becoming a follower is only worth mentioning when a leader steps down.
         let isNotableRole = old.role == .leader || new.role != .follower
@@ -114,6 +115,15 @@ struct MemberTransition {
         return "\(verb) its vote for \(old.vote.name) in term \(old.term)"
     }
 
+    /// What a member makes of its log after losing the commit index.
+    private var tornWriteOutcome: [String] {
+        var outcome: [String] = []
+        let committed = new.entries.filter { $0.index <= new.committed }
+        if !committed.isEmpty { outcome.append("treats \(committed.names) as committed") }
+        if let voters = new.voters { outcome.append("counts \(voters.incoming.names) as the cluster") }
+        return outcome
+    }
+
     // MARK: Responses
 
     /// How the member responded to the step's request or message, or why it didn't. Nil if that's unremarkable.
@@ -131,7 +141,7 @@ struct MemberTransition {
         case .get:
             if result.replies.isEmpty { return "first asks the others whether it is still the leader" }
             return "answers immediately"
-        case .remove, .removeOthers:
+        case .add, .remove, .removeOthers:
             // Raft rejects a membership change by appending an ordinary empty entry in its place.
             let isRejected = new.entries.last?.type == .normal
             return isRejected ? "rejects the change, and appends an empty entry" : "appends the change"

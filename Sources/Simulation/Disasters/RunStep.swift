@@ -30,6 +30,9 @@ enum RunStep: Hashable {
     case hang(MemberID)
     /// A member loses everything that isn't on disk, and restarts immediately.
     case crash(MemberID)
+    /// A member whose disk hangs crashes in the middle of writing, and restarts immediately. It keeps the entries that
+    /// were waiting, but loses the hard state that follows them.
+    case tear(MemberID)
     /// Three seconds pass, in which clocks tick and new messages arrive. One member may be paused meanwhile.
     case wait(paused: MemberID?)
     /// All faults end, the cluster stabilizes, and the client reads from every voter. In a run with a permanently dead
@@ -38,7 +41,7 @@ enum RunStep: Hashable {
 
     var isFault: Bool {
         switch self {
-        case .crash, .hang, .repeatSnapshot: true
+        case .crash, .tear, .hang, .repeatSnapshot: true
         case .wait(let paused): paused != nil
         case .timeout, .heartbeat, .deliver, .request, .end: false
         }
@@ -56,6 +59,8 @@ enum RunStep: Hashable {
         case renew
         /// Watches all keys, or resumes that watch after its last event.
         case watch
+        /// Adds a voter to the cluster.
+        case add(MemberID)
         /// Removes a member from the cluster.
         case remove(MemberID)
         /// Removes all other members in one joint change.
@@ -90,7 +95,9 @@ struct MemberState: Equatable {
     var base = LogIndex.zero
     /// The keys in that snapshot.
     var snapshotKeys: [String] = []
-    /// The Raft log, omitting the setup entries that every member has before the first step.
+    /// The last of the setup entries, which every founder has before the first step.
+    var lastSetupIndex = LogIndex.zero
+    /// The Raft log, omitting the setup entries.
     var entries: [Entry] = []
     var committed = LogIndex.zero
     /// The last entry that has been fsynced to the write-ahead log.
@@ -107,13 +114,13 @@ struct MemberState: Equatable {
 
     func entry(at index: LogIndex) -> Entry? { entries.first { $0.index == index } }
 
-    /// Whether `entry` is in the log, or its index is covered by the snapshot.
-    func holds(_ entry: Entry) -> Bool { entry.index <= base || entries.contains(entry) }
+    /// Whether `entry` is in the log, or its index is covered by the snapshot or the setup.
+    func holds(_ entry: Entry) -> Bool { entry.index <= max(base, lastSetupIndex) || entries.contains(entry) }
 
     func isLeader(in term: Term) -> Bool { role == .leader && self.term == term }
 }
 
-/// The members of a stepped cluster have the IDs 1, 2 and 3, and are named n1, n2 and n3.
+/// The members of a stepped cluster have the IDs 1, 2, 3 and so on, and are named n1, n2 and n3.
 extension MemberID {
     init(position: Int) { self.init(rawValue: UInt64(position + 1)) }
 

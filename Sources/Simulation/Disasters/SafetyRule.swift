@@ -25,6 +25,9 @@ package struct SafetyRule: Sendable {
         case snapshots
         /// A disk never recovers, and memory holds only one batch of unwritten changes. The last step tries a put.
         case deadDisk
+        /// The last member only joins when an operator adds it, and a crash can tear a write. The search can't find a
+        /// run that needs these, so it follows a script (ScriptedDisaster.swift).
+        case additionsAndTornWrites
     }
 
     /// The name that selects the rule in `visualizer demo --without-rule`.
@@ -81,6 +84,10 @@ package struct SafetyRule: Sendable {
             name: "inherited-change",
             sentence: "A new leader accepts a membership change only when it has applied the log that it inherited.",
             features: [.removals], raftFlaws: .forgetsInheritedChange),
+        SafetyRule(
+            name: "infer-commit",
+            sentence: "A member with two membership changes in its log treats the first one as committed.",
+            features: [.additionsAndTornWrites], raftFlaws: .infersNoCommit),
         SafetyRule(
             name: "joint-majorities",
             sentence:

@@ -10,13 +10,13 @@
 //
 // Only the inputs are saved. A replay runs the real members again, and fails if the client no longer sees an anomaly.
 //
-// READ NEXT  DisasterReport.swift
+// READ NEXT  ScriptedDisaster.swift
 
 import Identifiers
 import RaftMessages
 
 extension Disaster {
-    private static let supportedSizes = 1...3
+    private static let supportedSizes = 1...4
 
     /// The cluster size and the steps, in the format shown above.
     package var savedSteps: String {
@@ -48,10 +48,12 @@ extension RunStep {
         case .timeout(let id): "timeout \(id.name)"
         case .heartbeat(let id): "heartbeat \(id.name)"
         case .deliver(let type, let from, let to, let age): "deliver \(type) \(from.name) \(to.name) \(age)"
+        case .request(.add(let added), let id): "add \(added.name) at \(id.name)"
         case .request(.remove(let removed), let id): "remove \(removed.name) at \(id.name)"
         case .request(let call, let id): "\(call) \(id.name)"
         case .hang(let id): "hang \(id.name)"
         case .crash(let id): "crash \(id.name)"
+        case .tear(let id): "tear \(id.name)"
         case .wait(paused: nil): "wait"
         case .wait(paused: let id?): "wait without \(id.name)"
         case .repeatSnapshot, .end: "\(self)"
@@ -72,10 +74,11 @@ extension RunStep {
 
     private static func possibleSteps(size: Int, deliveryAge: Int) -> [RunStep] {
         let members = (0..<size).map(MemberID.init(position:))
-        let calls = [.put, .get, .lease, .renew, .watch, .removeOthers] + members.map(Call.remove)
+        let changes = members.map(Call.add) + members.map(Call.remove)
+        let calls = [.put, .get, .lease, .renew, .watch, .removeOthers] + changes
         var steps: [RunStep] = [.repeatSnapshot, .wait(paused: nil), .end]
         for id in members {
-            steps += [.timeout(id), .heartbeat(id), .hang(id), .crash(id), .wait(paused: id)]
+            steps += [.timeout(id), .heartbeat(id), .hang(id), .crash(id), .tear(id), .wait(paused: id)]
             steps += calls.map { .request($0, at: id) }
             for peer in members {
                 steps += MessageType.named.map { .deliver($0, from: id, to: peer, age: deliveryAge) }

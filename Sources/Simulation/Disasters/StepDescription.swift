@@ -47,7 +47,8 @@ struct StepDescription {
     var actingMember: MemberID? {
         guard result.happened else { return nil }
         return switch step {
-        case .timeout(let id), .heartbeat(let id), .request(_, let id), .hang(let id), .crash(let id): id
+        case .timeout(let id), .heartbeat(let id), .request(_, let id), .hang(let id): id
+        case .crash(let id), .tear(let id): id
         case .deliver, .repeatSnapshot: result.arrived?.to
         case .wait, .end: nil
         }
@@ -56,7 +57,7 @@ struct StepDescription {
     /// Whether the step's first sentence is about the acting member, so the next one can call it "It".
     private var isActingMemberTheSubject: Bool {
         switch step {
-        case .timeout, .heartbeat, .hang, .crash: true
+        case .timeout, .heartbeat, .hang, .crash, .tear: true
         case .request, .deliver, .repeatSnapshot, .wait, .end: false
         }
     }
@@ -151,6 +152,7 @@ struct StepDescription {
         case .heartbeat: "\(member.name) sends heartbeats."
         case .hang: "\(member.name) \(phrase(for: FaultInjected.kind, at: member) ?? "")."
         case .crash: "\(member.name) crashes and restarts."
+        case .tear: "\(member.name) crashes while writing, and restarts with the entries but not the commit index."
         case .repeatSnapshot: "The earlier snapshot arrives again."
         case .request(.put, _): "Client: put \(result.key)."
         case .request(.get, _): "Client: get."
@@ -159,6 +161,7 @@ struct StepDescription {
         case .request(.watch, _):
             isRepeated
                 ? "Client: resume the watch after its last revision." : "Client: watch all keys."
+        case .request(.add(let id), _): "Operator: add \(id.name)."
         case .request(.remove(let id), _): "Operator: remove \(id.name)."
         case .request(.removeOthers, _): "Operator: remove all but \(member.name)."
         case .deliver, .wait, .end: deliveryText
@@ -202,11 +205,12 @@ struct StepDescription {
 // MARK: Naming entries
 
 extension Entry {
-    /// What the entry does. The only membership changes in these runs are removals.
+    /// What the entry does. The membership changes in these runs only add and remove voters.
     var content: DisasterReport.Content {
-        if let change = Raft.Change(self)?.asV2 {
-            let names = change.changes.map(\.nodeID.name)
-            return names.count == 1 ? .removal(member: names[0]) : .jointChange
+        if let changes = Raft.Change(self)?.asV2.changes {
+            guard changes.count == 1 else { return .jointChange }
+            let member = changes[0].nodeID.name
+            return changes[0].type == .addNode ? .addition(member: member) : .removal(member: member)
         }
         switch (try? InternalRaftRequest(decoding: data))?.command {
         case .put(let put): return .put(key: put.key.lossyText)
@@ -220,6 +224,7 @@ extension Entry {
     var name: String {
         switch content {
         case .put(let key): key
+        case .addition(let member): "“add \(member)”"
         case .removal(let member): "“remove \(member)”"
         case .jointChange: "the joint change"
         case .leaseGrant: "the lease"
@@ -231,9 +236,10 @@ extension Entry {
 }
 
 extension [Entry] {
-    /// Lists the entries that carry a command. If they're all empty, names just the last one.
+    /// Lists the entries that carry a command. If they're all empty, names just the last one. The entries from term 1,
+    /// which add the founders, are part of the setup and never shown.
     var names: String {
-        let commands = filter { !$0.data.isEmpty }
+        let commands = filter { !$0.data.isEmpty && $0.term > 1 }
         if commands.isEmpty { return last?.name ?? "" }
         return commands.map(\.name).joinedWithAnd
     }

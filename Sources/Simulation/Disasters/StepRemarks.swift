@@ -102,7 +102,7 @@ extension MemberTransition {
 
 extension Raft.Majority {
     /// The voters as a phrase, such as "n1 and n2" or "only n1".
-    fileprivate var names: String {
+    var names: String {
         let list = members.map(\.name).joinedWithAnd
         return members.count == 1 ? "only \(list)" : list
     }

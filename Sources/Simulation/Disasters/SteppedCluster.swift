@@ -4,7 +4,7 @@
 // or network running on its own: `perform` carries out one `RunStep` and records the result. A message stays in flight
 // until a step delivers it, and counts as lost if none does.
 //
-// Every run starts from the same state: n1 is the leader in term 2, all logs are equal, and there are no keys.
+// Every run starts in the same way: n1 is the leader in term 2, the founders' logs are equal, and there are no keys.
 //
 // Elections work as in the Raft paper, without pre-votes and without ignoring candidates (Elections.swift). Those
 // refinements only delay an election until the leader has been silent for a while, so they'd just make runs longer.
@@ -40,6 +40,8 @@ final class SteppedCluster {
 
     let members: [SteppedMember]
     let client: VerifyingClient
+    /// The last log index before the first step. Setup appends one entry per founder and the first leader's empty one.
+    let lastSetupIndex: LogIndex
     /// One result for each step performed so far.
     private(set) var results: [StepResult] = []
     /// The members' states before the first step.
@@ -73,15 +75,16 @@ final class SteppedCluster {
             options.flaws = rule.memberFlaws
         }
 
-        let peers = (1...UInt64(size)).map {
-            ClusterPeer(id: MemberID(rawValue: $0), name: "n\($0)", peerURLs: ["http://10.0.0.\($0):2380"])
-        }
+        let peers = (0..<size).map { Self.peer(MemberID(position: $0)) }
+        let founders = rule.allows(.additionsAndTornWrites) ? Array(peers.dropLast()) : peers
         let client = VerifyingClient()
         members = peers.map { peer in
             options.name = peer.name
-            let bootstrap = Bootstrap(own: peer.id, of: MemoryShell.cluster, peers: peers)
+            let knownPeers = founders.contains(peer) ? founders : []
+            let bootstrap = Bootstrap(own: peer.id, of: MemoryShell.cluster, peers: knownPeers)
             return SteppedMember(bootstrap, options: options, limits: limits, client: client, trace: trace)
         }
+        lastSetupIndex = LogIndex(rawValue: UInt64(founders.count + 1))
         self.rule = rule
         self.client = client
         self.trace = trace
@@ -93,6 +96,10 @@ final class SteppedCluster {
         initialStates = states
 
         for step in steps { perform(step) }
+    }
+
+    private static func peer(_ id: MemberID) -> ClusterPeer {
+        ClusterPeer(id: id, name: id.name, peerURLs: ["http://10.0.0.\(id.rawValue):2380"])
     }
 
     /// Returns the member configuration for the rule's search features. It's the same with the rule on and off.
@@ -127,9 +134,6 @@ final class SteppedCluster {
 
     /// The leader with the highest term.
     var leader: SteppedMember? { members.filter { $0.role == .leader }.max { $0.term < $1.term } }
-
-    /// The last log index before the first step. Setup appends one entry per member and the first leader's empty one.
-    var lastSetupIndex: LogIndex { LogIndex(rawValue: UInt64(members.count + 1)) }
 
     var states: [MemberState] { members.map { $0.state(after: lastSetupIndex) } }
 
@@ -185,14 +189,23 @@ final class SteppedCluster {
             guard !members.contains(where: \.diskHangs) else { return false }
             self[id].diskHangs = true
             self[id].traceFault(.diskHangs)
-        case .crash(let id):
-            guard self[id].role != nil else { return false }
-            if client.watchedMember == id { client.watchedMember = nil }
-            self[id].start(at: now)
-            runTurn(self[id])
+        case .crash(let id): return crash(self[id])
+        case .tear(let id):
+            guard self[id].diskHangs else { return false }
+            self[id].writePendingEntries()
+            return crash(self[id])
         case .wait(let paused): wait(paused: paused)
         case .end: end()
         }
+        return true
+    }
+
+    /// Crashes and restarts a member. Returns false if it has stopped for good.
+    private func crash(_ member: SteppedMember) -> Bool {
+        guard member.role != nil else { return false }
+        if client.watchedMember == member.id { client.watchedMember = nil }
+        member.start(at: now)
+        runTurn(member)
         return true
     }
 
@@ -277,6 +290,8 @@ final class SteppedCluster {
                 $0.openWatch(stream)
                 $0.watchRequest(stream, request.view, from: .server, into: &$1)
             }
+        case .add(let id):
+            propose(.single(ConfChange(type: .addNode, nodeID: id, context: Self.peer(id).json)), at: member)
         case .remove(let id): propose(.single(ConfChange(type: .removeNode, nodeID: id)), at: member)
         case .removeOthers:
             let changes = members.filter { $0 !== member }.map { ConfChangeSingle(type: .removeNode, nodeID: $0.id) }

@@ -5,7 +5,7 @@
 //
 // The disaster search starts thousands of clusters per second, so the disks are in memory (MemoryShell.swift), with the
 // simplest fault model that can lose data. Writes normally complete right away. While the disk hangs they queue up
-// instead, and a crash discards the queue.
+// instead, and a crash discards the queue, or tears it and keeps just the entries.
 //
 // READ NEXT  VerifyingClient.swift
 
@@ -97,6 +97,7 @@ final class SteppedMember {
             vote: raft.vote,
             base: raft.log.base.index,
             snapshotKeys: hasSnapshot ? shell.member.storedWrites.map(\.key) : [],
+            lastSetupIndex: lastSetupIndex,
             entries: raft.log.entries.filter { $0.index > lastSetupIndex },
             committed: raft.log.committed,
             durable: raft.log.durable,
@@ -107,7 +108,15 @@ final class SteppedMember {
             isCongested: shell.member.state.backend.isCongested)
     }
 
-    // MARK: Starting
+    // MARK: Crashing and starting
+
+    /// Writes the pending entries to the WAL without their hard state, which is what a torn write can leave.
+    func writePendingEntries() {
+        for case .log(var write) in shell?.backlog ?? [] {
+            write.hardState = nil
+            disks.write(write)
+        }
+    }
 
     /// Boots the member from its disks at time `now`, in milliseconds. If it's already running, it crashes first.
     func start(at now: Int) {

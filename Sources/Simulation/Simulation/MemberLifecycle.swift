@@ -45,17 +45,19 @@ extension Cluster {
     // MARK: Starting
 
     /// Starts a new member with an empty log. It receives all data once a leader has added it to the cluster.
-    package func add(_ id: MemberID) { add(id, initialMembers: []) }
+    package func add(_ id: MemberID) {
+        create(id, initialMembers: [])
+        start(id)
+    }
 
-    /// Creates and starts a member. `initialMembers` lists the founding members, or is empty if it's joining later.
-    func add(_ id: MemberID, initialMembers: [ClusterPeer]) {
+    /// Creates a member that's down. `initialMembers` lists the founding members, or is empty if it's joining later.
+    func create(_ id: MemberID, initialMembers: [ClusterPeer]) {
         precondition(members[id] == nil, "there is a member \(id) already")
         let member = SimulatedMember(
             id, bootstrap: Bootstrap(own: id, of: Self.clusterID, peers: initialMembers),
             disk: newDisk(), flaws: settings.flaws)
         member.syncTime = settings.syncTime
         members[id] = member
-        start(id)
     }
 
     /// Starts a member from the files on its disk. Does nothing if it's already up or has been removed.

@@ -112,6 +112,7 @@ extension Cluster {
             }
             onSnapshot?(receiver)
         }
+        if delivery.message.type == .app { onAppend?(receiver, delivery.message) }
 
         clusterTrace?.incomingMessage = delivery.name
         turn(receiver) { process, output in process.received(delivery.message, into: &output) }

@@ -45,6 +45,8 @@ package final class Cluster {
         package var size = 3
         /// If not empty, the cluster begins with these members instead, on the machines n1, n2 and so on.
         package var foundingMembers: [Bootstrap] = []
+        /// An initial member that doesn't start together with the others. It stays down until `start` is called.
+        var lateFounder: MemberID?
         /// The options shared by all members. Each start fills in the seed, name, client URLs and tick length.
         package var member = Member.Options()
         /// The network conditions at the start.
@@ -125,6 +127,8 @@ package final class Cluster {
     var onExternalEvent: ((ExternalEvent) -> Void)?
     /// Called just before a member's Raft receives a leader's snapshot.
     var onSnapshot: ((SimulatedMember) -> Void)?
+    /// Called just before a member's Raft receives an append.
+    var onAppend: ((SimulatedMember, Message) -> Void)?
     /// Returns true to drop a message before it reaches the network. Used for a scenario's `lose` command.
     var dropsOnSend: ((Message) -> Bool)?
     /// Returns true to drop a message just as it's about to arrive.
@@ -195,7 +199,10 @@ package final class Cluster {
 
         if settings.foundingMembers.isEmpty {
             let initialMembers = (1...settings.size).map { peer(MemberID(rawValue: UInt64($0))) }
-            for initialMember in initialMembers { add(initialMember.id, initialMembers: initialMembers) }
+            for id in initialMembers.map(\.id) {
+                create(id, initialMembers: initialMembers)
+                if id != settings.lateFounder { start(id) }
+            }
         } else {
             for (number, bootstrap) in zip(1..., settings.foundingMembers) {
                 install(bootstrap, on: "n\(number)", with: newDisk())

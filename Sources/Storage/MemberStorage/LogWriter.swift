@@ -51,8 +51,8 @@ package struct LogWrites: ~Copyable, Sendable {
         batch.add(write.entries)
         if let newer = write.hardState { state = newer }
 
-        // Raft doesn't ask for an fsync if only the commit index changed, because a restarted member can relearn that
-        // from the leader. Such a change waits for the next record or the next `tick`.
+        // Raft doesn't ask for an fsync if only the commit index changed (Raft/Durability.swift). Such a change waits
+        // for the next record or the next `tick`.
         if write.mustSync { wait(for: write.ticket) }
     }
 
@@ -109,7 +109,8 @@ package struct LogWrites: ~Copyable, Sendable {
     /// Adds the hard state as the last record.
     mutating func finish() {
         // The hard state goes last because its commit index may refer to entries in this batch. If it came first, a
-        // torn write could leave a WAL that says entry 9 is committed but ends at entry 7.
+        // torn write could leave a WAL that says entry 9 is committed but ends at entry 7. This way it can keep
+        // the entries and lose the hard state instead, which Raft has to allow for (`impliedCommit` in Safety.swift).
         //
         // It also mustn't be held back when the batch has the member's own snapshot. Startup would ignore a snapshot
         // beyond the last commit index, and by then the segments before that snapshot may have been deleted.

@@ -316,8 +316,8 @@ extension WriteAheadLog {
         }
 
         // Decide whether the batch needs an fsync. Other members rely on this one's entries, snapshots, term and vote,
-        // so those must be durable before it replies. A new commit index can wait, because a member that loses it in a
-        // crash learns it again from the leader (Raft thesis, section 3.8).
+        // so those must be durable before it replies. A new commit index can wait. It also decides which membership
+        // changes are in effect, but Raft infers enough of it from the entries after a crash (Raft/Safety.swift).
         if batch.lastEntry != nil || batch.lastSnapshot != nil { needsSync = true }
         if let new = batch.lastState {
             Invariants.check(from: state, to: new)

@@ -183,7 +183,9 @@ def test_another_cluster_that_has_removed_the_same_id_does_not_stop_a_member(kin
     stranger, member = other_cluster.members
     other_cluster.move_leader(stranger)
     removed_id = other_cluster.identity(member)
-    other_cluster.remove(member)
+    request = pb.MemberRemoveRequest(ID=removed_id)
+    other_cluster.ask("MemberRemove", request, already="etcdserver: member not found")
+    member.close()
 
     # A founding member's ID is a hash of its peer URL, so the member gets the same one in a cluster of its own.
     cluster = Cluster([], FLAGS)

@@ -160,6 +160,11 @@ extension TLAExport {
                 member.id,
                 "learned from a vote that \(advanced.commit) is committed; in the specification, only a "
                     + "leader's messages report that")
+        } else if member.lastReceived.type == .app, advanced.commit > member.lastReceived.commit {
+            warn(
+                member.id,
+                "inferred from a later membership change that \(advanced.commit) is committed; the specification has "
+                    + "no such rule")
         }
     }
 

@@ -34,7 +34,7 @@ package struct TLAExport: ~Copyable {
     ///   - joint configurations, which change several members at once
     ///   - messages that arrive twice
     ///   - a term that a member learns from a message that has no line, such as a rejected pre-vote
-    ///   - a commit index that a member learns from a vote
+    ///   - a commit index that a member learns from a vote, or infers from a later membership change
     package private(set) var warnings: [String] = []
     package private(set) var lineCount = 0
 

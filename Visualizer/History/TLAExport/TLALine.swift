@@ -118,6 +118,13 @@ struct TLALine {
     }
 
     private func write(_ message: TraceMessage, to json: inout JSONWriter) {
+        // The specification's vote requests don't say what's committed. If that matters, there's a warning.
+        var message = message
+        if message.type == .vote {
+            message.commit = .zero
+            message.rejectHint = .zero
+        }
+
         // A follower can only commit entries that it has, so the specification caps an append's commit index at its
         // last entry.
         let lastIndex = message.index.rawValue &+ UInt64(truncatingIfNeeded: message.entries)

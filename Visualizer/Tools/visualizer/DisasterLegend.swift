@@ -62,6 +62,7 @@ struct DisasterLegend {
         case .empty, .put: nil
         case .leaseGrant: "a lease"
         case .leaseRevocation: "its revocation"
+        case .addition(let member): "add \(member)"
         case .removal(let member): "remove \(member)"
         case .jointChange: "a joint change of several members at once"
         case .snapshot: "a snapshot with these keys"

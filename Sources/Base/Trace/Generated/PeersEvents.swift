@@ -110,11 +110,11 @@ package struct TraceMessage: FieldGroup {
     package var entries: Int = 0
     /// Their size.
     package var sizeBytes: Int = 0
-    /// The leader's commit index, limited to what the receiver is known to have.
+    /// The sender's commit index. In a heartbeat, it is limited to what the receiver is known to have.
     package var commit: LogIndex = .zero
     /// Whether the sender rejects the request.
     package var reject: Bool = false
-    /// With `reject`: an index at which the two logs may match.
+    /// With `reject`: an index at which the two logs may match. In a vote request: the term of the entry at `commit`.
     package var rejectHint: LogIndex = .zero
     /// The last entry that the snapshot includes.
     package var snapshotIndex: LogIndex = .zero

@@ -10,6 +10,7 @@
 //     Simulation-C7, C10          Members don't fail or block their event loop.     SimulatedTurns.swift
 //     Simulation-C11, C12         Upgrades and downgrades are safe.                 VersionChanges.swift
 //     Simulation-C13              Refusing to start leaves the files untouched.     CorruptLogs.swift
+//     Simulation-C14              A quorum is enough to elect a leader.             QuorumPhase.swift
 //     Simulation-K1...K10         Clients get the guarantees that etcd documents.   ReferenceHistory.swift
 //
 // READ NEXT  Clients.swift
@@ -44,6 +45,8 @@ package struct RuleViolation: Error, Hashable, Sendable, CustomStringConvertible
         case storageVersionsAreTrue = "Simulation-C12"
         /// A member that refuses to start leaves its files as they are.
         case refusedStartsChangeNothing = "Simulation-C13"
+        /// A quorum elects a leader without the other members, if one of its voters knows the configuration.
+        case quorumElectsLeader = "Simulation-C14"
         /// The revisions have no gaps, and each change follows from the state before it.
         case revisionsHaveNoGaps = "Simulation-K1"
         /// An acknowledged write is in the history, at its revision.

@@ -9,8 +9,8 @@
 //     a directory      the current entries   the fsynced entries + a prefix of the unsynced changes
 //
 // Killing a process is a different kind of crash. The operating system keeps running, so the next process can read
-// everything that was written. A power failure could still lose that data, though, so a program has to fsync what it
-// finds at startup before acknowledging it.
+// everything that was written, which may be just the first pages of the last write. A power failure could still lose
+// that data, though, so a program has to fsync what it finds at startup before acknowledging it.
 //
 //     workload --write, fsync, rename...--> SimulatedDisk ----afterCrash(mode)----> another SimulatedDisk
 //                                              |  each of these is a crash point             |
@@ -40,6 +40,7 @@ package import RandomGenerator
 ///     all unsynced data is lost                   CrashMode.synced
 ///     any subset of sectors survives              CrashMode.anySectors       possibly in older versions
 ///     a write is torn                             CrashMode.inOrder, .firstBytes
+///     a kill ends a write between two pages       crashAt(point:)
 ///     the disk is full                            Settings.capacityBytes
 ///     operations fail                             fail(_:), Settings.errorsPerMille
 ///     an fsync fails and loses data               fail(_:)                   a retry succeeds, but doesn't save it
@@ -115,6 +116,9 @@ package final class SimulatedDisk: Disk {
     /// Schedules a crash at crash point number `point`, counting from 1. The operation that reaches it throws
     /// `.crashed`, and so do all later ones. Pass `.max` to cancel a crash that hasn't happened yet.
     package func crashAt(point: Int) { scheduledCrashPoint = point }
+
+    /// Whether the scheduled crash will interrupt the next operation that has a crash point.
+    var crashesAtNextPoint: Bool { crashPoints.total + 1 >= scheduledCrashPoint }
 
     /// Numbers a new operation. Throws if the disk has crashed or injects an error. `call` is the system call to name
     /// in that error.

@@ -17,6 +17,9 @@ import RandomGenerator
 
 /// A handle to an open file. Dropping the last reference closes it and releases its locks.
 package final class SimulatedFile: DiskFile {
+    /// The size of a page in the operating system's cache.
+    private static let pageBytes = 4096
+
     package let path: String
     private let disk: SimulatedDisk
     private let image: FileImage
@@ -79,8 +82,19 @@ package final class SimulatedFile: DiskFile {
             throw DiskError(.write, path, .noSpace)
         }
 
-        writeToImage(bytes, at: offset)
+        let writtenCount = disk.crashesAtNextPoint ? interruptedLength(of: offset..<end) : bytes.count
+        writeToImage(bytes.prefix(writtenCount), at: offset)
         try disk.reachCrashPoint(.write, path, .write, at: offset, count: bytes.count)
+    }
+
+    /// Picks how many bytes of a write reach the operating system's cache before the process dies.
+    private func interruptedLength(of write: Range<Int>) -> Int {
+        // Linux copies a write into its cache one page at a time, and stops between two pages if the process has been
+        // killed. So it doesn't take a power failure to tear a write.
+        let firstPage = write.lowerBound / Self.pageBytes
+        let lastPage = (write.upperBound - 1) / Self.pageBytes
+        let end = (disk.random.roll(firstPage...lastPage) + 1) * Self.pageBytes
+        return min(end, write.upperBound) - write.lowerBound
     }
 
     private func writeToImage(_ bytes: ByteView, at offset: Int) {

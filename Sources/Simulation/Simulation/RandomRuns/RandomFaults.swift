@@ -3,19 +3,20 @@
 // During a run's fault phase (RandomRun.swift), one of these happens at random intervals:
 //
 //     processes    a kill or power failure, possibly during a disk operation or on several members at once; a pause
-//     disks        fsyncs become slow, or hang for seconds
+//     disks        fsyncs become slow, or hang for seconds; WAL writes pile up
 //     network      a partition, or a link that's cut in one direction
-//     operators    a member is added, promoted or removed; a leadership transfer; a needless election; an alarm,
+//     operators    members are added, promoted or removed; a leadership transfer; a needless election; an alarm,
 //                  during which puts are rejected
 //
 // Most faults schedule their own end, and the next fault doesn't wait for that, so they overlap. They come on top of
-// the message loss and clock drift that the run was set up with.
+// the message loss and clock drift that the run was set up with. A few more are aimed at moments that are too short to
+// hit by chance, such as a member's start or the write in which it catches up.
 //
 // The weights and durations are judgment calls. Harsher faults reach rarer states, but leave less time in which the
 // cluster works and there are responses to check. The tests require minimum counts of important events (Counts.swift).
 //
 // SHOWN BY  RandomFaultTests
-// READ NEXT  RandomRunLiveness.swift
+// READ NEXT  QuorumPhase.swift
 
 import EtcdAPI
 import Identifiers
@@ -31,6 +32,8 @@ extension RandomRun {
         /// Can exceed a lease's TTL, so that a leader wakes up to leases that have expired by its own clock.
         static let pause = 1...6000
         static let diskHang = 1000...6000
+        /// Usually lasts for several membership changes.
+        static let logStall = 200...1000
         static let alarm = 1...1000
         static let partition = 100...3000
         /// Leaves time for the other members to elect a new leader.
@@ -49,6 +52,11 @@ extension RandomRun {
     private static let simultaneousCrashes = 3
     /// The chance, per thousand, that a killed member crashes again soon after its restart.
     private static let crashAfterKillPerMille = 800
+    /// An append with this many entries means that its receiver is catching up.
+    private static let catchUpEntries = 10
+    /// How many membership changes an operator makes in a row, and the milliseconds between them.
+    private static let changesInBurst = 3
+    private static let changeInterval = 20...300
     /// The time between attempts to get a stale read from an isolated leader, in milliseconds.
     private static let staleReadProbeInterval = 50
     /// Membership changes steer the number of voters toward this range.
@@ -84,7 +92,10 @@ extension RandomRun {
         case 12..<16: transferLeadership(from: leader)
         case 16..<18: hangDisk(of: random.pick(usuallyLeader))
         case 18: raiseAlarm(for: anyMember, at: leader)
-        default: changeMembership(at: leader)
+        case 19..<23:
+            stallLog(of: anyMember)
+            changeMembership(times: Self.changesInBurst)
+        default: proposeMembershipChange()
         }
     }
 
@@ -103,6 +114,7 @@ extension RandomRun {
     func scheduleRestart(of id: MemberID) {
         let downtime = isFaultPhaseOver ? FaultDuration.downtimeAfterFaultPhase : random.pick(FaultDuration.downtimes)
         cluster.schedule(after: random.roll(downtime)) { [unowned self] in
+            if keptDown.contains(id) { return }
             if isFaultPhaseOver { return cluster.start(id) }
             if corruptsLogs, random.once(in: 2) { return cluster.startWithCorruptLog(id) }
 
@@ -112,8 +124,27 @@ extension RandomRun {
             if !member.isUp, member.wasKilled, random.happens(perMille: Self.crashAfterKillPerMille) {
                 crashDuringDiskOperation(id)
             }
+
+            // The leader would soon correct whatever the crash made the member forget. Sometimes it mustn't get the
+            // chance, so that the member acts on what it found on its disk.
+            if !member.isUp, random.once(in: 3) { cutOffFromLeader(id) }
             cluster.start(id)
         }
+    }
+
+    /// Starts a founder after the others have formed the cluster without it.
+    func scheduleLateStart(of id: MemberID) {
+        // With `--initial-cluster-state=existing`, it doesn't write the bootstrap entries but gets them from the leader.
+        if random.once(in: 2) { cluster.member(id).bootstrap = Bootstrap(own: id, of: Cluster.clusterID, peers: []) }
+        if random.once(in: 2) { crashDuringDiskOperation(id) }
+        scheduleRestart(of: id)
+    }
+
+    /// Sometimes crashes a follower in the middle of writing a large append. Such a write spans many sectors, so a
+    /// crash can keep its first entries and lose the rest.
+    func interruptCatchUp(of member: SimulatedMember, by append: Message) {
+        guard !isFaultPhaseOver, append.entries.count >= Self.catchUpEntries, random.once(in: 2) else { return }
+        cluster.crashWhileWriting(member.id, after: 1)
     }
 
     private func pause(_ id: MemberID) {
@@ -130,6 +161,16 @@ extension RandomRun {
         cluster.setSyncTime(of: id, SimulatedMember.infiniteSyncTime)
         cluster.schedule(after: random.roll(FaultDuration.diskHang)) { [unowned self] in
             cluster.setSyncTime(of: id, Self.normalSyncTime)
+        }
+    }
+
+    /// Holds up a member's WAL writer, so that everything it receives in the meantime goes into one large write.
+    private func stallLog(of id: MemberID) {
+        let member = cluster.member(id)
+        member.isLogStalled = true
+        cluster.schedule(after: random.roll(FaultDuration.logStall)) { [unowned self] in
+            member.isLogStalled = false
+            if member.isUp, !isFaultPhaseOver { cluster.resumeWriter(of: member) }
         }
     }
 
@@ -153,6 +194,14 @@ extension RandomRun {
             cluster.network.partition([Array(members[..<splitIndex]), Array(members[splitIndex...])])
         }
         cluster.schedule(after: duration) { [unowned self] in cluster.network.heal() }
+    }
+
+    /// Keeps the leader's messages from reaching one member for a while.
+    private func cutOffFromLeader(_ id: MemberID) {
+        guard let leader = cluster.leader else { return }
+        let link = Link(from: leader, to: id)
+        cluster.network.cut(link)
+        cluster.schedule(after: FaultDuration.leaderIsolation) { [unowned self] in cluster.network.restore(link) }
     }
 
     /// Cuts the leader off from the other members, but not from its clients, and tries to get a stale read from it.
@@ -187,9 +236,18 @@ extension RandomRun {
         }
     }
 
-    /// Proposes a random membership change, if `leader` really is a leader.
-    private func changeMembership(at leader: MemberID) {
-        guard let raft = cluster.member(leader).raft, raft.role == .leader else { return }
+    /// Makes several membership changes in quick succession, so that a member that's behind gets them all at once.
+    private func changeMembership(times: Int) {
+        guard times > 0, !isFaultPhaseOver else { return }
+        proposeMembershipChange()
+        cluster.schedule(after: random.roll(Self.changeInterval)) { [unowned self] in
+            changeMembership(times: times - 1)
+        }
+    }
+
+    /// Proposes a random membership change, if there's a leader.
+    func proposeMembershipChange() {
+        guard let leader = cluster.leader, let raft = cluster.member(leader).raft else { return }
         if usesJointConsensus { return proposeJointChange(at: raft) }
 
         // Deal with any learner (a non-voting member) first. We usually promote it, by adding it as a voter.

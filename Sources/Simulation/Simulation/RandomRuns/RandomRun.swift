@@ -4,16 +4,17 @@
 // settings, the clients' requests and the faults instead. The simulation is deterministic, so you can reproduce a
 // failure by running its seed again.
 //
-// A replicated database makes two kinds of guarantees, so a run has two phases:
+// A replicated database makes two kinds of guarantees, safety and liveness. A run tests them in three phases:
 //
 //     fault phase       faults of every kind, all the time      no response is ever wrong (safety)
+//     quorum phase      only a quorum of the voters is running  they elect a leader (liveness)
 //     liveness phase    the faults stop and members restart     the cluster serves requests again (liveness)
 //
 // Throughout, the simulator checks its invariants (ClusterChecks.swift), and leaders compare the members' data and must
 // never find a difference (Member/Maintenance/CorruptionChecker.swift).
 //
-// This file sets up the run. The clients are in RandomWorkload.swift, the faults in RandomFaults.swift, and the final
-// checks in RandomRunLiveness.swift. All times are in simulated milliseconds.
+// This file sets up the run. The clients are in RandomWorkload.swift, the faults in RandomFaults.swift, and the last two
+// phases in QuorumPhase.swift and RandomRunLiveness.swift. All times are in simulated milliseconds.
 //
 // SHOWN BY  RandomFaultTests
 // READ NEXT  RandomWorkload.swift
@@ -22,6 +23,7 @@ import Identifiers
 package import Member
 import Membership
 package import Raft
+import RaftMessages
 import RandomGenerator
 import Work
 
@@ -35,6 +37,8 @@ package final class RandomRun {
     package let cluster: Cluster
     var random: RandomGenerator
     var isFaultPhaseOver = false
+    /// The members that mustn't restart, because the quorum phase is testing the others without them.
+    var keptDown: Set<MemberID> = []
 
     /// The fault phase ends once `requestCount` reaches this.
     private let requestLimit: Int
@@ -73,6 +77,7 @@ package final class RandomRun {
         settings.randomizeRaft(usesJointConsensus: usesJointConsensus, random: &random)
         settings.randomizeMaintenance(seed: seed, random: &random)
         settings.randomizeDiskAndNetwork(random: &random)
+        settings.randomizeFounders(random: &random)
         meanFaultInterval = random.pick([200, 500, 1500])
         if changesVersions { settings.enableVersionChanges(random: &random) }
         cluster = Cluster(settings, seed: random.next())
@@ -86,7 +91,7 @@ package final class RandomRun {
         self.random = random
     }
 
-    /// Runs both phases. Returns the first violation, or nil if the cluster passed.
+    /// Runs all three phases. Returns the first violation, or nil if the cluster passed.
     package func run() -> RuleViolation? {
         // The observer records the reference history that responses are checked against (ReferenceHistory.swift).
         cluster.watchers = [
@@ -99,6 +104,8 @@ package final class RandomRun {
             if case .crashed(let id, _) = event { scheduleRestart(of: id) }
         }
         for id in cluster.ids { cluster.member(id).clockRatePerMille = random.roll(Self.clockSpeedsPerMille) }
+        cluster.onAppend = { [unowned self] member, append in interruptCatchUp(of: member, by: append) }
+        if let id = cluster.settings.lateFounder { scheduleLateStart(of: id) }
 
         // Start the clients, faults and operators. Each of these events schedules its own successor.
         scheduleRequests()
@@ -112,6 +119,8 @@ package final class RandomRun {
         while requestCount < requestLimit, cluster.firstViolation == nil {
             cluster.run(for: Self.progressCheckInterval)
         }
+        stopFaults()
+        if cluster.firstViolation == nil { runQuorumPhase() }
         if cluster.firstViolation == nil { runLivenessPhase() }
         return cluster.firstViolation
     }
@@ -125,7 +134,10 @@ extension Cluster.Settings {
     /// Chooses how often a member takes snapshots, and how much work it does at a time (`WorkLimits`).
     fileprivate mutating func randomizeLimits(seed: UInt64, random: inout RandomGenerator) {
         member.snapshotCount = random.pick([12, 40, 120])
-        member.keptEntries = member.snapshotCount / 4
+
+        // A member that was down usually needs a snapshot. With a long log, it catches up in one large append instead.
+        member.keptEntries = random.once(in: 3) ? 1000 : member.snapshotCount / 4
+
         member.work.turn = random.pick([20, 100, 10_000])
         member.work.slice = member.work.turn / 10
         member.work.history = member.work.turn / 2
@@ -143,7 +155,7 @@ extension Cluster.Settings {
         member.raft.checkQuorum = usesJointConsensus || !random.once(in: 4)
 
         member.raft.maxInflightMessages = random.pick([1, 4, 512])
-        member.raft.maxMessageBytes = random.pick([1, 100, 1 << 20])
+        member.raft.maxMessageBytes = random.pick([1, 100, 1 << 20, 1 << 20])
         member.raft.maxApplyingBytes = random.pick([1, 1 << 20])
     }
 
@@ -164,6 +176,16 @@ extension Cluster.Settings {
             delay: random.pick([1...3, 1...40]),
             latePerMille: random.pick([0, 20]),
             lateDelay: 100...800)
+    }
+
+    /// Chooses whether a founder starts late, and how large the entries are that add the founders.
+    fileprivate mutating func randomizeFounders(random: inout RandomGenerator) {
+        let founders = (1...UInt64(size)).map { MemberID(rawValue: $0) }
+        if size > 1, random.once(in: 3) { lateFounder = random.pick(founders) }
+
+        // With long names, these entries don't fit in one disk sector or one probe, and at the longest not even singly.
+        let padding = String(repeating: "-", count: random.pick([0, 0, 450, 1100]))
+        for id in founders { names[id] = "n\(id)" + padding }
     }
 
     fileprivate mutating func enableVersionChanges(random: inout RandomGenerator) {

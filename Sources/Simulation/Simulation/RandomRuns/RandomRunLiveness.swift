@@ -34,11 +34,9 @@ extension RandomRun {
     /// The fsync latency once the faults have stopped, in milliseconds.
     private static let repairedSyncTime = 1...2
 
-    /// Stops the faults, waits for the cluster to converge and runs the final checks. Any failure is recorded in the
-    /// cluster's `firstViolation`.
+    /// Waits for the cluster to converge and runs the final checks. Any failure is recorded in the cluster's
+    /// `firstViolation`.
     func runLivenessPhase() {
-        stopFaults()
-
         let timeout = versionOperator == nil ? Timeout.recovery : Timeout.recoveryWithVersionChanges
         let deadline = cluster.now + timeout
         while cluster.firstViolation == nil, cluster.now < deadline {
@@ -52,11 +50,13 @@ extension RandomRun {
                 return
             }
         }
-        reportLivenessFailure(deadline: deadline)
+        cluster.fail(
+            .clusterRecovers,
+            "after \(deadline) ms the observer is at revision \(cluster.history.revision); \(memberStates)")
     }
 
     /// Repairs the network and disks, cancels pending crashes, and resumes or restarts the members.
-    private func stopFaults() {
+    func stopFaults() {
         isFaultPhaseOver = true
         cluster.onSnapshot = nil
         versionOperator?.stop()
@@ -152,17 +152,14 @@ extension RandomRun {
         }
     }
 
-    /// Reports that the cluster didn't recover, with each member's state. An earlier violation takes precedence.
-    private func reportLivenessFailure(deadline: Int) {
+    /// Describes each member's state, for the report that the cluster didn't recover.
+    var memberStates: String {
         let states = cluster.ids.compactMap { id -> String? in
             let member = cluster.member(id)
             guard let raft = member.raft else { return member.wasRemoved ? nil : "\(id) down" }
             return "\(id) \(raft.role) term \(raft.term) log \(raft.log.last.index) commit \(raft.log.committed) "
                 + "revision \(member.revision) \(raft.configuration)"
         }
-        cluster.fail(
-            .clusterRecovers,
-            "after \(deadline) ms the observer is at revision \(cluster.history.revision); "
-                + states.joined(separator: "; "))
+        return states.joined(separator: "; ")
     }
 }

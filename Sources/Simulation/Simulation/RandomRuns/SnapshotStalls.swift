@@ -41,7 +41,7 @@ extension Cluster {
     }
 
     /// Lets a writer start on its backlog, and may crash the member in the middle of that.
-    private func resumeWriter(of member: SimulatedMember) {
+    func resumeWriter(of member: SimulatedMember) {
         if random.once(in: 4) { crashWhileWriting(member.id, after: random.roll(1...Self.maxOperationsBeforeCrash)) }
 
         // Run the member without any input, just so that it performs its queued writes.

@@ -491,8 +491,8 @@ package struct HardState: WireMessage {
     package var term: Term = .zero
     /// The candidate that the member voted for in `term`. 0 if it has not voted.
     package var vote: MemberID = .none
-    /// The last entry that the member knows to be committed. It may be out of date after a restart, because the leader
-    /// sends it again.
+    /// The last entry that the member knows to be committed. It may be out of date after a restart, because a crash can
+    /// lose it and keep the entries.
     package var commit: LogIndex = .zero
 
     package init() {}
@@ -686,8 +686,8 @@ extension ConfChangeV2 {
 ///     prop                   0         -                         to append  -
 ///     app                    sender    the entry before them     to append  leader's
 ///     appResp                sender    last matching entry       -          -         reject: see rejectHint
-///     vote, preVote          election  sender's last entry       -          -         context "CampaignTransfer"
-///     voteResp, preVoteResp  see §     -                         -          -         reject
+///     vote, preVote          election  sender's last entry       -          see ¶     context "CampaignTransfer"
+///     voteResp, preVoteResp  see §     -                         -          see ¶     reject
 ///     snap                   sender    -                         -          -         snapshot
 ///     heartbeat              sender    -                         -          limited   context: read request
 ///     heartbeatResp          sender    -                         -          -         context: the same
@@ -696,6 +696,7 @@ extension ConfChangeV2 {
 ///     readIndexResp          sender    index to wait for         one: ID    -
 ///
 ///     § If the vote is granted, the term of the request. If it is rejected, the sender's own term.
+///     ¶ Zero in etcd. Our requests and rejections name an entry that is committed (Raft/Elections.swift).
 package struct Message: WireMessage {
     /// The kind of message.
     package var type: MessageType = .hup

@@ -95,6 +95,39 @@ struct InvariantTests {
         #expect(violatedRule(member(1, entries: [1], commit: 1), member(1, term: 2, entries: [2], commit: 1)) != nil)
     }
 
+    @Test("Raft-C4: a restart never stops between two bootstrap entries, and a campaign from there is detected")
+    func restartsWithAllFounders() throws {
+        // The state machine had applied the first of three bootstrap entries, and the commit index was lost.
+        var stored = Raft.PersistentState()
+        stored.hardState.term = 1
+        stored.entries = (1...3).map { Entry(type: .confChange, term: 1, index: LogIndex(rawValue: $0)) }
+        stored.confState.voters = [1]
+        stored.committed = 1
+        stored.applied = 1
+
+        func violatedRule(flaws: Raft.Flaws) -> Raft.Rule? {
+            var options = Raft.Options()
+            options.flaws = flaws
+            var raft = Raft(id: 1, options: options, restoring: stored)
+            var output = Raft.Output()
+            raft.step(.campaign, into: &output)
+            var checker = Raft.ClusterChecker()
+            do { try checker.observe(raft) } catch { return error.rule }
+            return nil
+        }
+        #expect(violatedRule(flaws: []) == nil)
+        #expect(violatedRule(flaws: .splitsBootstrap) == .foundersComeTogether)
+    }
+
+    @Test("a restart doesn't commit a change that a leader appended in term 1, as RaftNode's first leader can")
+    func keepsChangeFromFirstTermUncommitted() {
+        var stored = Raft.PersistentState()
+        stored.confState.voters = [1, 2, 3]
+        stored.hardState = HardState(term: 1, commit: 1)
+        stored.entries = [Entry(term: 1, index: 1), Entry(type: .confChange, term: 1, index: 2)]
+        #expect(Raft(id: 1, restoring: stored).log.committed == 1)
+    }
+
     @Test("Raft-D2: a vote request that doesn't wait for the fsync is detected")
     func detectsVoteRequestBeforeFsync() throws {
         var raft = member(1)

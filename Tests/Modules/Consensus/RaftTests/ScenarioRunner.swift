@@ -22,6 +22,7 @@
 //     run                    sync and deliver until nothing happens; prints only the outcome
 //     cut n1 | n2 n3         messages between the groups are lost from now on       heal
 //     crash n1               everything that is not durable is lost              start n1
+//     tear n1 [count]        a crash that keeps the pending writes' entries, or the first `count`, but no hard state
 //     compact n1 index       unreachable n1 n2         snapshot n1 n2 delivered|failed
 //     timeout n1 ticks       its election timeout     show [n1 ...]    log n1    progress n1
 //
@@ -123,6 +124,7 @@ final class ScenarioRunner {
         case "cut": groups = try step.arguments.split(separator: "|").map { try Set($0.map(id)) }
         case "heal": groups = []
         case "crash": crash(try node(words, 0))
+        case "tear": tear(try node(words, 0), keeping: words.count > 1 ? Int(words[1]) ?? 0 : .max)
         case "start": start(try node(words, 0))
         case "compact": stepNode(try node(words, 0), .compact(through: LogIndex(rawValue: UInt64(words[1]) ?? 0)))
         case "unreachable": stepNode(try node(words, 0), .unreachable(try id(words[1])))
@@ -162,7 +164,8 @@ final class ScenarioRunner {
     }
 
     /// Each member begins with a snapshot of an empty state at index 1, of term 1. A new member (new=yes) has nothing:
-    /// it receives that snapshot and learns from it which other members exist.
+    /// it receives that snapshot and learns from it which other members exist. With founders=(n1 n2), a member begins
+    /// with a bootstrap entry for each of those instead, as in etcd. `padding` makes each entry that much larger.
     private func members(_ step: ScriptStep) throws {
         func list(_ key: String) throws -> [MemberID] { try (step.list(key) ?? []).map(id) }
         let ids = try step.arguments.filter { !$0.contains("=") }.map(id)
@@ -185,7 +188,9 @@ final class ScenarioRunner {
         let isNew = step.value("new") == "yes"
         for member in ids {
             var stored = Raft.PersistentState()
-            if !isNew {
+            if step.list("founders") != nil {
+                stored = Self.bootstrap(try list("founders"), padding: step.value("padding").flatMap { Int($0) } ?? 0)
+            } else if !isNew {
                 stored.confState.voters = try step.value("voters") == nil ? ids : list("voters")
                 stored.confState.learners = try list("learners")
                 stored.confState.voters.removeAll { stored.confState.learners.contains($0) }
@@ -196,6 +201,19 @@ final class ScenarioRunner {
             options.seed = member.rawValue
             nodes.append(Node(member, options, stored))
         }
+    }
+
+    private static func bootstrap(_ founders: [MemberID], padding: Int) -> Raft.PersistentState {
+        var stored = Raft.PersistentState()
+        let context = ByteSlice(utf8: String(repeating: " ", count: padding))
+        for (number, founder) in zip(UInt64(1)..., founders) {
+            var entry = Raft.Change.single(ConfChange(type: .addNode, nodeID: founder, context: context)).entry
+            entry.term = 1
+            entry.index = LogIndex(rawValue: number)
+            stored.entries.append(entry)
+            stored.hardState = HardState(term: 1, commit: entry.index)
+        }
+        return stored
     }
 
     private func change(_ step: ScriptStep) throws -> Raft.Change {
@@ -331,6 +349,14 @@ final class ScenarioRunner {
         inFlight.removeAll { $0.to == node.id }
     }
 
+    private func tear(_ node: Node, keeping count: Int) {
+        let entries = Array(node.writes.flatMap(\.entries).prefix(count))
+        if let first = entries.first { node.disk.entries.removeAll { $0.index >= first.index } }
+        node.disk.entries += entries
+        report("n\(node.id) only writes " + entries.map(TranscriptText.entryText).joined(separator: ", "))
+        crash(node)
+    }
+
     private func start(_ node: Node) {
         // The state machine is only in memory, so all entries after the snapshot are applied again.
         node.disk.applied = node.disk.snapshot.index
@@ -387,7 +413,8 @@ final class ScenarioRunner {
         }
     }
 
-    /// Builds a message from its fields. `entries=(3:2)` is an entry with index 3 and term 2.
+    /// Builds a message from its fields. `entries=(3:2)` is an entry with index 3 and term 2, and `entries=(3:2:4)` is
+    /// one that adds n4.
     private func forge(_ words: [String], _ step: ScriptStep) throws -> Message {
         func number(_ key: String) -> UInt64 { step.value(key).flatMap { UInt64($0) } ?? 0 }
         // Find the message type by its name. All raw values in use are below 32.
@@ -399,9 +426,16 @@ final class ScenarioRunner {
         message.term = Term(rawValue: number("term"))
         message.commit = LogIndex(rawValue: number("commit"))
         message.reject = step.value("reject") == "yes"
-        for entry in step.list("entries") ?? [] {
-            let parts = entry.split(separator: ":").compactMap { UInt64($0) }
-            message.entries.append(Entry(term: Term(rawValue: parts[1]), index: LogIndex(rawValue: parts[0])))
+        message.rejectHint = LogIndex(rawValue: number("hint"))
+        for text in step.list("entries") ?? [] {
+            let parts = text.split(separator: ":").compactMap { UInt64($0) }
+            var entry = Entry()
+            if parts.count > 2 {
+                entry = Raft.Change.single(ConfChange(type: .addNode, nodeID: MemberID(rawValue: parts[2]))).entry
+            }
+            entry.index = LogIndex(rawValue: parts[0])
+            entry.term = Term(rawValue: parts[1])
+            message.entries.append(entry)
         }
 
         let index = LogIndex(rawValue: number("index"))

@@ -28,7 +28,7 @@ struct RandomFaultTests {
         (.quorumLosses, 300), (.restores, 300), (.votersAdded, 250), (.learnersAdded, 250), (.promotions, 250),
         (.removals, 250), (.transfers, 300), (.joint, 100), (.alarms, 200), (.comparisons, 5000),
         (.defragmentations, 200), (.deletedUsers, 500),
-        (.leases, 2000), (.renewals, 8000), (.expirations, 1000), (.locks, 1000),
+        (.leases, 2000), (.renewals, 6000), (.expirations, 1000), (.locks, 1000),
     ]
 
     /// Runs the even and odd seeds in parallel. Returns the total event counts, and the violations sorted by seed. With

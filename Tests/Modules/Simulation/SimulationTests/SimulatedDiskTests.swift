@@ -59,6 +59,20 @@ struct SimulatedDiskTests {
         #expect(disk.unsyncedBytes == 0)
     }
 
+    @Test("a kill can end a write at any page boundary, but nowhere else")
+    func killTearsWriteBetweenPages() throws {
+        var sizes: Set<Int> = []
+        for seed in UInt64(1)...30 {
+            var random = RandomGenerator(seed: seed)
+            let disk = SimulatedDisk(random: random.fork("disk"))
+            let file = try disk.open("a", .creatingNew)
+            disk.crashAt(point: disk.crashPoints.total + 1)
+            #expect(throws: (any Error).self) { try write(file, "u", 10_000, at: 100) }
+            sizes.insert(try readFile(disk.afterCrash(.killed, random: &random), "a").count)
+        }
+        #expect(sizes == [4096, 8192, 10_100])
+    }
+
     @Test("unsynced data survives a process kill, but can still be lost in a later power failure")
     func killKeepsPageCache() throws {
         let (disk, file) = try makeDisk()

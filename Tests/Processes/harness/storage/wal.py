@@ -28,6 +28,11 @@ class Record(NamedTuple):
         """The member that a hard state has voted for, or 0."""
         return _fields(self.data).get(2, 0)
 
+    @property
+    def commit(self):
+        """The commit index of a hard state."""
+        return _fields(self.data).get(3, 0)
+
 
 def hard_state(term):
     """A hard state with no vote and no committed entries."""
@@ -45,6 +50,12 @@ def read(member):
             records.append(Record(fields[1], fields.get(3, b"")))
         offset += 8 + length + -length % 8
     return records
+
+
+def contains(member, text):
+    """Whether these bytes are in the first megabyte of the member's only segment. The member may be running."""
+    with open(_segment(member), "rb") as file:
+        return text in file.read(1 << 20)
 
 
 def write(member, records):

@@ -175,7 +175,8 @@ extension CausalHistory {
         case (_, .voteDecided), (_, .voteIgnored): causeReceives(.vote, .preVote)
         case (_, .leaderKnown): causeReceives(.app, .heartbeat, .snap)
         case (_, .entriesAppended), (_, .entriesTruncated): causeReceives(.app, .prop)
-        case (_, .commitAdvanced): causeReceives(.app, .appResp, .heartbeat)
+        case (_, .commitAdvanced):
+            causeReceives(.app, .appResp, .heartbeat) || causeReceives(.vote, .voteResp, .preVote, .preVoteResp)
         case (_, .readRoundConfirmed), (_, .readIndexKnown): causeReceives(.heartbeatResp, .readIndexResp)
         case (_, .snapshotRestored): causeReceives(.snap)
         default: false

@@ -92,7 +92,7 @@ package struct DecisionTracker: Sendable {
 package enum AppliedRule: Sendable {
     /// The leader commits an entry once a majority has it.
     case majority(LogIndex)
-    /// A follower learns the commit index from the leader.
+    /// A follower learns the commit index from the leader, or from another member during an election.
     case leaderCommit(LogIndex)
     /// A member only votes for a candidate whose log is at least as up to date as its own.
     case upToDateLog
