@@ -93,10 +93,12 @@ package final class UnaryCall<Request: UnaryRequest> {
             return start()
         }
 
-        // For other errors, back off first. If the delay would use up the remaining time, report the error now.
+        // A transaction that only reads is as safe to repeat as a range request.
+        let path = (request as? TxnRequest)?.onlyReads == true ? RangeRequest.path : Request.path
+
+        // Back off before the next attempt. If the delay would use up the remaining time, report the error now.
         let delay = backoff.next()
-        guard client.settings.retriesCalls, status.allowsRetry(Request.path, wasSent: wasSent), delay < timeLeft
-        else {
+        guard client.settings.retriesCalls, status.allowsRetry(path, wasSent: wasSent), delay < timeLeft else {
             return done(.failure(status))
         }
         attempt = nil
@@ -111,6 +113,13 @@ private let readOnlyPaths: Set<String> = [
     LeaseTimeToLiveRequest.path, LeaseLeasesRequest.path, AuthStatusRequest.path, AuthenticateRequest.path,
     AuthUserListRequest.path, AuthUserGetRequest.path, AuthRoleListRequest.path, AuthRoleGetRequest.path,
 ]
+
+extension TxnRequest {
+    /// Whether both branches have nothing but range requests.
+    fileprivate var onlyReads: Bool {
+        (success + failure).allSatisfy { if case .requestRange = $0.request { true } else { false } }
+    }
+}
 
 extension GRPCStatus {
     /// The etcd API error that has this message. Nil for other errors, such as a broken connection.

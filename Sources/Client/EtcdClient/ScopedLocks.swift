@@ -135,7 +135,8 @@ extension EtcdClient {
         let oldest = RangeRequest(
             key: queue.start, rangeEnd: queue.end, limit: 1, sortOrder: .ascend, sortTarget: .create)
         let reply = try await thread.call(oldest, writes: false)
-        return (try reply.firstInQueue().map(Entry.init), reply.header.revision)
+        try reply.kvs.first?.requireLease()
+        return (reply.kvs.first.map(Entry.init), reply.header.revision)
     }
 
     /// Joins the queue, and waits until our key is at the front. Returns the lock and a revision at which we held it,
@@ -147,25 +148,19 @@ extension EtcdClient {
         let join = queueKey.join(value)
         queueKey.joined(try await retryingWhileUnavailable { try await thread.call(join, writes: false) })
 
-        // Wait for the key just ahead of ours to change, then check again. Its owner may have left the queue without
-        // ever getting the lock.
-        let findPredecessor = queueKey.ifUnchanged(.requestRange(queueKey.previous))
+        let check = queueKey.checkPosition
         while true {
-            let reply = try await retryingWhileUnavailable { try await thread.call(findPredecessor, writes: false) }
-
-            // The transaction only runs the read if our own key is still there.
-            guard case .responseRange(let range) = reply.responses.first?.response else {
-                throw EtcdError(.leaseLost, "the client's key was deleted while it waited for the lock")
+            let reply = try await retryingWhileUnavailable { try await thread.call(check, writes: false) }
+            switch QueuePosition(reply) {
+            case .first:
+                let lock = Lock(key: queueKey.key.array, lease: lease, revision: queueKey.rev.rawValue)
+                return (lock, reply.header.revision)
+            case .gone: throw EtcdError(.leaseLost, "the client's key was deleted while it waited for the lock")
+            case .behind(let predecessor):
+                try predecessor.requireLease()
+                guard waits else { return nil }
+                try await waitForChange(of: .key(predecessor.key.array), after: reply.header.revision)
             }
-
-            // If no one is ahead of us, we hold the lock.
-            guard let predecessor = try range.firstInQueue() else {
-                return (
-                    Lock(key: queueKey.key.array, lease: lease, revision: queueKey.rev.rawValue), reply.header.revision
-                )
-            }
-            guard waits else { return nil }
-            try await waitForChange(of: .key(predecessor.key.array), after: reply.header.revision)
         }
     }
 
@@ -176,13 +171,13 @@ extension EtcdClient {
     }
 }
 
-extension RangeResponse {
-    /// Returns the key found by a queue read. Clients always join with a lease, so this throws if the key has none.
-    fileprivate func firstInQueue() throws -> KeyValue? {
-        guard let found = kvs.first, found.lease == .none else { return kvs.first }
+extension KeyValue {
+    /// Throws if this key, which we found in a queue, has no lease. Clients always join with one.
+    fileprivate func requireLease() throws {
+        guard lease == .none else { return }
         throw EtcdError(
             .invalid,
-            "the key \(found.key.lossyText) has no lease, and blocks the lock or election whose name it begins with: "
+            "the key \(key.lossyText) has no lease, and blocks the lock or election whose name it begins with: "
                 + "delete the key, or choose another name")
     }
 }

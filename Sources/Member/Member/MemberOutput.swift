@@ -106,6 +106,9 @@ extension Member {
             case job(Job)
             /// Sign a token for this login, add it to its response, and send that.
             indirect case signToken(RequestID, LogIn)
+            /// A request that the shell made for a client runs as this user. If it succeeds, the shell may make more
+            /// with `Credentials.user`, which doesn't expire.
+            indirect case identified(RequestID, user: ByteSlice)
             /// Forward this body to the leader's peer URLs, using `POST /leases` for a keepalive and `POST
             /// /leases/internal` otherwise. Then call `receivedLeaseResponse`, even if there's no response.
             indirect case forwardLease(RequestID, isRenewal: Bool, body: ByteSlice)

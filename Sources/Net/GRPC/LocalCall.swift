@@ -18,6 +18,9 @@ package import HTTP2Session
 package final class LocalCall {
     /// The exchange that the service sees. Nil after the end of the call.
     package private(set) var exchange: HTTPExchange?
+    /// The authenticated user that the call runs as. If the caller sets this before it sends the request, the server
+    /// ignores the credentials in the metadata. Otherwise the server may set it after checking them.
+    package var user: ByteSlice?
     private var deframer = GRPCDeframer(limit: Int(UInt32.max), encoding: .identity)
     private let received: (ByteView) -> Void
     private let ended: (GRPCStatus) -> Void
@@ -68,6 +71,11 @@ package final class LocalCall {
     }
 
     private func end(_ status: GRPCStatus) { if close(.noError) { ended(status) } }
+}
+
+extension GRPCServerCall {
+    /// The caller's side of this call, or nil if it came over the network.
+    package var localCall: LocalCall? { exchange.isLocal ? exchange.carrier as? LocalCall : nil }
 }
 
 extension LocalCall: ExchangeCarrier {

@@ -139,6 +139,7 @@ extension EtcdServer: TurnParticipant {
             reportDefragmentation(from: before, to: after, milliseconds)
         case .password(let id, let task): authenticator.execute(task, for: id)
         case .signToken(let id, let logIn): authenticator.reply(to: id, signing: logIn)
+        case .identified(let id, let user): calls[id]?.localCall?.user = user
         case .forwardLease(let id, let isRenewal, let body): peerMessages.forwardLease(id, isRenewal, body)
         case .warn(let warning): log.warn(warning)
         case .removed: shutdown.exitAfterRemoval()

@@ -57,7 +57,7 @@ package final class SimulatedMember {
         package static let revokesAfterPause = Flaws(rawValue: 1 << 6)
         /// Once a member has served a user, it never checks that user's permissions again.
         package static let cachesUsers = Flaws(rawValue: 1 << 7)
-        /// Lock clients poll the lock's queue with serializable reads, which may be stale.
+        /// Lock clients poll with serializable reads, which may be stale, and don't check that their own key is there.
         package static let asksForLockLocally = Flaws(rawValue: 1 << 8)
         /// A turn can do an unlimited amount of work.
         package static let worksWithoutPause = Flaws(rawValue: 1 << 9)

@@ -121,7 +121,7 @@ extension Cluster {
         case .stop(let reason):
             guard settings.checksRules else { throw FatalStorageError(reason: reason) }
             fail(.correctMembersKeepRunning, "member \(member.id) stopped: \(reason)")
-        case .malformedWatch, .rejectWatch, .streamMessage, .password, .signToken:
+        case .malformedWatch, .rejectWatch, .streamMessage, .password, .signToken, .identified:
             fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
         case .leadership, .membership, .ready, .compacted, .warn: break
         }

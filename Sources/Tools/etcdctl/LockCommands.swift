@@ -148,32 +148,39 @@ private final class Candidate {
     /// Waits for the lock. Returns the revision at which it was acquired.
     func acquire(_ name: ByteSlice, value: ByteSlice = []) throws(CommandFailure) -> Revision {
         var queueKey = LeaderKey(in: name, of: lease)
-        let joined = try connection.call(queueKey.join(value))
-        queueKey.joined(joined)
+        queueKey.joined(try connection.call(queueKey.join(value)))
         key = queueKey.key
-
-        // Wait until no key is ahead of ours. A predecessor may leave without ever holding the lock, so check again
-        // after each deletion.
-        var revision = joined.header?.revision ?? .zero
-        while true {
-            let reply = try connection.call(queueKey.previous)
-            revision = reply.header?.revision ?? revision
-            guard let predecessor = reply.kvs.first else { break }
-            try waitForDeletion(of: predecessor.key, after: revision)
-        }
-
-        // Make sure our own key still exists, since the lease may have expired while we waited.
-        let stored = try connection.call(RangeRequest(key: key))
+        let revision = try waitUntilFirst(queueKey)
         try stopIfInterrupted()
-        guard !stored.kvs.isEmpty else {
-            throw CommandFailure("the lease expired while the command waited for the lock")
-        }
 
         // Print the key, unless `lock` is about to run a program, which gets it in an environment variable instead.
         if connection.invocation.arguments.count == 1 || connection.invocation.command?.name == "elect" {
+            let stored = try connection.call(RangeRequest(key: key))
+            guard stored.kvs.first?.createRevision == queueKey.rev else { throw giveUpDeletedKey() }
             connection.show(stored)
         }
         return revision
+    }
+
+    /// Blocks until our key is the oldest in the queue, and returns a revision at which it was.
+    private func waitUntilFirst(_ queueKey: LeaderKey) throws(CommandFailure) -> Revision {
+        while true {
+            let reply = try connection.call(queueKey.checkPosition)
+            let revision = reply.header?.revision ?? .zero
+            switch QueuePosition(reply) {
+            case .first: return revision
+            case .gone: throw giveUpDeletedKey()
+            case .behind(let predecessor): try waitForDeletion(of: predecessor.key, after: revision)
+            }
+        }
+    }
+
+    /// Revokes the lease, if it still exists, and returns the error for a candidate that has lost its key.
+    private func giveUpDeletedKey() -> CommandFailure {
+        release()
+        return CommandFailure(
+            "the key \(key.lossyText) was deleted while the command waited for its turn, for example because its "
+                + "lease expired. Run the command again")
     }
 
     /// Blocks until `key` may have been deleted. On a signal, a lost lease or a failed watch, it leaves the queue and

@@ -11,9 +11,17 @@
 // Each client only watches the key ahead of its own, so releasing the lock wakes one client instead of all of them. If
 // a client crashes, its lease expires and deletes its key, which wakes the next client in the same way.
 //
-// The Lock and Election services, `etcdctl lock` and the simulator's clients all use these requests, and only differ in
-// how they wait. That means randomized simulations also test the server's locking protocol.
+// The Lock and Election services, `etcdctl` and the Swift client all follow these steps, and only differ in how they
+// send a request and watch a key:
 //
+//     join --> checkPosition --+-- first ---> the client owns the lock
+//                   ^          +-- gone ----> fail
+//                   |          +-- behind --> watch the key ahead
+//                   +--------------------------------+ until it's deleted
+//
+// RULES      EtcdAPI-Q1  A client only gets the lock if, at one revision, its key existed and was the oldest.
+//            EtcdAPI-Q2  Giving up on a call never deletes the oldest key.
+// SHOWN BY   Tests/Processes/Cluster/test_lock_handover.py; `whole-server SEED --locks`, which tries random faults
 // READ NEXT  Gateway/GatewayJSON.swift.
 
 package import Bytes
@@ -30,10 +38,8 @@ extension LeaderKey {
     /// therefore retry without losing its place in the queue.
     package func join(_ value: ByteSlice) -> TxnRequest {
         // A key that doesn't exist has a create revision of zero.
-        var absentKey = self
-        absentKey.rev = .zero
-        return TxnRequest(
-            compare: [absentKey.isUnchanged],
+        TxnRequest(
+            compare: [isCreated(.equal, .zero)],
             success: [RequestOp(request: .requestPut(PutRequest(key: key, value: value, lease: lease)))],
             failure: [RequestOp(request: .requestRange(RangeRequest(key: key)))])
     }
@@ -49,22 +55,69 @@ extension LeaderKey {
         return nil
     }
 
-    /// A request for the key just ahead of this one in the queue. If there's none, the client owns the lock.
-    package var previous: RangeRequest {
+    /// A transaction that finds out where the client stands. Pass its response to `QueuePosition.init`.
+    ///
+    /// Finding nobody ahead isn't enough to own the lock. The client's own key may have been deleted while it waited,
+    /// and then the next client finds nobody ahead either. Two separate reads won't do, since the queue can change
+    /// between them, so we check both things at the same revision (EtcdAPI-Q1).
+    package var checkPosition: TxnRequest { ifUnchanged(.requestRange(predecessor)) }
+
+    /// A request for the key just ahead of this one in the queue.
+    package var predecessor: RangeRequest {
         let queue = KeyRange(queue: name)
         return RangeRequest(
             key: queue.key, rangeEnd: queue.end, limit: 1, sortOrder: .descend, sortTarget: .create,
             maxCreateRevision: rev.previous)
     }
 
-    /// Returns a transaction that only runs `operation` if the key hasn't been deleted since the client joined.
-    package func ifUnchanged(_ operation: RequestOp.Request) -> TxnRequest {
-        TxnRequest(compare: [isUnchanged], success: [RequestOp(request: operation)])
+    /// A transaction that removes the key of a client that has given up, unless it's at the front of the queue.
+    ///
+    /// The client may have retried through another member with the same lease, and so with the same key. If that key is
+    /// at the front, the retry may already have succeeded, and deleting it would hand the lock to a second client. But
+    /// while an older key exists, nobody can have been told that this one owns the lock (EtcdAPI-Q2).
+    package var leaveUnlessFirst: TxnRequest {
+        // A comparison over a range has to hold for every key in it, so this one fails if any key is older than ours.
+        let queue = KeyRange(queue: name)
+        let noKeyIsOlder = Compare(
+            result: .greater, target: .create, key: queue.key, targetUnion: .createRevision(rev.previous),
+            rangeEnd: queue.end)
+        return TxnRequest(compare: [noKeyIsOlder], failure: [RequestOp(request: .requestTxn(leave))])
     }
 
-    /// True if the key's create revision is still `rev`. Deleting or recreating the key changes it.
-    private var isUnchanged: Compare {
-        Compare(result: .equal, target: .create, key: key, targetUnion: .createRevision(rev))
+    /// A transaction that deletes the key, wherever it is in the queue. It spares a newer key with the same name.
+    package var leave: TxnRequest { ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: key))) }
+
+    /// Returns a transaction that only runs `operation` if the key hasn't been deleted since the client joined.
+    package func ifUnchanged(_ operation: RequestOp.Request) -> TxnRequest {
+        // A key that was deleted and created again has the same name, but a later create revision. The second
+        // comparison is for a client that leaves out `rev`, which would otherwise match a key that doesn't exist.
+        TxnRequest(
+            compare: [isCreated(.equal, rev), isCreated(.greater, .zero)], success: [RequestOp(request: operation)])
+    }
+
+    /// Compares the key's create revision with `revision`.
+    private func isCreated(_ relation: Compare.CompareResult, _ revision: Revision) -> Compare {
+        Compare(result: relation, target: .create, key: key, targetUnion: .createRevision(revision))
+    }
+}
+
+/// Where a client stood in the queue at one revision.
+package enum QueuePosition {
+    /// Its key was the oldest, so it owns the lock. New keys have higher create revisions, and can't get ahead of it.
+    case first
+    /// This key was just ahead of the client's. Watch it, starting at the next revision, and check again once it has
+    /// been deleted. The client isn't necessarily first by then, because that key's owner may only have given up.
+    case behind(KeyValue)
+    /// The client's key had been deleted, for example because its lease ended.
+    case gone
+
+    /// Interprets the response to `checkPosition`.
+    package init(_ response: TxnResponse) {
+        guard response.succeeded, case .responseRange(let ahead) = response.responses.first?.response else {
+            self = .gone
+            return
+        }
+        self = ahead.kvs.first.map(Self.behind) ?? .first
     }
 }
 

@@ -42,6 +42,8 @@ package enum Credentials: Sendable {
     case certificate(ByteSlice)
     /// The user and auth revision from a signed token (JWT) that the shell has verified.
     case signed(ByteSlice, revision: UInt64)
+    /// A user that an earlier request has authenticated, and that the shell is still working for (`identified`).
+    case user(ByteSlice)
     /// A signed token that has expired or has a bad signature, or a simple token whose login we gave up waiting for.
     case invalid
     /// An internal request from the server itself, such as a health check. It runs as root.
@@ -70,7 +72,7 @@ extension Identity {
     init?(_ credentials: Credentials, _ tokens: Tokens) {
         switch credentials {
         case .none: self.init()
-        case .certificate(let name): self.init(name: name, revision: .max)
+        case .certificate(let name), .user(let name): self.init(name: name, revision: .max)
         case .signed(let name, let revision): self.init(name: name, revision: revision)
         case .server: self.init(name: Auth.root, revision: .max)
         case .invalid: return nil

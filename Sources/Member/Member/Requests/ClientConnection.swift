@@ -21,6 +21,8 @@ package struct ClientConnection: Sendable {
     package let number: UInt64
     /// Whether the connection had only a few short requests in flight when this one arrived.
     package let hasFewRequests: Bool
+    /// Whether the shell made this request itself, on behalf of the connection's client.
+    package var isLocal = false
 
     package init(number: UInt64 = 0, hasFewRequests: Bool = false) {
         self.number = number

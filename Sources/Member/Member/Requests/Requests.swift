@@ -66,7 +66,9 @@ extension ServingHalf {
         if shared.isAuthEnabled {
             let request = Admission.Request(kind: .call(method, id), credentials: credentials, connection: connection)
             switch admission.admit(request, message, &shared) {
-            case .admitted(let identity): call = Call(id, by: identity, over: connection)
+            case .admitted(let identity):
+                call = Call(id, by: identity, over: connection)
+                if connection.isLocal { output.effects.append(.identified(id, user: identity.name)) }
             case .waits: return
             case .rejected(let error):
                 // The cluster version and learner errors (checks 1 and 2) take precedence over an auth error, except

@@ -36,7 +36,7 @@ package final class HTTPExchange {
     /// Nil for HTTP/1.1. Methods that run for every request use `stream?.` and not `if let`, which would retain the
     /// stream.
     private let stream: HTTP2Stream?
-    private weak var carrier: (any ExchangeCarrier)?
+    package private(set) weak var carrier: (any ExchangeCarrier)?
     /// The value of `holdsBody` if there is no stream.
     private var isHoldingBody = false
     /// The category that the send buffer is charged to.

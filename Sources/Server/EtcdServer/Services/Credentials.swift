@@ -80,9 +80,12 @@ package final class Authenticator {
 
     /// Returns a call's credentials. Callers can skip this unless `Member.needsCredentials` is true.
     func credentials(of call: GRPCServerCall) -> Credentials {
+        // The later steps of a lock or an election run as the user who began it (RecipeCall.swift).
+        if let user = call.localCall?.user { return .user(user) }
+
         // As in etcd, a request that came through the JSON gateway can authenticate with its `authorization` header,
         // but never with a client certificate. The gateway marks its calls with this metadata.
-        credentials(
+        return credentials(
             token: call.token, commonName: call.metadata["grpcgateway-accept"] == nil ? call.clientCommonName : nil)
     }
 

@@ -19,14 +19,17 @@ internal import Identifiers
 internal import Protobuf
 
 extension RecipeCall {
-    /// Enters the client as a candidate, and replies once no other candidate is ahead of it.
+    /// The error for a candidate or leader whose key has been deleted.
+    private static let notLeader = "election: not leader"
+
+    /// Enters the client as a candidate, and replies once its key is the oldest in the queue.
     func campaign(_ message: ByteView) throws(WireError) {
         let request = try CampaignRequest(decoding: message)
         enqueue(request.name, request.lease, request.value) { [self] clientKey, storedValue, header in
-            // Unlike `lock`, we don't check that the key still exists after waiting. If the candidate's lease expired
-            // in the meantime, it still gets a successful reply, but its next Proclaim will fail.
             let wait = { [self] in
-                waitUntilFirst(clientKey) { [self] _ in reply(CampaignResponse(header: header, leader: clientKey)) }
+                waitUntilFirst(clientKey, orFailWith: Self.notLeader) { [self] _ in
+                    reply(CampaignResponse(header: header, leader: clientKey))
+                }
             }
 
             // If the client has already campaigned with this lease, it keeps its old key and its position in the queue.
@@ -63,7 +66,7 @@ extension RecipeCall {
         // led.
         let put = PutRequest(key: leader.key, value: value, lease: leader.lease)
         perform(leader.ifUnchanged(.requestPut(put))) { [self] response in
-            if response.succeeded { done(response.header) } else { fail("election: not leader") }
+            if response.succeeded { done(response.header) } else { fail(Self.notLeader) }
         }
     }
 
@@ -71,10 +74,8 @@ extension RecipeCall {
     func resign(_ message: ByteView) throws(WireError) {
         guard let leader = requireLeaderKey(try ResignRequest(decoding: message).leader) else { return }
 
-        // Check the create revision, so a delayed Resign can't delete the key of a later campaign with the same lease.
-        perform(leader.ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: leader.key)))) { [self] in
-            reply(ResignResponse(header: $0.header))
-        }
+        // This checks the create revision, so a delayed Resign can't end a later campaign with the same lease.
+        perform(leader.leave) { [self] in reply(ResignResponse(header: $0.header)) }
     }
 
     /// Returns `leader`, failing the call if the request left it out.

@@ -17,19 +17,9 @@ extension RecipeCall {
     /// Waits until the client has acquired the lock, and replies with the key that it needs to unlock it.
     func lock(_ message: ByteView) throws(WireError) {
         let request = try LockRequest(decoding: message)
-
-        // Join the queue and wait for every earlier key to go away. If there are none, reply right away.
-        enqueue(request.name, request.lease, ByteSlice()) { [self] clientKey, _, header in
-            waitUntilFirst(clientKey) { [self] hasWaited in
-                guard hasWaited else { return reply(LockResponse(header: header, key: clientKey.key)) }
-
-                // We were only watching the keys ahead of ours. If our client's lease expired in the meantime, its key
-                // is gone, and the next client in the queue also finds nobody ahead. Check that our key still exists,
-                // or we'd grant the lock to both.
-                perform(RangeRequest(key: clientKey.key)) { [self] response in
-                    if response.kvs.isEmpty { return fail("mutex: session is expired") }
-                    reply(LockResponse(header: response.header, key: clientKey.key))
-                }
+        enqueue(request.name, request.lease, ByteSlice()) { [self] clientKey, _, _ in
+            waitUntilFirst(clientKey, orFailWith: "mutex: session is expired") { [self] header in
+                reply(LockResponse(header: header, key: clientKey.key))
             }
         }
     }

@@ -8,10 +8,10 @@
 // replicated like any other keys, so clients can compete for the same lock through different members. If a unary step
 // fails, the client gets its error message with the code Unknown, as in etcd.
 //
-// Start with `enqueue` and `waitUntilFirst`, which are the algorithm. The rest is the machinery for running steps.
+// Start with `enqueue`, `waitUntilFirst` and `withdraw`, which are the algorithm. The rest is the machinery for steps.
 //
 // READ NEXT  LockService.swift
-// SHOWN BY  Tests/Processes/Cluster/test_leases_and_locks.py
+// SHOWN BY  Tests/Processes/Cluster/test_lock_handover.py, test_leases_and_locks.py
 
 internal import Bytes
 internal import EtcdAPI
@@ -31,6 +31,8 @@ final class RecipeCall: GRPCCallHandler {
     private static let stepWork = 4 * Cost.request
     /// The TTL of the lease that we grant for a client that doesn't supply one.
     static let defaultLeaseSeconds: Int64 = 60
+    /// How many times we try to remove the key of a client that has given up.
+    private static let withdrawAttempts = 3
 
     let call: GRPCServerCall
     private let server: EtcdServer
@@ -39,8 +41,10 @@ final class RecipeCall: GRPCCallHandler {
     private var step: LocalCall?
     /// Starts the next step. It's kept here while it waits for a later turn, so `callEnded` can drop it.
     private var nextStep: (() -> Void)?
-    /// The client's key, from when it has joined the queue until we reply. We delete it if the client gives up.
+    /// The client's key, from when it has joined the queue until we reply.
     private var queued: LeaderKey?
+    /// The client's user, once a step has shown that its credentials are valid. Nil while auth is disabled.
+    private var user: ByteSlice?
 
     init(_ call: GRPCServerCall, of server: EtcdServer, _ recipe: @escaping Recipe) {
         self.call = call
@@ -59,16 +63,7 @@ final class RecipeCall: GRPCCallHandler {
         step?.cancel()
         step = nil
         nextStep = nil
-
-        // If the call ended while the client was still queued, remove its key. Otherwise the key would reach the front
-        // with nobody to unlock it, and block everyone else until its lease expired. Checking the create revision keeps
-        // us from deleting a newer key with the same name.
-        //
-        // As in etcd, a call that ends while it's still joining may leave its key until the lease ends. Deleting it
-        // later would be unsafe, since a retry with the same lease may hold the lock through that key by then.
-        guard let key = queued else { return }
-        queued = nil
-        perform(key.ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: key.key)))) { _ in }
+        if let key = queued.take() { withdraw(key) }
     }
 
     func fail(_ text: String) { call.finish(GRPCStatus(.unknown, text)) }
@@ -126,10 +121,15 @@ final class RecipeCall: GRPCCallHandler {
         nextStep = { [self] in
             step = LocalCall(path, of: server.grpc, for: call.exchange, metadata: credentials, received: received) {
                 [self] status in
+                // A client can wait for longer than its token lasts, so once the token has been accepted, later steps
+                // run as its user instead. A lease grant doesn't count, since it also accepts an outdated signed token.
+                if status.code == .ok, path != LeaseGrantRequest.path { user = step?.user }
+
                 // Break the reference cycle between us and the step. After the last step, nothing else would.
                 step = nil
                 ended(status)
             }
+            step?.user = user
             step?.send(request.view)
             if isUnary { step?.finishSending() }
         }
@@ -170,26 +170,38 @@ final class RecipeCall: GRPCCallHandler {
         }
     }
 
-    /// Waits until no key in the queue is older than `clientKey`, and tells `done` whether it had to wait. This doesn't
-    /// check that `clientKey` still exists.
-    func waitUntilFirst(_ clientKey: LeaderKey, hasWaited: Bool = false, then done: @escaping (Bool) -> Void) {
-        // Look up the key just ahead of ours. If there isn't one, we're at the front. Nobody can get ahead of us later,
-        // since new keys always have higher create revisions.
-        perform(clientKey.previous) { [self] response in
-            guard let previous = response.kvs.first, let revision = response.header?.revision else {
-                return done(hasWaited)
+    /// Waits until `clientKey` is the oldest key in the queue, and passes `done` the header of the read that showed it.
+    /// Fails the call with `goneError` if the key has been deleted.
+    func waitUntilFirst(
+        _ clientKey: LeaderKey, orFailWith goneError: String, then done: @escaping (ResponseHeader?) -> Void
+    ) {
+        perform(clientKey.checkPosition) { [self] response in
+            switch QueuePosition(response) {
+            case .first: done(response.header)
+            case .gone: fail(goneError)
+            case .behind(let predecessor):
+                // Wait for that key to be deleted. If everyone watched the holder instead, each unlock would wake them
+                // all (a thundering herd). The watch starts at the revision right after our read. Otherwise we could
+                // miss a delete that came in between, and wait forever.
+                watch(KeyRange(key: predecessor.key), from: response.header?.revision.next ?? .zero) { _, event in
+                    event.type == .delete
+                } then: { [self] in
+                    waitUntilFirst(clientKey, orFailWith: goneError, then: done)
+                }
             }
+        }
+    }
 
-            // Wait for that key to be deleted. If everyone watched the holder instead, each unlock would wake them all
-            // (a thundering herd). The watch starts at the revision right after our read. Otherwise we could miss a
-            // delete that came in between, and wait forever.
-            watch(KeyRange(key: previous.key), from: revision.next) { _, event in
-                event.type == .delete
-            } then: { [self] in
-                // We aren't necessarily at the front yet, so look again. If A holds the lock and B and C are waiting, C
-                // wakes up when B gives up, but it still has to wait for A.
-                waitUntilFirst(clientKey, hasWaited: true, then: done)
-            }
+    /// Takes the key of a call that has ended out of the queue. Otherwise it would reach the front with nobody to
+    /// unlock it, and block everyone else for as long as its lease is renewed.
+    ///
+    /// That can still happen if the key is already at the front, or the call ended while it was joining. To the client,
+    /// this is the same as a successful call whose reply was lost: it has to retry, or revoke its lease.
+    private func withdraw(_ clientKey: LeaderKey, attempts: Int = withdrawAttempts) {
+        // The request is safe however late it's applied, so we can repeat it if it's lost in an election.
+        begin(TxnRequest.path, sending: clientKey.leaveUnlessFirst.encoded(), isUnary: true) { _ in
+        } ended: { [self] status in
+            if status.code != .ok, attempts > 1 { withdraw(clientKey, attempts: attempts - 1) }
         }
     }
 

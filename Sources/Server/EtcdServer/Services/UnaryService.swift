@@ -31,7 +31,8 @@ extension EtcdServer {
         // find the call again. The request continues in ServingInputs.swift.
         let id = calls.add(call)
         trace.spans?.begin(call, as: id.rawValue)
-        let connection = ClientConnection(call.exchange.connection)
+        var connection = ClientConnection(call.exchange.connection)
+        connection.isLocal = call.exchange.isLocal
         member.request(method, message, as: id, from: credentials, over: connection, into: &output)
     }
 

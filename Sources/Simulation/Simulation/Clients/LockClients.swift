@@ -30,7 +30,7 @@ final class LockClient {
         /// Creates the client's key. Each attempt needs a unique value, or it could look like a request that was
         /// applied twice (Simulation-K7).
         case join(value: String)
-        /// Reads the key just ahead of the client's in the queue.
+        /// Checks the client's position in the queue.
         case poll(serializable: Bool)
         /// Deletes the client's key.
         case leave
@@ -49,10 +49,11 @@ final class LockClient {
     func call(for step: Step) -> EncodedCall {
         switch step {
         case .join(let value): return EncodedCall(.txn, queueEntry.join(ByteSlice(utf8: value)))
-        case .poll(let serializable):
-            var request = queueEntry.previous
-            request.serializable = serializable
-            return EncodedCall(.range, request)
+        case .poll(serializable: false): return EncodedCall(.txn, queueEntry.checkPosition)
+        case .poll(serializable: true):
+            var request = queueEntry.predecessor
+            request.serializable = true
+            return EncodedCall(.txn, TxnRequest(success: [RequestOp(request: .requestRange(request))]))
         case .leave: return EncodedCall(.deleteRange, DeleteRangeRequest(key: queueEntry.key))
         }
     }
@@ -77,7 +78,7 @@ extension Cluster {
         let step: LockClient.Step
         switch client.state {
         case .joining: step = .join(value: "\(client.queueEntry.lease) at \(now)")
-        // A deliberate bug for tests can make this read serializable, so that it may see a stale queue.
+        // With a deliberate bug for tests, the client only looks for a predecessor, in a queue that may be stale.
         case .waiting: step = .poll(serializable: settings.flaws.contains(.asksForLockLocally))
         case .owner where !isDone, .finished: return
         case .owner, .leaving:
@@ -102,9 +103,8 @@ extension Cluster {
             }
             return response.header
         case .poll:
-            let response = try RangeResponse(decoding: bytes)
-            let isFirstInQueue = response.kvs.isEmpty
-            if isFirstInQueue { acquireLock(for: client) }
+            let response = try TxnResponse(decoding: bytes)
+            if case .first = QueuePosition(response) { acquireLock(for: client) }
             return response.header
         case .leave:
             client.state = .finished
@@ -116,7 +116,7 @@ extension Cluster {
 
     /// Makes a waiting client the owner, and checks that it's the only one (Simulation-K10).
     private func acquireLock(for client: LockClient) {
-        // If the client's lease may have expired while it waited, its key may be gone, so it can't claim the lock.
+        // If the client's lease may have expired since the read, its key may be gone, so it can't claim the lock.
         guard client.state == .waiting, now < lease(of: client).aliveUntil else { return }
         client.state = .owner
         counts[.locks] += 1

@@ -178,6 +178,7 @@ final class TestShell {
         case .defragmented(let before, let after, _): collected.append("defragmented: \(after < before)")
         case .password(let id, let task): passwords.append((id, task))
         case .signToken(let id, let logIn): collected.append("#\(id.rawValue) sign \(logIn.user)")
+        case .identified(let id, let user): collected.append("#\(id.rawValue) runs as \(user.lossyText)")
         case .forwardLease(let id, let isRenewal, let body): leaseForwards.append((id, isRenewal, body))
         case .warn(let warning): collected.append("warning: \(warning)")
         case .removed: collected.append("removed")
