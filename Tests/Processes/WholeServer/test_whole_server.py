@@ -70,6 +70,12 @@ def test_a_cluster_keeps_up_with_a_steady_load_over_slow_links():
         run(seed, "--liveness")
 
 
+def test_a_lock_keeps_its_promises_to_clients_that_cancel_and_retry():
+    """test_lock_checker.py shows that such runs find the bugs that locks used to have."""
+    for seed in range(FIRST, FIRST + (200 if IS_LONG else 20)):
+        run(seed, "--locks")
+
+
 def test_a_seed_makes_the_same_system_calls_at_the_same_times_again(first_run):
     for seed in range(1, 11 if IS_LONG else 6):
         assert run(seed)[-1] == first_run(seed)[-1], f"seed {seed}"

@@ -85,8 +85,11 @@ final class Client {
 
     /// Call this before the request is sent, and the returned function with its result.
     func checker<Request: UnaryRequest>(of request: Request) -> (Result<Request.Response, GRPCStatus>) -> Void {
-        guard let command = Command(request) else { return { _ in } }
-        if command.operation == nil { history.requested.insert(command) }
+        guard let command = Command(request) else {
+            let checkResponse = history.locks.checker(of: request, in: history)
+            return { if case .success(let response) = $0 { checkResponse(response) } }
+        }
+        if command.operation?.deletes != false { history.requested.insert(command) }
         let start = self.start
         let starts = run.starts
         return { [self] result in

@@ -52,9 +52,10 @@ final class History {
     var compactsByTime = false
     /// The writes that the gRPC proxy has acknowledged. Its cache must reflect them (see `checkAge`).
     var proxyWrites: [ModelKeys.Version] = []
-    /// Commands that clients have sent, answered or not. A lease revocation or compaction that isn't in here was
-    /// started by the server.
+    /// Commands that clients have sent, answered or not. A deletion, lease revocation or compaction that isn't in here
+    /// was started by the server.
     var requested: Set<Command> = []
+    let locks = LockPromises()
     /// The unique tags (`newValue`) of values that were written or refused. Seeing one again means that a write was
     /// applied twice, or applied despite being refused.
     private var usedValues: Set<ByteSlice> = []
@@ -88,6 +89,7 @@ final class History {
                 step.model.members.apply(try! ConfChange(decoding: entry.data))
             }
             steps.append(step)
+            locks.checkDeletions(at: steps.count - 1, self)
         }
     }
 

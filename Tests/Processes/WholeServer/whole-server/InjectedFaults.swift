@@ -62,7 +62,7 @@ extension Operator {
 
     /// The member stops at any system call. Just before it continues, a client renews a lease there, which another
     /// leader may have revoked by then.
-    private func pause(_ server: Server) {
+    func pause(_ server: Server) {
         let holder = Client(run, of: [server])
         let lease = holder.call(LeaseGrantRequest(ttl: 2), within: second)?.id
         if let lease { holder.renew(lease) }

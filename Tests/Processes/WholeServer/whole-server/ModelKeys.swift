@@ -215,6 +215,8 @@ extension RequestOp.Request {
 
     var puts: [PutRequest] { all.compactMap { if case .requestPut(let put) = $0 { put } else { nil } } }
 
+    var deletes: Bool { all.contains { if case .requestDeleteRange = $0 { true } else { false } } }
+
     /// Its range requests if it's served without a log entry, otherwise nil. A transaction qualifies if everything in
     /// it is a range request.
     var reads: [RangeRequest]? {

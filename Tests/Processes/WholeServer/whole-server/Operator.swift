@@ -46,7 +46,16 @@ final class Operator {
             run.hasUsers = true
             reconnect()
         }
+        if run.hasProxy { startProxy() }
+        if run.hasOnlyLocks { startContenders() } else { startWorkload() }
+    }
 
+    private func startContenders() {
+        for _ in 0..<roll(3...6) { add("contender") { client in while !client.run.isEnding { client.contend() } } }
+        add("revoker") { client in while !client.run.isEnding { client.revokeLeases() } }
+    }
+
+    private func startWorkload() {
         // Create the keys in batches, because a transaction is limited to 128 operations.
         for first in stride(from: 0, to: run.keyCount, by: 100) {
             let keys = (first..<min(first + 100, run.keyCount)).map { ByteSlice(utf8: "k/\($0)") }
@@ -60,7 +69,6 @@ final class Operator {
         }
 
         // Start the clients for each feature that this run uses.
-        if run.hasProxy { startProxy() }
         for _ in 0..<run.traffic.clients { add("writer") { client in client.work(client.useKeys) } }
         for _ in 0..<2 {
             add("holder") { client in client.work { chance(500) ? client.useLease() : client.maintain() } }
@@ -154,10 +162,12 @@ final class Operator {
         Array(all.shuffled(using: &kernel.random).prefix(pick([2, 5, all.count / 2, all.count])))
     }
 
-    /// Injects one fault or failpoint. Three times in ten, it returns without waiting for the cluster to recover.
+    /// Injects one fault or failpoint. Three times in ten, it returns without waiting for the cluster to recover. A run
+    /// with only locks mostly freezes members, which delays their part of a call until the client has moved on.
     func injectFault() {
         kernel.sleep(roll(0...400) * millisecond)
         if chance(400) { disturbClient() }
+        if run.hasOnlyLocks, chance(500) { return run.disturb { pause(pick(servers)) } }
         let faults = self.faults.filter { allowedFaults.contains($0.name) }
         let choice = roll(0...(failpoints.count + faults.count - 1))
         if choice < failpoints.count {

@@ -1,6 +1,6 @@
 // OtherCalls.swift: leases, locks, elections, maintenance and users.
 //
-// READ NEXT  StatusChecks.swift
+// READ NEXT  Contenders.swift
 
 import Bytes
 import EtcdAPI
@@ -60,7 +60,6 @@ extension Client {
 
     private func lock(_ lease: LeaseID) {
         guard let owner = call(LockRequest(name: "lock", lease: lease)) else { return }
-        checkIsFirst(owner.key, in: "lock/")
         pause(roll(0...500) * millisecond)
         call(UnlockRequest(key: owner.key))
     }
@@ -72,7 +71,6 @@ extension Client {
         guard let won = call(CampaignRequest(name: "office", lease: lease, value: "first")), let key = won.leader else {
             return
         }
-        checkIsFirst(key.key, in: "office/")
         let usesLargeValues = run.hasLargeValues && chance(500)
         if usesLargeValues { pause(second) }
         for _ in 0..<(usesLargeValues ? 4 : 1) {
@@ -80,19 +78,6 @@ extension Client {
         }
         call(LeaderRequest(name: "office"))
         call(ResignRequest(leader: key))
-    }
-
-    /// Checks that the owner of a lock or election has the oldest key under the `queue` prefix, unless its key is
-    /// already gone.
-    private func checkIsFirst(_ key: ByteSlice, in queue: String) {
-        let keys = history.model.keys.newest.keyValues
-        guard let own = keys[key] else { return }
-        let isEarlier = { (keyValue: KeyValue) in
-            keyValue.key.lossyText.hasPrefix(queue) && keyValue.createRevision < own.createRevision
-        }
-        if let earlier = keys.values.first(where: isEarlier) {
-            fail(.locksHaveOneOwner, "\(key) has become the owner, although \(earlier.key) was first")
-        }
     }
 
     /// Makes one random maintenance call.

@@ -2,6 +2,7 @@
 //
 //     whole-server SEED [--scenario NAME [--power-failures | --lying-disks]]
 //     whole-server SEED --liveness              steady load over slow links, and no other faults (Liveness.swift)
+//     whole-server SEED --locks                 only clients that compete for a lock (Contenders.swift)
 //     whole-server SEED --only-members          the other simulator, so that coverage.py needs only one binary
 //
 // The simulator in Sources/Simulation runs the pure member. This program also runs everything around it, as it ships:
@@ -74,6 +75,8 @@ final class Run {
     let hasLargeValues = chance(50)
     /// The budget for clients. With the smaller one, two lists of the large values do not fit.
     lazy var memoryBytes = hasLargeValues ? pick([4 << 20, 12 << 20]) : 4 << 20
+    /// Whether all clients compete for a lock, instead of making the usual mix of calls.
+    var hasOnlyLocks = false
     /// Syncs of the log have no effect. The checks must notice that.
     var hasLyingDisks = false
     /// How many entries a member applies before all its data is compared with the model again.
@@ -145,6 +148,7 @@ struct WholeServer {
         var hasLyingDisks = false
         var hasOnlyMembers = false
         var checksLiveness = false
+        var hasOnlyLocks = false
         while let option = reader.nextOption() {
             switch option {
             case "--scenario":
@@ -152,6 +156,7 @@ struct WholeServer {
                 if scenario == nil { quit("unknown scenario") }
             case "--only-members": hasOnlyMembers = true
             case "--liveness": checksLiveness = true
+            case "--locks": hasOnlyLocks = true
             case "--power-failures": losesPower = true
             case "--lying-disks":
                 losesPower = true
@@ -168,6 +173,10 @@ struct WholeServer {
         let run = Run()
         if checksLiveness { Liveness(run).check() }
         SmallThresholds.current.withLock { $0 = SmallThresholds() }
+        if hasOnlyLocks {
+            run.hasOnlyLocks = true
+            run.memberCount = 3
+        }
         if let scenario {
             run.traffic = scenario
             run.memberCount = 1
@@ -198,7 +207,7 @@ struct WholeServer {
     private static func quit(_ reason: String) -> Never {
         let names = Traffic.allCases.map(\.rawValue).joined(separator: "|")
         StandardStream.error.write(
-            "\(reason)\nusage: whole-server SEED [--only-members | --liveness | --scenario \(names) [--power-failures | --lying-disks]]\n"
+            "\(reason)\nusage: whole-server SEED [--only-members | --liveness | --locks | --scenario \(names) [--power-failures | --lying-disks]]\n"
         )
         ThisProcess.exit(2)
     }
