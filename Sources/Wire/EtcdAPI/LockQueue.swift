@@ -81,7 +81,10 @@ extension LeaderKey {
         let noKeyIsOlder = Compare(
             result: .greater, target: .create, key: queue.key, targetUnion: .createRevision(rev.previous),
             rangeEnd: queue.end)
-        return TxnRequest(compare: [noKeyIsOlder], failure: [RequestOp(request: .requestTxn(leave))])
+
+        // If the key is ours and it's first, do nothing. Otherwise delete it, provided that it's still ours.
+        return TxnRequest(
+            compare: [isCreated(.equal, rev), noKeyIsOlder], failure: [RequestOp(request: .requestTxn(leave))])
     }
 
     /// A transaction that deletes the key, wherever it is in the queue. It spares a newer key with the same name.

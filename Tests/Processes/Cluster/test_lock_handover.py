@@ -240,6 +240,18 @@ def test_a_canceled_waiter_leaves_even_if_the_key_that_it_watched_is_gone_too(me
     wait_for_queue(member, A)
 
 
+def test_a_timeline_shows_a_cleanup_as_part_of_the_lock():
+    traces = Path(work_directory(), "traces")
+    (member,) = start(flags=[f"--trace-dir={traces}"])
+    join(member, "Lock", A).result()
+    wait_in_line(member, "Lock", B).cancel()
+    wait_for_queue(member, A)
+    member.stop()
+    timeline = subprocess.check_output([program("visualizer"), "timeline", "--from", traces], text=True)
+    assert "no longer waits for lock q" in timeline
+    assert "txn" not in timeline
+
+
 def test_a_cleanup_that_is_lost_with_the_leader_is_repeated():
     leader, follower, _ = start(3)
     join(leader, "Lock", A).result()
