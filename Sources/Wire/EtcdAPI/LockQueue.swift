@@ -34,6 +34,11 @@ extension LeaderKey {
         self.init(name: name, key: key, lease: lease)
     }
 
+    /// Describes a key that was found in the queue `name`. It's a copy, so it doesn't keep the key's value in memory.
+    package init(_ found: KeyValue, in name: ByteSlice) {
+        self.init(name: name, key: ByteSlice(copying: found.key.view), rev: found.createRevision, lease: found.lease)
+    }
+
     /// Returns a transaction that creates the key, or reads it if it already exists. A client that gets no response can
     /// therefore retry without losing its place in the queue.
     package func join(_ value: ByteSlice) -> TxnRequest {
@@ -70,21 +75,11 @@ extension LeaderKey {
             maxCreateRevision: rev.previous)
     }
 
-    /// A transaction that removes the key of a client that has given up, unless it's at the front of the queue.
-    ///
-    /// The client may have retried through another member with the same lease, and so with the same key. If that key is
-    /// at the front, the retry may already have succeeded, and deleting it would hand the lock to a second client. But
-    /// while an older key exists, nobody can have been told that this one owns the lock (EtcdAPI-Q2).
-    package var leaveUnlessFirst: TxnRequest {
-        // A comparison over a range has to hold for every key in it, so this one fails if any key is older than ours.
-        let queue = KeyRange(queue: name)
-        let noKeyIsOlder = Compare(
-            result: .greater, target: .create, key: queue.key, targetUnion: .createRevision(rev.previous),
-            rangeEnd: queue.end)
-
-        // If the key is ours and it's first, do nothing. Otherwise delete it, provided that it's still ours.
-        return TxnRequest(
-            compare: [isCreated(.equal, rev), noKeyIsOlder], failure: [RequestOp(request: .requestTxn(leave))])
+    /// A transaction that removes the key of a client that has given up, but only succeeds while `older` is still
+    /// ahead of it. A key at the front may own the lock through another call with the same lease (EtcdAPI-Q2).
+    package func leave(ifBehind older: LeaderKey) -> TxnRequest {
+        precondition(older.rev < rev, "EtcdAPI-Q2: the other key isn't older")
+        return older.ifUnchanged(.requestTxn(leave))
     }
 
     /// A transaction that deletes the key, wherever it is in the queue. It spares a newer key with the same name.
@@ -136,5 +131,10 @@ package struct KeyRange {
     package init(queue name: ByteSlice) {
         key = ByteSlice(name.view.array + [UInt8(ascii: "/")])
         end = ByteSlice(name.view.array + [UInt8(ascii: "/") + 1])
+    }
+
+    /// A request for the key with the lowest create revision, which in a queue is the owner's.
+    package var oldest: RangeRequest {
+        RangeRequest(key: key, rangeEnd: end, limit: 1, sortOrder: .ascend, sortTarget: .create)
     }
 }

@@ -32,7 +32,9 @@ EDITS = {
         if mutantProbe(3, !hasWaited, false) { check.compare = [] }
         hasWaited = true
         perform(check) {""",
-    "clientKey.leaveUnlessFirst": "(mutantProbe(2, true, false) ? clientKey.leave : clientKey.leaveUnlessFirst)",
+    "        if let key = queued.take() {": """
+        if mutantProbe(2, true, false), let key = queued.take() { perform(key.leave) { _ in } }
+        if let key = queued.take() {""",
 }
 SEEDS = 100
 

@@ -85,7 +85,7 @@ extension RecipeCall {
     }
 
     func leader(_ message: ByteView) throws(WireError) {
-        readLeader(of: KeyRange(queue: try LeaderRequest(decoding: message).name)) { [self] response in
+        perform(KeyRange(queue: try LeaderRequest(decoding: message).name).oldest) { [self] response in
             guard let leader = response.kvs.first else { return fail("election: no leader") }
             reply(LeaderResponse(header: response.header, kv: leader))
         }
@@ -98,7 +98,7 @@ extension RecipeCall {
     /// Streams the current leader and its values, then the next leader's, and so on until the call ends. A leader that
     /// comes and goes between two of our reads isn't reported.
     private func observe(_ queue: KeyRange) {
-        readLeader(of: queue) { [self] response in
+        perform(queue.oldest) { [self] response in
             // We've read the front of the queue. Both watches below start at the revision right after that read, so
             // they also see anything that happens before they're set up.
             let next = response.header?.revision.next ?? .zero
@@ -122,12 +122,5 @@ extension RecipeCall {
                 observe(queue)
             }
         }
-    }
-
-    /// Reads the leader's key, which is the one with the lowest create revision.
-    private func readLeader(of queue: KeyRange, then done: @escaping (RangeResponse) -> Void) {
-        perform(
-            RangeRequest(key: queue.key, rangeEnd: queue.end, limit: 1, sortOrder: .ascend, sortTarget: .create),
-            then: done)
     }
 }

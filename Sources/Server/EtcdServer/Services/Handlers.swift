@@ -24,6 +24,8 @@ package final class Handlers {
     var gatewayCalls = GradualDictionary<ObjectIdentifier, GatewayCall>()
     /// Streams that stay open for as long as the client likes (OpenStream.swift).
     var openStreams = GradualDictionary<ObjectIdentifier, GRPCServerCall>()
+    /// Abandoned Lock and Campaign calls that are waiting to learn who owns their lock (Withdrawal.swift).
+    var ownerReads: [RecipeCall.SharedRead: [(LeaderKey?) -> Void]] = [:]
 
     private let loop: EventLoop
     private var lastStream: UInt64 = 0

@@ -8,9 +8,9 @@
 // replicated like any other keys, so clients can compete for the same lock through different members. If a unary step
 // fails, the client gets its error message with the code Unknown, as in etcd.
 //
-// Start with `enqueue`, `waitUntilFirst` and `withdraw`, which are the algorithm. The rest is the machinery for steps.
+// Start with `enqueue` and `waitUntilFirst`, which are the algorithm. The rest is the machinery for running steps.
 //
-// READ NEXT  LockService.swift
+// READ NEXT  Withdrawal.swift
 // SHOWN BY  Tests/Processes/Cluster/test_lock_handover.py, test_leases_and_locks.py
 
 internal import Bytes
@@ -31,20 +31,20 @@ final class RecipeCall: GRPCCallHandler {
     private static let stepWork = 4 * Cost.request
     /// The TTL of the lease that we grant for a client that doesn't supply one.
     static let defaultLeaseSeconds: Int64 = 60
-    /// How many times we try to remove the key of a client that has given up.
-    private static let withdrawAttempts = 3
 
     let call: GRPCServerCall
-    private let server: EtcdServer
+    let server: EtcdServer
     private let recipe: Recipe
     /// The step in progress.
     private var step: LocalCall?
     /// Starts the next step. It's kept here while it waits for a later turn, so `callEnded` can drop it.
     private var nextStep: (() -> Void)?
-    /// The client's key, from when it has joined the queue until we reply.
+    /// The client's key, from when it has joined the queue until we reply. We withdraw it if the call ends first.
     private var queued: LeaderKey?
+    /// The key that was just ahead of the client's when we last looked.
+    private var ahead: LeaderKey?
     /// The client's user, once a step has shown that its credentials are valid. Nil while auth is disabled.
-    private var user: ByteSlice?
+    private(set) var user: ByteSlice?
 
     init(_ call: GRPCServerCall, of server: EtcdServer, _ recipe: @escaping Recipe) {
         self.call = call
@@ -63,7 +63,7 @@ final class RecipeCall: GRPCCallHandler {
         step?.cancel()
         step = nil
         nextStep = nil
-        if let key = queued.take() { withdraw(key) }
+        if let key = queued.take() { withdraw(key, behind: ahead) }
     }
 
     func fail(_ text: String) { call.finish(GRPCStatus(.unknown, text)) }
@@ -72,11 +72,23 @@ final class RecipeCall: GRPCCallHandler {
 
     /// Makes a unary call and passes the response to `done`. If it fails, the client's call fails too.
     func perform<Request: UnaryRequest>(_ request: Request, then done: @escaping (Request.Response) -> Void) {
+        attempt(request) { [self] result in
+            switch result {
+            case .success(let response): done(response)
+            case .failure(let status): fail(status.message)
+            }
+        }
+    }
+
+    /// Makes a unary call and passes its result to `done`. Unlike `perform`, this doesn't involve the client.
+    func attempt<Request: UnaryRequest>(
+        _ request: Request, then done: @escaping (Result<Request.Response, GRPCStatus>) -> Void
+    ) {
         var response = Request.Response()
         begin(Request.path, sending: request.encoded(), isUnary: true) { message in
             response = (try? Request.Response(decoding: message)) ?? response
-        } ended: { [self] status in
-            if status.code == .ok { done(response) } else { fail(status.message) }
+        } ended: { status in
+            done(status.code == .ok ? .success(response) : .failure(status))
         }
     }
 
@@ -178,8 +190,12 @@ final class RecipeCall: GRPCCallHandler {
         perform(clientKey.checkPosition) { [self] response in
             switch QueuePosition(response) {
             case .first: done(response.header)
-            case .gone: fail(goneError)
+            case .gone:
+                queued = nil
+                fail(goneError)
             case .behind(let predecessor):
+                ahead = LeaderKey(predecessor, in: clientKey.name)
+
                 // Wait for that key to be deleted. If everyone watched the holder instead, each unlock would wake them
                 // all (a thundering herd). The watch starts at the revision right after our read. Otherwise we could
                 // miss a delete that came in between, and wait forever.
@@ -189,19 +205,6 @@ final class RecipeCall: GRPCCallHandler {
                     waitUntilFirst(clientKey, orFailWith: goneError, then: done)
                 }
             }
-        }
-    }
-
-    /// Takes the key of a call that has ended out of the queue. Otherwise it would reach the front with nobody to
-    /// unlock it, and block everyone else for as long as its lease is renewed.
-    ///
-    /// That can still happen if the key is already at the front, or the call ended while it was joining. To the client,
-    /// this is the same as a successful call whose reply was lost: it has to retry, or revoke its lease.
-    private func withdraw(_ clientKey: LeaderKey, attempts: Int = withdrawAttempts) {
-        // The request is safe however late it's applied, so we can repeat it if it's lost in an election.
-        begin(TxnRequest.path, sending: clientKey.leaveUnlessFirst.encoded(), isUnary: true) { _ in
-        } ended: { [self] status in
-            if status.code != .ok, attempts > 1 { withdraw(clientKey, attempts: attempts - 1) }
         }
     }
 

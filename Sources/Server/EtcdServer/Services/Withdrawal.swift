@@ -1,0 +1,65 @@
+// Withdrawal.swift: takes a client's key out of the queue when its Lock or Campaign call ends early.
+//
+// If we left the key, it would reach the front with nobody to unlock it, and block everyone else for as long as its
+// lease is renewed. But we can't simply delete it either. The client may have retried through another member with the
+// same lease, and so with the same key:
+//
+//     member 1    B waits ... frozen ............................... cleans up: deletes B's key?
+//     member 2                  B retries --- gets the lock ---------------- C would get it too
+//
+// So we only delete a key while an older one is still ahead of it, when nobody can have been told that it owns the lock
+// (EtcdAPI-Q2). A key that's already at the front stays, and so does that of a call that ended while it was joining. To
+// the client, that's the same as a successful call whose reply was lost: it has to retry, or revoke its lease.
+//
+// READ NEXT  LockService.swift
+// SHOWN BY  Tests/Processes/Cluster/test_lock_handover.py
+
+internal import Bytes
+internal import EtcdAPI
+internal import Identifiers
+
+extension RecipeCall {
+    /// Identifies the calls that can share a read of a queue. They need the same permissions, so it includes the user.
+    struct SharedRead: Hashable {
+        let queue: ByteSlice
+        let user: ByteSlice?
+    }
+
+    /// Deletes `clientKey` unless it's the oldest in its queue. `older` is a key that was ahead of it, if we know one.
+    /// It's safe to do this late or twice, so we try again after an error, such as a timeout during an election.
+    func withdraw(_ clientKey: LeaderKey, behind older: LeaderKey?, attempts: Int = 3) {
+        guard attempts > 0 else { return }
+
+        // If we don't know of an older key, see who owns the lock. The owner's key is the best one to rely on, because
+        // nobody will withdraw it. If it isn't older than the client's, that one is first or gone, and we're done.
+        guard let older else {
+            return findOwner(of: clientKey.name) { [self] owner in
+                guard let owner else { return withdraw(clientKey, behind: nil, attempts: attempts - 1) }
+                if owner.rev < clientKey.rev { withdraw(clientKey, behind: owner, attempts: attempts) }
+            }
+        }
+
+        // The transaction fails if the older key has left too, and then we need another one.
+        attempt(clientKey.leave(ifBehind: older)) { [self] result in
+            switch result {
+            case .success(let response) where response.succeeded: break
+            case .success: withdraw(clientKey, behind: nil, attempts: attempts)
+            case .failure: withdraw(clientKey, behind: older, attempts: attempts - 1)
+            }
+        }
+    }
+
+    /// Passes `done` the oldest key in a queue, or nil if the read fails or finds none. The answer may be out of date.
+    private func findOwner(of queue: ByteSlice, then done: @escaping (LeaderKey?) -> Void) {
+        // This read scans the whole queue, and thousands of waiters can give up at once. As an optimization, they share
+        // the read that's already in progress.
+        let read = SharedRead(queue: queue, user: user)
+        server.handlers.ownerReads[read, default: []].append(done)
+        guard server.handlers.ownerReads[read]?.count == 1 else { return }
+
+        attempt(KeyRange(queue: queue).oldest) { [server] result in
+            let owner = (try? result.get())?.kvs.first.map { LeaderKey($0, in: queue) }
+            for done in server.handlers.ownerReads.removeValue(forKey: read) ?? [] { done(owner) }
+        }
+    }
+}
