@@ -55,6 +55,8 @@ struct Compaction {
     var chain = KeyTable.none
     /// The running hash of the revisions scanned in the backend so far (see `remember` in KeyspaceHash.swift).
     var hash: UInt32 = 0
+    /// The running `KeyspaceHash.alternative`. It becomes nil as soon as we find a key that exists at C.
+    var alternativeHash: UInt32?
     /// Whether any revision up to C survives, even just a tombstone at C. This only affects `hash`.
     var keepsAny = false
     /// For tracing: the events that scheduled this compaction and the next, and how many revisions it kept and removed.
@@ -93,9 +95,12 @@ extension Store {
 
     /// Starts deleting the history before `compacted`. One scan covers all the compactions that were queued.
     mutating func beginCompaction(savesHash: Bool) {
+        // A bumped revision counts as an existing key, as in `openHash`.
+        let isBumped = index.bumpedRevision != nil
         compaction = Compaction(
             phase: .index(next: 0), target: compacted, finished: compaction.finished, savesHash: savesHash,
-            hash: HashCursor.start, keepsAny: index.bumpedRevision != nil, event: compaction.queuedEvent)
+            hash: HashCursor.start, alternativeHash: isBumped ? nil : HashCursor.start, keepsAny: isBumped,
+            event: compaction.queuedEvent)
     }
 
     /// Whether a compaction is waiting for the one in progress.
@@ -175,8 +180,13 @@ extension Store {
         // revisions are all after C, so a new key has nothing to trim even if it lands in a row we've passed.
         var next = first
         while next < index.rowLimit, !budget.isSpent {
-            // Unlink the changes that no read at C or later can see. If that's all of them, the key leaves the index.
+            // This only affects the hash. It comes first because `isKept` looks at changes we're about to unlink.
             let row = UInt32(next)
+            if compaction.alternativeHash != nil, isKept(row, at: compaction.target.rawValue) {
+                compaction.alternativeHash = nil
+            }
+
+            // Unlink the changes that no read at C or later can see. If that's all of them, the key leaves the index.
             compaction.chain = index.cut(row, at: compaction.target.rawValue)
             if index.table.isUsed(row), index.table.newestChange(row, at: compaction.target.rawValue) != nil {
                 compaction.keepsAny = true
@@ -255,11 +265,11 @@ extension Store {
         // previous compaction as C and this one as R. Everything since the previous compaction is hashed, even if we're
         // about to delete it. An older put is only hashed if it survives, or if nothing at all does.
         let isOld = stored.revision.main <= compaction.finished
-        let includesPreviousKeyValue = !stored.isTombstone && (isKept || !compaction.keepsAny)
-        if !isOld || includesPreviousKeyValue {
-            compaction.hash = CRC32C.checksum(history.storedBytes, continuing: compaction.hash)
-            compaction.hash = CRC32C.checksum(history.value, continuing: compaction.hash)
-        }
+        if isOld, stored.isTombstone { return isKept }
+        if !isOld || isKept || !compaction.keepsAny { compaction.hash = history.added(to: compaction.hash) }
+
+        // If no key exists at R, a member that has yet to compact hashes all the older puts, so compute that too.
+        compaction.alternativeHash = compaction.alternativeHash.map(history.added)
         return isKept
     }
 
@@ -269,7 +279,10 @@ extension Store {
         // crashed in between wouldn't repeat the compaction, and obsolete revisions would be left behind (MVCC-G2).
         try mark(Compaction.finishedMark, compaction.target, in: &backend)
         if compaction.savesHash {
-            remember(KeyspaceHash(revision: compaction.target, compacted: compaction.finished, hash: compaction.hash))
+            remember(
+                KeyspaceHash(
+                    revision: compaction.target, compacted: compaction.finished, hash: compaction.hash,
+                    alternative: compaction.alternativeHash))
         }
         compaction.finished = compaction.target
         compaction.phase = .idle

@@ -19,6 +19,7 @@
 //
 // There is one exception, which we need in order to match etcd. If no key exists at R, the hash includes every put that
 // the compaction at C keeps. A key that was deleted in revision R counts as missing here, even if R put it again.
+// But the hash that a compaction at R saves doesn't make this exception, so the same history then has two valid hashes.
 //
 // COST     About 0.4 ns per byte and 60 ns per revision, split into slices so other requests can run in between.
 //          Compactions after C have to wait until the hash is finished.
@@ -39,11 +40,22 @@ package struct KeyspaceHash: Hashable, Sendable {
     /// The revision of the last compaction before the hash was computed (C in the file header).
     package var compacted: Revision
     package var hash: UInt32
+    /// The other valid hash, if no key exists at R. A member that has compacted at R reports one of the two, and a
+    /// member that hasn't reports the other. Nil if a key exists, since all members then report the same hash.
+    var alternative: UInt32?
 
-    package init(revision: Revision, compacted: Revision, hash: UInt32) {
-        self.revision = revision
-        self.compacted = compacted
-        self.hash = hash
+    /// Whether a member that reports `other` for the same `revision` and `compacted` has the same history. Compare
+    /// hashes with this rather than `==`, or a follower that has yet to apply a compaction can look corrupt.
+    package func matches(_ other: UInt32?) -> Bool {
+        guard let other else { return false }
+        return other == hash || other == alternative
+    }
+}
+
+extension History {
+    /// Returns `hash` with the current revision's key and value added to it.
+    func added(to hash: UInt32) -> UInt32 {
+        CRC32C.checksum(value, continuing: CRC32C.checksum(storedBytes, continuing: hash))
     }
 }
 
@@ -157,11 +169,12 @@ extension Store {
             budget.spend()
             cursor.keepsAny = isKept(UInt32(row), at: cursor.result.revision.rawValue)
         }
+        if !cursor.keepsAny { cursor.result.alternative = HashCursor.start }
         cursor.phase = .file(next: KeyRevision(main: .zero, sub: 0))
     }
 
     /// Whether the key in `row` exists at `revision`, not counting a key that this revision deleted and then put again.
-    private func isKept(_ row: UInt32, at revision: Int64) -> Bool {
+    func isKept(_ row: UInt32, at revision: Int64) -> Bool {
         guard index.table.isUsed(row), let put = index.table.find(row, at: revision) else { return false }
 
         // One transaction can delete a key and recreate it. etcd's index stops at the tombstone in that case and misses
@@ -182,9 +195,11 @@ extension Store {
                 return
             }
             budget.spend(bytes: history.value.count)
-            if try isIncluded(history, cursor) {
-                let hash = CRC32C.checksum(history.storedBytes, continuing: cursor.result.hash)
-                cursor.result.hash = CRC32C.checksum(history.value, continuing: hash)
+            if try isIncluded(history, cursor) { cursor.result.hash = history.added(to: cursor.result.hash) }
+
+            // If no key exists at R, also compute what a compaction at R would save, which has nothing from up to C.
+            if let alternative = cursor.result.alternative, history.stored.revision.main > cursor.result.compacted {
+                cursor.result.alternative = history.added(to: alternative)
             }
             try history.next()
         }

@@ -5,11 +5,13 @@ test_differential.py seldom reach them, so these tests use one or two keys.
 """
 
 import random
+import time
 
 import pytest
 
 from harness.api import pb
-from harness.members import PATIENCE, Cluster
+from harness.faults.injection import begin
+from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.workloads.expensive import call, fill, repeating
 
 #: A step is an RPC name and its request. `hashes_of` fills in this one, which compacts at the current revision.
@@ -92,3 +94,79 @@ def test_the_newest_hash_is_that_of_the_revision_in_its_header_while_a_client_wr
         replies = [call(server, "HashKV") for _ in range(10)]
     expected = [call(server, "HashKV", pb.HashKVRequest(revision=reply.header.revision)).hash for reply in replies]
     assert [reply.hash for reply in replies] == expected
+
+
+# ---- A history that ends without any keys has one hash before a compaction at its last revision, and another after.
+
+#: A value that `edit_database` can find, and its replacement.
+RIGHT = b"one letter of this changes"
+WRONG = b"one better of this changes"
+COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+
+
+def remove_the_only_key(cluster, removal):
+    """Compacts, and then writes to the only key and removes it. Returns the revision, once every member has it."""
+    revision = cluster.ask(*put(b"key")).header.revision
+    cluster.ask("Compact", pb.CompactionRequest(revision=revision), already=COMPACTED)
+    cluster.ask("Put", pb.PutRequest(key=b"key", value=RIGHT))
+    revision = cluster.ask(*removal(b"key")).header.revision
+    for member in cluster.members:
+        wait_for(lambda: hash_at(member, revision).compact_revision > 0, "every member to catch up")
+        wait_for(lambda: "finished scheduled compaction" in member.tail(10_000), "the first compaction")
+    return revision
+
+
+def hash_at(member, revision):
+    return member.ask("HashKV", pb.HashKVRequest(revision=revision))
+
+
+def compact_without(lagging, cluster, revision):
+    """Compacts on the other members, and waits until they report the hash that they saved."""
+    previous = cluster.ask("HashKV", pb.HashKVRequest(revision=revision)).compact_revision
+    cluster.ask("Compact", pb.CompactionRequest(revision=revision, physical=True), already=COMPACTED)
+    for member in set(cluster.members) - {lagging}:
+        wait_for(lambda: member.tail(10_000).count("finished scheduled compaction") == 2, "the second compaction")
+        assert hash_at(member, revision).compact_revision == previous
+
+
+@pytest.mark.parametrize(
+    "removal, is_corrupt", [(delete, False), (delete_and_put, False), (delete, True)], ids=["deleted", "put", "corrupt"]
+)
+def test_a_follower_that_misses_the_compaction_of_an_empty_store_only_raises_the_alarm_if_corrupt(removal, is_corrupt):
+    flags = ["--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=100ms", "--enable-fault-injection"]
+    cluster = Cluster(["ours"] * 3, flags + STEADY).start()
+    revision = remove_the_only_key(cluster, removal)
+    lagging = cluster.followers()[0]
+    lagging_id = cluster.identity(lagging)
+    if is_corrupt:
+        lagging.stop()
+        lagging.edit_database(RIGHT, WRONG)
+        lagging.start()
+
+    # The fault only affects Raft messages, so the leader can still ask for the follower's hash.
+    begin(lagging, "cut")
+    compact_without(lagging, cluster, revision)
+    assert hash_at(lagging, revision).hash != hash_at(cluster.leader(), revision).hash
+    if is_corrupt:
+        assert [alarm.memberID for alarm in wait_for(lambda: cluster.ask("Alarm").alarms, "an alarm")] == [lagging_id]
+    else:
+        time.sleep(1)
+        assert not cluster.ask("Alarm").alarms
+
+
+@pytest.mark.parametrize("others", ["ours", pytest.param("newest", marks=pytest.mark.releases)])
+def test_a_member_that_was_down_for_the_compaction_of_an_empty_store_only_refuses_to_start_if_corrupt(others):
+    cluster = Cluster([others, others, "ours"], STEADY).start()
+    leader, _, lagging = cluster.members
+    cluster.move_leader(leader)
+    revision = remove_the_only_key(cluster, delete)
+    lagging.stop()
+    compact_without(lagging, cluster, revision)
+    lagging.flags = ["--feature-gates=InitialCorruptCheck=true"]
+
+    lagging.edit_database(RIGHT, WRONG)
+    assert lagging.spawn().process.wait(PATIENCE) == 1
+    assert "found data inconsistency with peers" in lagging.tail()
+
+    lagging.edit_database(WRONG, RIGHT)
+    lagging.start()

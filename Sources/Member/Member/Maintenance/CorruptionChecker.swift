@@ -201,7 +201,10 @@ struct CorruptionChecker {
         for (member, report) in others {
             let isComparable = report.hash != nil && report.compacted == own.compacted
             let isAhead = report.isAhead(of: shared.state.store)
-            if isComparable || isAhead { votes[member] = Vote(hash: report.hash, isAheadOfLeader: isAhead) }
+
+            // A history that ends without any keys has two valid hashes. Either one is a vote for the leader's.
+            let hash: UInt32? = own.matches(report.hash) ? own.hash : report.hash
+            if isComparable || isAhead { votes[member] = Vote(hash: hash, isAheadOfLeader: isAhead) }
         }
 
         // Let the majority decide which hash is right. The leader gets one vote like everyone else, since it could be

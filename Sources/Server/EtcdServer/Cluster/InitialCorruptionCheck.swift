@@ -53,7 +53,7 @@ extension Peers {
         // The hash covers the history since the last compaction, so we can't compare with a peer that has compacted at
         // a different revision (MVCC/KeyspaceHash.swift).
         let comparable = peerHashes.filter { $0.compacted == localHash.compacted }
-        let disagreeing = comparable.count { $0.hash != localHash.hash }
+        let disagreeing = comparable.count { !localHash.matches($0.hash) }
 
         // This member counts toward its own hash, which needs a strict majority. A tie doesn't show who's right.
         let agreeing = comparable.count - disagreeing + 1

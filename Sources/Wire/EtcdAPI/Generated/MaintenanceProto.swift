@@ -688,7 +688,7 @@ package struct HashKVResponse: WireMessage {
     /// CRC-32C of the bucket's name and all stored revisions in order, with their encoded bytes.
     package var hash: UInt32 = 0
     /// The last compacted revision when hashing started; -1 if the store was never compacted. Compare hashes only if
-    /// this number is the same.
+    /// this number is the same and some key exists at the hashed revision.
     package var compactRevision: Revision = .zero
     /// Since 3.6. The highest revision that was included.
     package var hashRevision: Revision = .zero

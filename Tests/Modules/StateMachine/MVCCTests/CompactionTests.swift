@@ -171,6 +171,32 @@ struct CompactionTests {
         #expect(restarted.store.compactionHashes == [])
     }
 
+    @Test("the hashes before and after a compaction match each other, even if no key exists at its revision")
+    func hashesMatchAcrossCompaction() throws {
+        let fixture = try Fixture()
+        var random = RandomGenerator(seed: 1)
+        var changedHashes = 0
+        for _ in 0..<300 {
+            // With an open-ended range, a transaction can delete a key and put it back in the same revision.
+            let key: ByteSlice = random.pick(["a", "b"])
+            let put = RequestOp(request: .requestPut(PutRequest(key: key, value: "1")))
+            let delete = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key, rangeEnd: [0])))
+            _ = try fixture.txn(TxnRequest(success: random.pick([[put], [delete], [delete, put]])))
+            let revision = fixture.store.revision
+            guard revision > fixture.store.compacted, random.once(in: 2) else { continue }
+
+            let cursor = try fixture.store.openHash(at: revision)
+            while try !fixture.runSlice(cursor, budget: 2) {}
+            try fixture.compact(revision.rawValue, budget: 2)
+            let before = cursor.result
+            let after = try #require(fixture.store.compactionHashes.last)
+            #expect(before.matches(after.hash) && after.matches(before.hash), "at \(revision)")
+            #expect(!before.matches(~after.hash) && !after.matches(nil))
+            if before.hash != after.hash { changedHashes += 1 }
+        }
+        #expect(changedHashes > 10)
+    }
+
     @Test("a hash at revision 0 covers the latest revision, even after a compaction at 0")
     func hashAtZero() throws {
         let fixture = try Fixture()

@@ -41,6 +41,11 @@ extension Client {
     func checkHash() {
         let revision = run.randomRevision()
         guard let reply = call(HashKVRequest(revision: revision)) else { return }
+
+        // A revision without any keys has two valid hashes, and a key that it deleted and put again doesn't count.
+        let version = history.model.keys.versions(from: revision).last!
+        let deleted = version.events.filter { $0.type == .delete }.map(\.kv?.key)
+        if version.keyValues.keys.allSatisfy(deleted.contains) { return }
         let hashed = [reply.compactRevision, revision]
         if let other = exchange(&history.hashes[hashed], with: reply.hash), other != reply.hash {
             fail(.hashesAreEqual, "the revisions \(hashed) have the hashes \(other) and \(reply.hash)")
