@@ -45,10 +45,16 @@ struct Publishing {
     private(set) var isReady = false
     /// The last warning that too few voters have been started, kept so that we don't log it repeatedly.
     private var warning: String?
+    /// Whether `warnIfIDsClash` has seen the current member list, and the members that it has warned about.
+    private var hasCheckedIDs = false
+    private var clashingIDs = Set<MemberID>()
     /// When to warn that the leader hasn't set a cluster version, or nil if we aren't waiting for one.
     private var versionWarningTime: Int64?
 
-    mutating func checkAgain() { isStale = true }
+    mutating func checkAgain() {
+        isStale = true
+        hasCheckedIDs = false
+    }
 
     /// Records that the entry with this request number has been applied.
     mutating func noteApplied(_ number: UInt64) { forgetEntries { $0.number == number } }
@@ -91,6 +97,7 @@ struct Publishing {
         forgetEntries { $0.since <= limit }
         if let time = nextVersionRequest, time <= shared.now { isStale = true }
         warnIfVersionIsMissing(shared, into: &output)
+        if !hasCheckedIDs { warnIfIDsClash(shared, into: &output) }
         guard isStale else { return }
 
         // Warn the operator if too few voters have been started to form a quorum. This has to come before we wait for a
@@ -113,6 +120,25 @@ struct Publishing {
         if isPublished, shared.state.membership.version != nil, !isReady {
             isReady = true
             output.effects.append(.ready)
+        }
+    }
+
+    /// Warns once about each member whose ID has the same low 16 bits as another's (RequestNumbers.swift).
+    private mutating func warnIfIDsClash(_ shared: borrowing SharedState, into output: inout Output) {
+        // While we're replaying our log or joining the cluster, the list may have members that were removed long ago.
+        guard shared.hasReplayed, shared.state.membership[shared.id] != nil else { return }
+        hasCheckedIDs = true
+        let ids = shared.state.membership.peers.map(\.id)
+        for id in ids where !clashingIDs.contains(id) {
+            guard let other = ids.first(where: { $0 < id && $0.rawValue & 0xFFFF == id.rawValue & 0xFFFF }) else {
+                continue
+            }
+            clashingIDs.insert(id)
+            output.warn(
+                "the IDs of members \(other) and \(id) have the same low 16 bits, so their request IDs can collide and "
+                    + "a client can get the response to another client's request. This is a real risk if both run Go "
+                    + "etcd, and very unlikely otherwise. To rule it out, remove one of them with `etcdctl member "
+                    + "remove` and add it again with an empty data directory, which gives it a new ID")
         }
     }
 

@@ -7,16 +7,17 @@
 //
 //     63        48 47                               8 7        0
 //     +-----------+----------------------------------+----------+
-//     | member ID,| process start time, in ms        | counter, |        each number is the previous one plus 1
-//     |low 16 bits| since 1970, low 40 bits          | 8 bits   |
+//     | member ID,| process start time in ms, plus   | counter, |        each number is the previous one plus 1
+//     |low 16 bits| the member's offset, low 40 bits | 8 bits   |
 //     +-----------+----------------------------------+----------+
 //
 // The start time keeps numbers unique across restarts. A crash resets the counter, but entries with old numbers are
 // still in the log. If we reused one of those numbers, a new client could get the response to an old request.
 //
-// The member ID keeps different members' numbers apart, though not perfectly. Two members whose IDs have the same low
-// 16 bits can issue the same numbers, for example if they start in the same millisecond. etcd has the same weakness,
-// and we keep its layout because the numbers are part of the log format.
+// The member ID keeps different members' numbers apart, unless two IDs have the same low 16 bits. Members often start
+// within a second of each other, so one's counter could soon catch up with the other's. We therefore add an offset
+// that's derived from the rest of the ID, which typically puts trillions of numbers between them. A collision is
+// still possible, and etcd has no offset, so we also warn about such IDs (`warnIfIDsClash` in Publishing.swift).
 //
 // COST     Adding or finding a request takes a few nanoseconds, and only allocates if the ring buffer has to grow.
 // IN ETCD    pkg/idutil/id.go: Generator.
@@ -28,25 +29,25 @@ import Work
 /// Generates request numbers. The serving half and the lessor share one counter. It needs no lock, because only the
 /// event loop uses it: a background job never proposes anything.
 final class RequestCounter {
-    private let prefix: UInt64
-    private var suffix: UInt64
-
-    /// Covers the time and counter bits. The remaining 16 identify the member.
-    private static let suffixMask: UInt64 = (1 << 48) - 1
+    private var last: UInt64
 
     /// The member has no clock of its own, so it's given the wall-clock time once, at startup.
     fileprivate init(_ member: MemberID, _ milliseconds: UInt64) {
-        prefix = member.rawValue << 48
-        suffix = (milliseconds & ((1 << 40) - 1)) << 8
+        // Hash the ID's other 48 bits down to 40, so that even similar IDs get offsets that are far apart. A member's
+        // offset never changes, so a later start still means later numbers.
+        let offset = ((member.rawValue >> 16) &* 0x9E37_79B9_7F4A_7C15) >> 24
+        let start = (milliseconds &+ offset) & ((1 << 40) - 1)
+        last = member.rawValue << 48 | start << 8
     }
 
     /// Returns a number that hasn't been used before.
     func next() -> UInt64 {
         // The 8-bit counter is allowed to carry into the time, so every 256 numbers use up one millisecond. A restart
         // can only repeat numbers if that outran the real clock, which takes an average of more than 256 numbers per
-        // millisecond over the whole previous run.
-        suffix = (suffix &+ 1) & Self.suffixMask
-        return prefix | suffix
+        // millisecond over the whole previous run. If the time overflows in turn, it carries into the member's bits,
+        // because numbers must keep increasing.
+        last += 1
+        return last
     }
 }
 
