@@ -156,9 +156,12 @@ package enum RequestCheck {
         }
     }
 
-    /// Whether a transaction contains only serializable range requests. Those accept stale data, so this member can
-    /// answer from its local state without contacting the leader.
+    /// Whether a transaction's operations are all serializable range requests, and there's at least one. Those accept
+    /// stale data, so this member can answer from its local state without contacting the leader.
     package static func isSerializable(_ txn: TxnRequest.View) -> Bool {
+        // Only a range request can ask for stale data. A client that sends nothing but comparisons, for example to
+        // check that it still holds a lock, hasn't agreed to that. etcd counts such a transaction as serializable.
+        if txn.success.isEmpty, txn.failure.isEmpty { return false }
         for branch in [txn.success, txn.failure] {
             for operation in branch {
                 guard case .requestRange(let range) = operation.request, range.serializable else { return false }

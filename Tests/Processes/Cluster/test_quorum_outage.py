@@ -99,3 +99,22 @@ def test_a_stream_that_requires_a_leader_fails_before_its_first_message(survivor
         status = stream.code(), stream.details()
     requests.put(None)
     assert status == (grpc.StatusCode.UNAVAILABLE, "etcdserver: no leader")
+
+
+def is_answered(member, **fields):
+    """Whether the member answers a transaction, instead of waiting for a quorum."""
+    try:
+        return bool(member.ask("Txn", pb.TxnRequest(**fields), timeout=1))
+    except grpc.RpcError as error:
+        assert error.code() in (grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNAVAILABLE), error
+        return False
+
+
+@pytest.mark.skipif(KIND != "ours", reason="etcd answers a transaction without operations from stale data")
+def test_a_transaction_only_gets_stale_data_if_it_asks_for_it(survivor):
+    compare = [pb.Compare(key=b"lock", target="CREATE", result="EQUAL", create_revision=0)]
+    stale_read = [pb.RequestOp(request_range=pb.RangeRequest(key=b"lock", serializable=True))]
+    wait_for(lambda: is_answered(survivor, compare=compare, success=stale_read), "a serializable transaction")
+    wait_for(lambda: is_answered(survivor, compare=compare, failure=stale_read), "a serializable transaction")
+    assert not is_answered(survivor, compare=compare)
+    assert not is_answered(survivor)

@@ -1261,7 +1261,7 @@ extension Compare {
 /// - An unknown lease, or a revision that cannot be read, in the list that would be executed.
 ///
 /// A transaction whose lists contain only Range operations is read-only and is not written to the log. It is
-/// linearizable unless all of its Range operations are `serializable`.
+/// linearizable unless it has at least one Range operation and all of them are `serializable`.
 package struct TxnRequest: WireViewable {
     /// The conditions. If the list is empty, `success` is executed.
     package var compare: [Compare] = []

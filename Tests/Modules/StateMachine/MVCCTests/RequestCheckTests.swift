@@ -175,7 +175,8 @@ struct RequestCheckTests {
             let view = try TxnRequest.View(decoding: bytes.view)
             return [RequestCheck.isReadOnly(view), RequestCheck.isSerializable(view)]
         }
-        #expect(try classify([]) == [true, true])
+        #expect(try classify([]) == [true, false])
+        #expect(try classify([], [range("a", serializable: true)]) == [true, true])
         #expect(try classify([range("a")]) == [true, false])
         #expect(try classify([range("a", serializable: true)], [range("b")]) == [true, false])
         #expect(try classify([range("a", serializable: true)], [range("b", serializable: true)]) == [true, true])

@@ -148,7 +148,7 @@ final class History {
     /// Checks a call's result against the entries that were committed while it was in progress.
     func check(_ command: Command, _ result: Result<Reply, APIError>, of client: Client, since start: Start) {
         if let operation = command.operation, let ranges = operation.reads {
-            let isLocal = ranges.allSatisfy(\.serializable)
+            let isLocal = !ranges.isEmpty && ranges.allSatisfy(\.serializable)
             return checkRead(operation, result, of: client, in: steps[(isLocal ? 0 : start.index)...], since: start)
         }
 
