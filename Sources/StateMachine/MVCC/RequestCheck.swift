@@ -45,8 +45,12 @@ package enum RequestCheck {
     /// key order, and can't filter by revision.
     package static func checkStream(_ range: RangeRequest.View) -> APIError? {
         if let error = check(range) { return error }
-        let isOrdered = range.sortOrder == .unordered || (range.sortOrder == .ascend && range.sortTarget == .key)
-        guard isOrdered else { return .sortedStream }
+        let isInKeyOrder = range.sortTarget == .key && range.sortOrder != .descend
+
+        // etcd overlooks a sort target that comes without an order, so a client may rely on that being accepted. We
+        // only accept it without a limit, since etcd would otherwise return the wrong keys.
+        let isTolerated = range.sortOrder == .unordered && range.limit <= 0
+        guard isInKeyOrder || isTolerated else { return .sortedStream }
         let filters = [
             range.minModRevision, range.maxModRevision, range.minCreateRevision, range.maxCreateRevision,
         ]

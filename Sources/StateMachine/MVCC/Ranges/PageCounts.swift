@@ -92,6 +92,6 @@ extension RangePlan {
     /// from that of other reads at the same revision.
     fileprivate var isPage: Bool {
         if case .point = end { return false }
-        return limit < .max && sortTarget == nil && fetchLimit > 0 && sub == .max
+        return limit < .max && sortTarget == nil && !countOnly && sub == .max
     }
 }

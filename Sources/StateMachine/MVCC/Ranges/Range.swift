@@ -58,8 +58,8 @@ extension Store {
         while !progress.hasMore || total == nil, let found = try progress.keys.next(in: index, &reader) {
             progress.count += 1
 
-            // Past either limit, only count the key. `fetchLimit` is normally unlimited, but zero for `count_only`.
-            guard !progress.hasMore, progress.count <= plan.fetchLimit else { continue }
+            // Past the limit, or if the client only wants the count, there's nothing more to do with the key.
+            guard !progress.hasMore, !plan.countOnly else { continue }
 
             // A key that passes the filters normally goes straight into the response. If the client wants a different
             // order, it has to wait in the sorter, because the last key we find might sort first.

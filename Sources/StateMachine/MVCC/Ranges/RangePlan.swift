@@ -7,8 +7,8 @@
 //                  upper bound, which may leave the range empty.
 //     revision     0 or less means the current revision. Future and compacted revisions are rejected.
 //     limit        0 or less means no limit.
-//     sort_order   NONE means ascending by the sort target, which is the key by default. With another target and a
-//                  limit, it has a quirk that the initializer explains.
+//     sort_order   NONE means ascending by the sort target, which is the key by default. The limit always applies
+//                  after sorting, whereas for NONE etcd only sorts the first limit + 1 keys.
 //
 // READ NEXT  Range.swift: executing the plan.
 
@@ -79,8 +79,7 @@ struct RangePlan {
     var sub = Int64.max
     /// The maximum number of key-value pairs to return, or `Int.max` if there's no limit.
     var limit: Int
-    /// How many keys, in key order, are candidates for the response. The rest are only counted.
-    var fetchLimit = Int.max
+    var countOnly = false
     var keysOnly: Bool
     var filters: Filters
     /// The field to sort by, or nil if the index already yields the keys in the requested order.
@@ -105,6 +104,7 @@ struct RangePlan {
 
         // Cap the limit just below `Int.max`, which stands for no limit. That also keeps `limit + 1` from overflowing.
         limit = request.limit > 0 ? Int(min(request.limit, Int64(Int.max - 1))) : Int.max
+        countOnly = request.countOnly
         keysOnly = request.keysOnly
         filters = Filters(
             minimumModified: request.minModRevision.rawValue, maximumModified: request.maxModRevision.rawValue,
@@ -115,15 +115,6 @@ struct RangePlan {
         // The index yields keys in ascending order, so that order needs no sorting. Neither does a single key.
         let isInOrder = (isByKey && !isDescending) || request.rangeEnd.isEmpty
         sortTarget = isInOrder ? nil : request.sortTarget
-        if request.countOnly {
-            fetchLimit = 0
-        } else if sortTarget != nil, request.sortOrder == .unordered, filters.isEmpty, limit != Int.max {
-            // This is an etcd quirk. Given a sort order or a filter, etcd fetches every key, sorts, and then applies
-            // the limit. Given only a sort target, it fetches the first limit + 1 keys and sorts just those. So with
-            // keys a, b and c and a limit of 1, it never returns c, even if c would sort first. Clients can observe
-            // this, so we do the same.
-            fetchLimit = limit + 1
-        }
     }
 
     /// Plans the `prev_kv` read for a put or delete, which sees the keys as they were just before `change`, the

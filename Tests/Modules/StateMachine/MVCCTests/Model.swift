@@ -109,12 +109,6 @@ struct StoreModel {
         let maxMod = request.maxModRevision
         let minCreate = request.minCreateRevision
         let maxCreate = request.maxCreateRevision
-        let isFiltered = minMod != 0 || maxMod != 0 || minCreate != 0 || maxCreate != 0
-
-        // Without a sort order or a filter, etcd only fetches one key more than the limit, even if it then sorts them.
-        if request.limit > 0, request.sortOrder == .unordered, !isFiltered {
-            keyValues = Array(keyValues.prefix(Int(request.limit) + 1))
-        }
 
         // Filter, sort, and only then apply the limit. A bound of 0 means no filter.
         if minMod != 0 { keyValues = keyValues.filter { $0.modRevision >= minMod } }

@@ -12,6 +12,8 @@ struct RandomRequests {
     /// The state of the store, so that requests often use revisions close to the limits.
     var revision: Int64 = 1
     var compacted: Int64 = -1
+    /// Whether to avoid a limit on a range that has a sort target but no order, since etcd returns the wrong keys.
+    var isForEtcd = false
     /// Whether only the keys in `keys` are used. etcd's sort isn't stable in general, but with at most six keys it
     /// leaves ties in key order, as we do.
     private let usesOnlyListedKeys: Bool
@@ -71,6 +73,7 @@ struct RandomRequests {
         if random.once(in: 2) { request.revision = Revision(rawValue: readRevision()) }
         if random.once(in: 4) { request.sortOrder = random.pick([.unordered, .ascend, .descend]) }
         if random.once(in: 4) { request.sortTarget = random.pick([.key, .version, .create, .mod, .value]) }
+        if isForEtcd, request.sortOrder == .unordered, request.sortTarget != .key { request.limit = 0 }
         request.keysOnly = random.once(in: 4)
         request.countOnly = random.once(in: 8)
         if random.once(in: 8) { request.minModRevision = filterRevision() }

@@ -133,6 +133,7 @@ struct RealStoreTests {
             let real = try ServerProcess(InstalledEtcd.reference.server, flags: ["--unsafe-no-fsync"])
             let fixture = try Fixture()
             var random = RandomRequests(seed: seed)
+            random.isForEtcd = true
             for step in 0..<(Settings.isLong ? 1500 : 250) {
                 let label = "ETCD_TEST_FIRST_SEED=\(seed) step \(step)"
                 random.revision = fixture.store.revision.rawValue

@@ -71,6 +71,11 @@ struct RequestCheckTests {
         let cases: [(RangeRequest, APIError?)] = [
             (RangeRequest(key: "k", sortOrder: .ascend), nil),
             (RangeRequest(key: "k", sortOrder: .descend), .sortedStream),
+            (RangeRequest(key: "k", sortOrder: .ascend, sortTarget: .mod), .sortedStream),
+            (RangeRequest(key: "k", limit: 1), nil),
+            (RangeRequest(key: "k", sortTarget: .mod), nil),
+            (RangeRequest(key: "k", limit: -1, sortTarget: .mod), nil),
+            (RangeRequest(key: "k", limit: 1, sortTarget: .mod), .sortedStream),
             (RangeRequest(key: "k", minModRevision: 2), .filteredStream),
         ]
         for (request, error) in cases {

@@ -118,11 +118,9 @@ struct StoreTests {
         #expect(try keys(.mod, .unordered) == "abc")
         #expect(try keys(.create, .ascend) == "cab")
         #expect(try keys(.version, .descend) == "cab")
-        // Without an order, only the first limit + 1 = 2 keys (a and b) are sorted, so c is not found, although its
-        // value is the smallest.
-        #expect(try keys(.value, .unordered, limit: 1) == "b+")
+        // Without an order, etcd would only sort the first limit + 1 = 2 keys (a and b), and return b.
+        #expect(try keys(.value, .unordered, limit: 1) == "c+")
         #expect(try keys(.value, .ascend, limit: 1) == "c+")
-        // A filter also makes etcd sort all the keys.
         let filtered = RangeRequest(key: "a", rangeEnd: "z", limit: 1, sortTarget: .value, minModRevision: 1)
         #expect(try fixture.range(filtered).kvs.map(\.key) == ["c"])
     }

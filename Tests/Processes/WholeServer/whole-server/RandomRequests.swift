@@ -39,7 +39,7 @@ extension Run {
         if chance(300) { range.revision = randomRevision() }
         if chance(300) { range.limit = Int64(roll(1...5)) }
         if chance(300) {
-            range.sortOrder = pick([.ascend, .descend] + (range.limit == 0 ? [.unordered] : []))
+            range.sortOrder = pick([.ascend, .descend, .unordered])
             range.sortTarget = pick([.key, .version, .create, .mod, .value])
         }
         for filter in [\RangeRequest.minModRevision, \.maxModRevision, \.minCreateRevision, \.maxCreateRevision] {

@@ -231,7 +231,22 @@ def negative_start(side):
     return responses(side.watch({"create_request": pb.WatchCreateRequest(key=b"case", start_revision=-5)}))
 
 
+def smallest_value(side):
+    """Asks for the key with the smallest value, which is the last of three, without naming a sort order."""
+    for key, value in (b"sorted/a", b"3"), (b"sorted/b", b"2"), (b"sorted/c", b"1"):
+        side.ask("Put", pb.PutRequest(key=key, value=value))
+    request = pb.RangeRequest(key=b"sorted/", range_end=b"sorted0", limit=1, sort_target="VALUE")
+    return side.ask("Range", request).kvs[0].key.decode()
+
+
 CASES = [
+    Case(
+        "a limit with a sort target but no sort order",
+        smallest_value,
+        "sorted/b",
+        "sorted/c",
+        "etcd only sorts the first limit + 1 keys (etcd issue 22612)",
+    ),
     Case(
         "a progress request with a watcher that waits for the future",
         progress_and_future,

@@ -312,6 +312,9 @@ class Workload:
         if self.chance(45):
             request.sort_order = self.random.randrange(3)
             request.sort_target = self.random.randrange(5)
+            # A limit with a sort target but no order is a known difference (CASES in differences.py).
+            if request.sort_target and not request.sort_order:
+                request.limit = 0
         request.serializable = self.chance(40)
         request.keys_only = self.chance(20)
         request.count_only = self.chance(12)
