@@ -45,8 +45,12 @@ package enum RequestCheck {
     /// key order, and can't filter by revision.
     package static func checkStream(_ range: RangeRequest.View) -> APIError? {
         if let error = check(range) { return error }
-        let isOrdered = range.sortOrder == .unordered || (range.sortOrder == .ascend && range.sortTarget == .key)
-        guard isOrdered else { return .sortedStream }
+        let isInKeyOrder = range.sortTarget == .key && range.sortOrder != .descend
+
+        // etcd overlooks a sort target that comes without an order, so a client may rely on that being accepted. We
+        // only accept it without a limit, since etcd would otherwise return the wrong keys.
+        let isTolerated = range.sortOrder == .unordered && range.limit <= 0
+        guard isInKeyOrder || isTolerated else { return .sortedStream }
         let filters = [
             range.minModRevision, range.maxModRevision, range.minCreateRevision, range.maxCreateRevision,
         ]
@@ -156,9 +160,12 @@ package enum RequestCheck {
         }
     }
 
-    /// Whether a transaction contains only serializable range requests. Those accept stale data, so this member can
-    /// answer from its local state without contacting the leader.
+    /// Whether a transaction's operations are all serializable range requests, and there's at least one. Those accept
+    /// stale data, so this member can answer from its local state without contacting the leader.
     package static func isSerializable(_ txn: TxnRequest.View) -> Bool {
+        // Only a range request can ask for stale data. A client that sends nothing but comparisons, for example to
+        // check that it still holds a lock, hasn't agreed to that. etcd counts such a transaction as serializable.
+        if txn.success.isEmpty, txn.failure.isEmpty { return false }
         for branch in [txn.success, txn.failure] {
             for operation in branch {
                 guard case .requestRange(let range) = operation.request, range.serializable else { return false }

@@ -71,6 +71,11 @@ struct RequestCheckTests {
         let cases: [(RangeRequest, APIError?)] = [
             (RangeRequest(key: "k", sortOrder: .ascend), nil),
             (RangeRequest(key: "k", sortOrder: .descend), .sortedStream),
+            (RangeRequest(key: "k", sortOrder: .ascend, sortTarget: .mod), .sortedStream),
+            (RangeRequest(key: "k", limit: 1), nil),
+            (RangeRequest(key: "k", sortTarget: .mod), nil),
+            (RangeRequest(key: "k", limit: -1, sortTarget: .mod), nil),
+            (RangeRequest(key: "k", limit: 1, sortTarget: .mod), .sortedStream),
             (RangeRequest(key: "k", minModRevision: 2), .filteredStream),
         ]
         for (request, error) in cases {
@@ -175,7 +180,8 @@ struct RequestCheckTests {
             let view = try TxnRequest.View(decoding: bytes.view)
             return [RequestCheck.isReadOnly(view), RequestCheck.isSerializable(view)]
         }
-        #expect(try classify([]) == [true, true])
+        #expect(try classify([]) == [true, false])
+        #expect(try classify([], [range("a", serializable: true)]) == [true, true])
         #expect(try classify([range("a")]) == [true, false])
         #expect(try classify([range("a", serializable: true)], [range("b")]) == [true, false])
         #expect(try classify([range("a", serializable: true)], [range("b", serializable: true)]) == [true, true])
