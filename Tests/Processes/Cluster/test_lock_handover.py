@@ -65,7 +65,7 @@ def watchers(member):
 def metric(member, name):
     with urllib.request.urlopen(f"http://{member.address}/metrics", timeout=PATIENCE) as page:
         lines = page.read().decode().splitlines()
-    return next(float(line.split()[1]) for line in lines if line.startswith(f"{name} "))
+    return next(float(line.split()[1]) for line in lines if line.startswith(name))
 
 
 def queue(member):
@@ -244,24 +244,16 @@ def test_a_canceled_waiter_leaves_even_if_the_key_that_it_watched_is_gone_too(me
     wait_for_queue(member, A)
 
 
-def test_hundreds_of_waiters_leave_a_long_queue_without_a_scan_each():
+def test_hundreds_of_waiters_that_give_up_together_share_their_scans_of_the_queue():
     (member,) = start()
     join(member, "Lock", A).result()
-
-    # These keys have left the queue. They stay in the index until a compaction, so every scan has to pass them.
-    for batch in range(120):
-        puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"q/-%d-%d" % (batch, number))) for number in range(100)]
-        member.ask("Txn", pb.TxnRequest(success=puts), timeout=PATIENCE)
-    member.ask("DeleteRange", pb.DeleteRangeRequest(key=b"q/-", range_end=b"q/."), timeout=PATIENCE)
     channel = connect(member)
-    for _ in range(200):
-        begin(channel, "Lock", pb.LockRequest(name=b"q")).add_done_callback(lambda _: None)
-    wait_for(lambda: watchers(member) == 200, "the waiters")
+    calls = [begin(channel, "Lock", pb.LockRequest(name=b"q")) for _ in range(400)]
+    wait_for(lambda: watchers(member) == len(calls), "the waiters")
 
-    ranges = metric(member, "etcd_mvcc_range_total")
     channel.close()
     wait_for(lambda: metric(member, "etcd_debugging_mvcc_keys_total") == 1, "the cleanup")
-    print(metric(member, "etcd_mvcc_range_total") - ranges)
+    assert metric(member, 'grpc_server_started_total{grpc_method="Range"') < len(calls) / 10
 
 
 def test_a_timeline_shows_a_cleanup_as_part_of_the_lock():
