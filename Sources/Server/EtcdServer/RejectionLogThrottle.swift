@@ -14,7 +14,8 @@
 package struct RejectionLogThrottle: Sendable {
     private struct Reason: Hashable {
         let host: String
-        let error: String
+        /// Just a hash, because the error can quote a huge name from a stranger's certificate.
+        let errorHash: Int
     }
 
     private struct LastLine {
@@ -33,7 +34,7 @@ package struct RejectionLogThrottle: Sendable {
     /// Counts one attempt. Returns the number of attempts since the last line, or nil if it is too early for another
     /// line. `now` is in nanoseconds.
     package mutating func add(from host: String, _ error: String, at now: UInt64) -> Int? {
-        let reason = Reason(host: host, error: error)
+        let reason = Reason(host: host, errorHash: error.hashValue)
         let last = lastLines[reason]
         let attempts = (last?.attemptsSince ?? 0) + 1
         if let last, now < last.loggedAt + Self.intervalNanoseconds {

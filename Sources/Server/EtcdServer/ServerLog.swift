@@ -16,6 +16,9 @@
 // different threads never interleave. Timestamps use the machine's time zone, or the one in TZ. Ordinary requests are
 // only logged at the `debug` level (Services/LoggedCall.swift).
 //
+// Many lines quote what a stranger sent, such as the name in a certificate. To keep a few requests from filling the
+// disk or stalling the member behind a slow reader, we limit the length of every message and field (`LogFields`).
+//
 // READ NEXT  RFC3339Time.swift
 // SHOWN BY  LogTests
 
@@ -212,8 +215,8 @@ package struct ServerLog: Sendable {
         _ level: Level, _ message: String, at nanoseconds: Int64, caller: String, _ extraFields: borrowing ByteBuffer
     ) -> ByteBuffer {
         var line = ByteBuffer()
-        let columns = [RFC3339Time.localText(nanoseconds), level.rawValue, caller, message].joined(separator: "\t")
-        line.append(columns)
+        let columns = [RFC3339Time.localText(nanoseconds), level.rawValue, caller, LogFields.shortened(message)]
+        line.append(columns.joined(separator: "\t"))
         if extraFields.count > emptyObjectBytes {
             line.append(UInt8(ascii: "\t"))
             line.append(extraFields.view)
@@ -251,22 +254,51 @@ package struct ServerLog: Sendable {
     ) { write(.warn, message, file: file, line: line, fields) }
 }
 
-/// Collects a log line's key-value pairs into a JSON object.
+/// Collects a log line's key-value pairs into a JSON object, and shortens the values that are too long.
 package struct LogFields: ~Copyable {
+    /// The limit for one text, before JSON escaping. Our own messages are shorter, even those with advice.
+    package static let maxTextBytes = 2048
+    /// A list ends once it's this long. That leaves room for any realistic command line.
+    private static let maxListBytes = 16 << 10
+    private static let punctuationBytesPerItem = 3
+
     private var json = JSONWriter(escaping: .minimal)
 
     init() { json.beginObject() }
 
-    package mutating func text(_ name: StaticString, _ value: String) {
+    package mutating func text(_ name: StaticString, _ value: String, maxBytes: Int = maxTextBytes) {
         json.key(name)
-        json.string(value)
+        json.string(Self.shortened(value, to: maxBytes))
     }
 
     package mutating func texts(_ name: StaticString, _ values: [String]) {
         json.key(name)
         json.beginArray()
-        for value in values { json.string(value) }
+        var rest = values[...]
+        var listBytes = 0
+        while listBytes < Self.maxListBytes, let value = rest.popFirst() {
+            let item = Self.shortened(value)
+            json.string(item)
+            listBytes += item.utf8.count + Self.punctuationBytesPerItem
+        }
+        if !rest.isEmpty { json.string("[\(rest.count) more omitted]") }
         json.endArray()
+    }
+
+    /// Keeps at most `maxBytes` of a text, and says how much is missing. We remove the middle, because an error often
+    /// quotes a name first and then says what's wrong with it.
+    fileprivate static func shortened(_ text: String, to maxBytes: Int = maxTextBytes) -> String {
+        guard text.utf8.count > maxBytes else { return text }
+
+        // Move both cuts to the start of a Unicode scalar, so that the result is still valid UTF-8.
+        let bytes = text.utf8
+        var cutStart = bytes.index(bytes.startIndex, offsetBy: maxBytes / 2)
+        var cutEnd = bytes.index(bytes.endIndex, offsetBy: -maxBytes / 2)
+        while UTF8.isContinuation(bytes[cutStart]) { cutStart = bytes.index(before: cutStart) }
+        while UTF8.isContinuation(bytes[cutEnd]) { cutEnd = bytes.index(after: cutEnd) }
+        let head = String(decoding: bytes[..<cutStart], as: UTF8.self)
+        let tail = String(decoding: bytes[cutEnd...], as: UTF8.self)
+        return "\(head)[\(bytes[cutStart..<cutEnd].count) bytes omitted]\(tail)"
     }
 
     package mutating func number(_ name: StaticString, _ value: some FixedWidthInteger) {

@@ -39,6 +39,8 @@ final class LoggedCall: GRPCCallHandler {
 
     /// The methods whose request content is logged.
     private static let keyValuePaths = ["Range", "Put", "DeleteRange", "Txn"].map { "/etcdserverpb.KV/" + $0 }
+    /// More than other fields get, because seeing requests is the point of this level, and binary keys grow fourfold.
+    private static let maxContentBytes = 24 << 10
 
     init(_ handler: any GRPCCallHandler, of schema: CallSchema, to log: ServerLog) {
         self.handler = handler
@@ -72,7 +74,7 @@ final class LoggedCall: GRPCCallHandler {
             $0.text("response type", schema.path)
             $0.number("request size", request.bytes)
             $0.number("response size", call.responseBytes)
-            $0.text("request content", request.content)
+            $0.text("request content", request.content, maxBytes: Self.maxContentBytes)
             if status.code != .ok { $0.text("error", status.message) }
         }
     }
