@@ -10,6 +10,7 @@
 //     taken from our trusted CA file        its serial number is listed, and the list is from its issuer
 //
 // As in etcd, the list's own signature and expiry date aren't checked. We trust it because the operator installed it.
+// But we refuse a file if any part of it is unreadable, since that part may be the list that revokes someone.
 //
 // READ NEXT  SelfSigned.swift
 
@@ -38,29 +39,75 @@ final class RevocationList: @unchecked Sendable {
     static func load(_ path: String) throws(TLSError) -> [RevocationList] {
         guard !path.isEmpty else { return [] }
         let contents = "a certificate revocation list"
-        let derFile = try PEMFile(path, expecting: contents)
-        var lists: [RevocationList] = []
-        // SAFETY: the file is open, and we own each returned list.
-        while let crl = unsafe d2i_X509_CRL_bio(derFile.bio, nil) { lists.append(unsafe RevocationList(owning: crl)) }
-        OpenSSLErrors.clear()
-        guard lists.isEmpty else { return lists }
-
-        let pemFile = try PEMFile(path, expecting: contents)
-        // SAFETY: as above.
-        while let crl = unsafe PEM_read_bio_X509_CRL(pemFile.bio, nil, nil, nil) {
-            lists.append(unsafe RevocationList(owning: crl))
-        }
-        // Reading must have stopped at the end of the file, not at a corrupt or half-written list. OpenSSL also skips
-        // whatever lacks a proper BEGIN line, so we look for a leftover END line, and for a byte that's in every DER
-        // list but not in text.
-        let isAtEnd = OpenSSLErrors.drain().isEndOfPEMFile
-        let lines = try PEMFile(path, expecting: contents).readBytes().split(separator: UInt8(ascii: "\n"))
-        let hasSkippedPEM = lines.count { $0.starts(with: "-----END X509 CRL".utf8) } != lists.count
-        let hasSkippedDER = lines.contains { $0.contains(UInt8(V_ASN1_OBJECT)) }
-        guard isAtEnd, !hasSkippedPEM, !hasSkippedDER, !lists.isEmpty else {
-            throw TLSError(.malformedFile, "\(path) is not \(contents) in PEM or DER format, or it is incomplete")
+        let bytes = try PEMFile(path, expecting: contents).readBytes()
+        defer { OpenSSLErrors.clear() }
+        guard let lists = parse(der: bytes) ?? parse(pem: bytes) else {
+            throw TLSError(
+                .malformedFile,
+                "\(path) is not \(contents) in PEM or DER format, or it is incomplete or has extra data. Replace it "
+                    + "with a fresh copy from your CA")
         }
         return lists
+    }
+
+    /// Returns nil unless `bytes` consists of one or more whole lists and nothing else.
+    private static func parse(der bytes: [UInt8]) -> [RevocationList]? {
+        var lists: [RevocationList] = []
+        var rest = bytes[...]
+        repeat {
+            // SAFETY: OpenSSL reads within the buffer, and moves `position` past the list. We own the returned list.
+            let length: Int? = unsafe rest.withUnsafeBufferPointer { buffer in
+                guard let start = buffer.baseAddress else { return nil }
+                var position: UnsafePointer<UInt8>? = unsafe start
+                guard let crl = unsafe d2i_X509_CRL(nil, &position, buffer.count) else { return nil }
+                lists.append(unsafe RevocationList(owning: crl))
+                return unsafe position.map { unsafe $0 - start }
+            }
+            guard let length else { return nil }
+            rest = rest.dropFirst(length)
+        } while !rest.isEmpty
+        return lists
+    }
+
+    /// Returns nil unless every block in `bytes` holds lists. A block may be preceded by a description in plain text.
+    private static func parse(pem bytes: [UInt8]) -> [RevocationList]? {
+        let blocks = decodeBlocks(pem: bytes)
+
+        // OpenSSL skips whatever lacks a proper BEGIN line, so check that this can't be the remains of a list. The file
+        // must be text, the lines with dashes must all belong to the blocks, and the last of them must end the file.
+        let whitespace = Array(" \t\r\n".utf8)
+        guard bytes.allSatisfy({ $0 >= UInt8(ascii: " ") || whitespace.contains($0) }) else { return nil }
+        let lines = bytes.split(separator: UInt8(ascii: "\n")).filter { !$0.allSatisfy(whitespace.contains) }
+        guard lines.count(where: isBoundary) == 2 * blocks.count, lines.last.map(isBoundary) == true else { return nil }
+
+        let parsed = blocks.compactMap(parse(der:))
+        return parsed.count == blocks.count ? parsed.flatMap { $0 } : nil
+    }
+
+    /// Whether this is a BEGIN or END line, or what's left of one.
+    private static func isBoundary(_ line: ArraySlice<UInt8>) -> Bool {
+        line.contains(UInt8(ascii: "-")) && line.firstRange(of: "-----".utf8) != nil
+    }
+
+    /// The bytes that each PEM block encodes, up to the first block that's corrupt.
+    private static func decodeBlocks(pem bytes: [UInt8]) -> [[UInt8]] {
+        // SAFETY: the stream reads within the buffer and is freed first. We own the three results of each read.
+        unsafe bytes.withUnsafeBytes { buffer in
+            guard let bio = unsafe BIO_new_mem_buf(buffer.baseAddress, Int32(clamping: buffer.count)) else { return [] }
+            defer { unsafe BIO_free(bio) }
+            var blocks: [[UInt8]] = []
+            var label: UnsafeMutablePointer<CChar>?
+            var headers: UnsafeMutablePointer<CChar>?
+            var content: UnsafeMutablePointer<UInt8>?
+            var length = 0
+            while unsafe PEM_read_bio(bio, &label, &headers, &content, &length) == 1 {
+                blocks.append(unsafe Array(UnsafeBufferPointer(start: content, count: length)))
+                unsafe CRYPTO_free(label, nil, 0)
+                unsafe CRYPTO_free(headers, nil, 0)
+                unsafe CRYPTO_free(content, nil, 0)
+            }
+            return blocks
+        }
     }
 
     /// The first revoked certificate among those that the peer `sent` and those in its verified `chain`.

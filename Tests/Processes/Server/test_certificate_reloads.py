@@ -1,5 +1,6 @@
 """test_certificate_reloads.py: what a running server does when its certificate files change or can't be loaded."""
 
+import base64
 import os
 import shutil
 import socket
@@ -93,6 +94,47 @@ def test_a_deleted_or_half_written_revocation_list_refuses_everyone(is_proxy):
         secured.crl.write_bytes(whole)
         assert secured.accepts(secured.alice) and not secured.accepts(secured.mallory)
     wait_for(secured.warnings, "a warning")
+
+
+def as_pem(der):
+    return b"-----BEGIN X509 CRL-----\n" + base64.encodebytes(der) + b"-----END X509 CRL-----\n"
+
+
+def test_corrupt_or_extra_data_next_to_a_whole_revocation_list_refuses_everyone(secured):
+    first, second = (secured.authority.revoke(*serials).read_bytes() for serials in ([], [secured.mallory.serial]))
+    broken = {
+        "DER, the second list cut short": first + second[:-10],
+        "DER, one byte of the second list": first + second[:1],
+        "DER, a wrong tag in the middle list": first + b"\x31" + second[1:] + first,
+        "DER, the second list zeroed": first + bytes(len(second)),
+        "DER and then PEM": first + as_pem(second),
+        "PEM, cut short in the second BEGIN line": as_pem(first) + as_pem(second)[:3],
+        "PEM, the middle list cut short in its BEGIN line": as_pem(first) + b"-----BEG\n" + as_pem(first),
+        "PEM, the middle list zeroed": as_pem(first) + bytes(300) + b"\n" + as_pem(first),
+        "PEM, extra data in a block": as_pem(first + second[:-10]),
+        "PEM, the second list without its boundaries": as_pem(first) + base64.encodebytes(second),
+    }
+    accepted = []
+    for name, content in broken.items():
+        secured.crl.unlink()
+        secured.crl.write_bytes(content)
+        if secured.accepts(secured.alice):
+            accepted.append(name)
+    assert accepted == []
+
+    described = b"Certificate Revocation List (CRL):\n" + as_pem(first) + b"\n# Another one\n" + as_pem(second) + b" \n"
+    for content in [first + second, as_pem(first + second), described, described.replace(b"\n", b"\r\n")]:
+        secured.crl.unlink()
+        secured.crl.write_bytes(content)
+        assert secured.accepts(secured.alice) and not secured.accepts(secured.mallory)
+
+
+def test_a_server_does_not_start_with_a_corrupt_second_revocation_list(secured):
+    secured.server.kill()
+    secured.crl.write_bytes(secured.crl.read_bytes() + secured.crl.read_bytes()[:-10])
+    secured.server.spawn()
+    assert secured.server.process.wait(PATIENCE) == 1
+    assert f"{secured.crl} is not a certificate revocation list" in secured.log()
 
 
 def test_an_unreadable_key_holds_up_nothing_but_its_own_certificate(secured):
