@@ -96,6 +96,7 @@ extension EtcdError.Kind {
             case .leaseNotFound: .leaseLost
             case .noSpace: .noSpace
             case .authenticationFailed, .passwordNotAllowed, .userEmpty, .permissionDenied: .denied
+            case .passwordTooLong: .invalid
             case .leaseExists, .memberExists, .peerURLExists, .userExists, .roleExists: .alreadyExists
             case .keyNotFound, .userNotFound, .roleNotFound, .roleNotGranted, .permissionNotGranted: .notFound
             case .notEnoughStartedMembers, .corrupt: .failedPrecondition

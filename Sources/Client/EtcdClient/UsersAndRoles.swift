@@ -38,7 +38,7 @@ extension EtcdClient {
     /// The names of all users.
     public func users() async throws -> [String] { try await thread.call(AuthUserListRequest(), writes: false).users }
 
-    /// Adds a user. One without a password can log in only with a certificate.
+    /// Adds a user. One without a password can log in only with a certificate. A password can have up to 72 bytes.
     public func addUser(_ name: String, password: String?) async throws {
         let options = UserAddOptions(noPassword: password == nil)
         try await thread.call(AuthUserAddRequest(name: name, password: password ?? "", options: options), writes: true)
@@ -49,7 +49,7 @@ extension EtcdClient {
         try await thread.call(AuthUserDeleteRequest(name: name), writes: true)
     }
 
-    /// Replaces the password of a user.
+    /// Replaces the password of a user. The new one can have up to 72 bytes.
     public func changePassword(of user: String, to password: String) async throws {
         try await thread.call(AuthUserChangePasswordRequest(name: user, password: password), writes: true)
     }

@@ -161,6 +161,8 @@ package enum APIError: String, Error, Hashable, Sendable, CaseIterable {
     case authenticationFailed = "etcdserver: authentication failed, invalid user ID or password"
     /// A password for a user who may only use a TLS certificate. etcd has no code of its own for this error.
     case passwordNotAllowed = "auth: authentication failed, password was given for no password user"
+    /// A new password is longer than bcrypt can hash. etcd passes on its library's error.
+    case passwordTooLong = "bcrypt: password length exceeds 72 bytes"
     /// A request to grant a permission does not contain one.
     case permissionNotGiven = "etcdserver: permission not given"
     case permissionDenied = "etcdserver: permission denied"
@@ -198,7 +200,7 @@ extension APIError {
         case .leaseNotFound, .memberNotFound: .notFound
         case .compacted, .futureRevision, .leaseTTLTooLarge: .outOfRange
         case .notEnoughStartedMembers, .leaderTransferTimeout, .tooManyRequests, .unknownMethod, .requestCanceled,
-            .passwordNotAllowed:
+            .passwordNotAllowed, .passwordTooLong:
             .unknown
         case .noSpace: .resourceExhausted
         case .watchCanceled, .contextCanceled: .canceled

@@ -73,6 +73,8 @@ struct Passwords {
     private(set) var byteCount = 0
 
     private static let limit = threshold(1000, atLeast: 2)
+    /// bcrypt ignores whatever follows this many bytes of a password.
+    private static let maxNewPasswordBytes = 72
 
     /// Starts a UserAdd or UserChangePassword call. If there's a password to hash, it continues in `hashed`. Otherwise
     /// the request is proposed as it is.
@@ -93,7 +95,14 @@ struct Passwords {
             password = request.password.isEmpty ? nil : request.password
         }
         guard let password else { return try proposals.queueRequest(kind, message, of: client, &shared, into: &output) }
-        begin(PasswordCall(kind: call, client: client), .hash(ByteSlice(wire: password)), &shared, into: &output)
+
+        // If we accepted a longer password, any other with the same beginning would log in too. Logins have no such
+        // check, because older versions let users set long passwords.
+        let bytes = ByteSlice(wire: password)
+        guard bytes.count <= Self.maxNewPasswordBytes else {
+            return shared.reject(client, .passwordTooLong, into: &output)
+        }
+        begin(PasswordCall(kind: call, client: client), .hash(bytes), &shared, into: &output)
     }
 
     /// Starts a login by asking the shell to compare the password with the user's stored hash. It continues in

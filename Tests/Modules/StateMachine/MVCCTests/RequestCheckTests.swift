@@ -191,7 +191,7 @@ struct APIErrorTests {
         let texts = APIError.allCases.map { "\($0)" }
         #expect(Set(texts).count == texts.count)
         for (error, text) in zip(APIError.allCases, texts) {
-            let known = ["etcdserver: ", "context ", "auth: ", "RangeStream "]
+            let known = ["etcdserver: ", "context ", "auth: ", "bcrypt: ", "RangeStream "]
             #expect(known.contains { text.hasPrefix($0) }, "\(error)")
         }
         // gRPC status code 11 is OUT_OF_RANGE.
