@@ -208,7 +208,11 @@ extension Settings {
     /// The HTTP/2 stream limit and keepalive policy for client connections.
     fileprivate var clientLimits: HTTPLimits {
         var limits = HTTPLimits()
-        if maxConcurrentStreams < UInt32.max { limits.concurrentStreams = UInt32(maxConcurrentStreams) }
+
+        // In etcd, 0 and the huge default both mean "no limit". For such values we keep our own default limit.
+        if (1..<UInt64(Int32.max)).contains(maxConcurrentStreams) {
+            limits.concurrentStreams = UInt32(maxConcurrentStreams)
+        }
         var pings = PingPolicy()
         pings.minimumInterval = UInt64(max(0, keepaliveMinTime))
         pings.serverInterval = keepaliveInterval > 0 ? UInt64(keepaliveInterval) : nil

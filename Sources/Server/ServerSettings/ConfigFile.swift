@@ -181,7 +181,9 @@ struct ConfigFile {
 
         // Don't join the items of a real list only to split them again, since a common name can contain a comma.
         if case .list = value.content, case .list(let keyPath) = flag.value, !texts.isEmpty {
-            settings[keyPath: keyPath] = texts
+            do throws(SettingsError) {
+                settings[keyPath: keyPath] = try flag.checked(items: texts)
+            } catch { throw SettingsError("\(location): invalid value for \(flag.name): \(error)") }
             return
         }
 

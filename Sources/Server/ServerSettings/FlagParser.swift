@@ -185,7 +185,8 @@ extension Settings {
         case .urls(let keyPath):
             self[keyPath: keyPath] = text.isEmpty && flag.defaultValue.isEmpty ? [] : try Self.urls(text)
         case .list(let keyPath):
-            self[keyPath: keyPath] = text.split(separator: ",").map(\.trimmingWhitespace).filter { !$0.isEmpty }
+            let items = text.split(separator: ",").map(\.trimmingWhitespace).filter { !$0.isEmpty }
+            self[keyPath: keyPath] = text.isEmpty ? [] : try flag.checked(items: items)
         case .gates: try setGates(text)
         case .gate(let gate): gates[gate] = try require(GoValues.boolean(text))
         case .anyString: unusedValues[flag.name] = text
@@ -233,5 +234,24 @@ extension Settings {
             warnings.append("--\(flag.name)=\(text) has no effect. \(reason)")
         }
         warnings += warningsAboutGates
+    }
+}
+
+extension Flag {
+    /// The flags that restrict the names in certificates. An empty list allows every name.
+    private static let allowLists = [
+        "client-cert-allowed-cn", "client-cert-allowed-hostname", "peer-cert-allowed-cn", "peer-cert-allowed-hostname",
+    ]
+
+    /// Returns the list to store for a value that wasn't empty. Throws if it's an allow list with only blank items, as
+    /// in `$A,$B` with both variables unset. The operator meant to restrict access, so we mustn't turn the check off.
+    func checked(items: [String]) throws(SettingsError) -> [String] {
+        guard Self.allowLists.contains(name) else { return items }
+        let names = items.filter { !$0.allSatisfy(\.isWhitespace) }
+        guard !names.isEmpty else {
+            throw SettingsError(
+                "the list has only blank names. Check for unset variables, or use an empty value to allow every name")
+        }
+        return names
     }
 }

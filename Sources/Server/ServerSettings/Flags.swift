@@ -185,7 +185,7 @@ enum FlagTable {
             "The memory limit for all clients' requests, responses and events combined. (Not in etcd.)"),
         Flag(
             "max-concurrent-streams", .unsigned(\.maxConcurrentStreams), "4294967295",
-            "The maximum number of concurrent calls on a client connection. The default value allows 20000."),
+            "The maximum number of concurrent calls on a client connection. The default and 0 both allow 20000."),
         Flag(
             "grpc-keepalive-min-time", .duration(\.keepaliveMinTime), "5s",
             "The minimum interval between keepalive pings from a client."),

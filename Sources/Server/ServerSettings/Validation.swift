@@ -24,6 +24,8 @@ extension Settings {
     // Exceeding these only causes a warning.
     private static let recommendedMaxRequestBytes: UInt64 = 10 << 20
     private static let recommendedMaxQuotaBytes = 8 << 30
+    private static let maxPlausibleRevisions: Int64 = 1_000_000_000
+    private static let maxPlausibleMilliseconds = 366 * 24 * nanosecondsPerHour / nanosecondsPerMillisecond
 
     private static let segmentSizes: ClosedRange<UInt64> = (64 << 10)...(1 << 30)
     private static let segmentAlignment: UInt64 = 4096
@@ -48,6 +50,9 @@ extension Settings {
 
         try validateFeatures()
         try validateStorage()
+        if let problem = try retentionProblem() {
+            warnings.append("--auto-compaction-retention=\(compactionRetention) \(problem)")
+        }
         try validateDebugEndpoints()
         try validateSpans()
         try validateLogging(warnings: &warnings)
@@ -208,6 +213,32 @@ extension Settings {
         guard amount > 0 else { return .everything }
         if compactionMode == "revision" { return .revisions(amount) }
         return .period(max(1, amount / Self.nanosecondsPerMillisecond))
+    }
+
+    /// Explains why the retention probably won't do what the operator meant, or returns nil. It's only a warning,
+    /// because a member that has been running with such a value has to be able to restart.
+    private func retentionProblem() throws(SettingsError) -> String? {
+        let number = Int64(compactionRetention)
+        let advice =
+            "Use a duration such as 1h with --auto-compaction-mode=periodic, or a number such as 10000 with "
+            + "--auto-compaction-mode=revision"
+        switch try retention() {
+        case .everything where (GoValues.duration(compactionRetention) ?? 0) < 0:
+            return "is negative, so auto-compaction is off and the database will keep growing. \(advice)"
+        case .everything where (number ?? 0) > 0:
+            return "has no unit and the mode is empty, so auto-compaction is off and the database will keep growing. "
+                + advice
+        case .revisions(let count) where count > Self.maxPlausibleRevisions:
+            return "means \(count) revisions in revision mode, so the database will fill up before the first "
+                + "compaction. \(advice)"
+        case .revisions(let count) where number == nil:
+            return "is a duration, but in revision mode it means \(count) revisions, one per nanosecond. \(advice)"
+        case .period(let milliseconds) where milliseconds > Self.maxPlausibleMilliseconds:
+            return "means more than a year (a plain number counts hours), and this member won't compact until it has "
+                + "run that long without a restart. \(advice)"
+        case .everything, .revisions, .period:
+            return nil
+        }
     }
 
     /// Returns the start of Go's error message for a malformed duration.
