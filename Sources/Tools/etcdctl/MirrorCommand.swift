@@ -4,8 +4,8 @@
 //     2. watch from revision 101                          apply each revision as one transaction
 //
 // The watch starts right after the revision that was copied, so no change is missed. It applies each revision
-// atomically, so the destination doesn't see half a transaction. The exception is a revision with more changes than
-// `--max-txn-ops`, such as a large range deletion, which has to be split.
+// atomically, so the destination doesn't see half a transaction. The exception is a revision that has more changes
+// than `--max-txn-ops`, such as a large range deletion, or that the destination rejects as too large. Those are split.
 //
 // READ NEXT  CheckCommands.swift
 
@@ -49,6 +49,8 @@ let mirrorCommand = Command(
 private final class Mirror {
     private static let reportIntervalNanoseconds: UInt64 = 30_000_000_000
     private static let keysPerPage: Int64 = 1000
+    /// The size of a transaction in the initial copy. It's safely below etcd's default request limit of 1.5 MiB.
+    private static let copyBatchBytes = 1 << 20
 
     private let source: Connection
     private let destination: Connection
@@ -125,7 +127,8 @@ private final class Mirror {
 
             // Pin the later pages to the first page's revision, so the copy is consistent despite concurrent writes.
             if request.revision == .zero { request.revision = reply.header?.revision ?? .zero }
-            try write(reply.kvs.map { .requestPut(PutRequest(key: destinationKey($0.key), value: $0.value)) })
+            let changes = reply.kvs.map { Change(key: destinationKey($0.key), value: $0.value) }
+            try write(changes, maxBatchBytes: Self.copyBatchBytes)
             guard reply.more, let last = reply.kvs.last else { return request.revision }
             // Appending a zero byte gives the smallest key after the last one we read.
             request.key = ByteSlice(last.key.array + [0])
@@ -134,33 +137,98 @@ private final class Mirror {
 
     /// Replays watch events on the destination, grouped by revision.
     private func apply(_ events: [Event]) throws(CommandFailure) {
-        var operations: [RequestOp.Request] = []
+        var changes: [Change] = []
         var revision = Revision.zero
         for event in events {
             guard let entry = event.kv else { continue }
             if entry.modRevision != revision {
-                try write(operations)
-                operations = []
+                try write(revision: changes)
+                changes = []
             }
             revision = entry.modRevision
-            operations.append(
-                event.type == .delete
-                    ? .requestDeleteRange(DeleteRangeRequest(key: destinationKey(entry.key)))
-                    : .requestPut(PutRequest(key: destinationKey(entry.key), value: entry.value)))
+            changes.append(Change(key: destinationKey(entry.key), value: event.type == .delete ? nil : entry.value))
         }
-        try write(operations)
+        try write(revision: changes)
     }
 
     private func destinationKey(_ key: ByteSlice) -> ByteSlice {
         ByteSlice(destinationPrefix.array + key.array.dropFirst(prefix.count))
     }
 
-    /// Applies operations to the destination, in transactions of at most `maxTxnOperations` each.
-    private func write(_ operations: [RequestOp.Request]) throws(CommandFailure) {
-        for first in stride(from: 0, to: operations.count, by: maxTxnOperations) {
-            let batch = operations[first..<min(first + maxTxnOperations, operations.count)]
-            try destination.call(TxnRequest(success: batch.map { RequestOp(request: $0) }))
+    /// Applies the changes of one source revision, in a single transaction if possible.
+    private func write(revision changes: [Change]) throws(CommandFailure) {
+        // A revision can both delete and put a key, but the destination would reject a transaction that does. Using two
+        // would expose a state that never existed at the source, so we only send each key's last change.
+        var seenKeys = Set<ByteSlice>()
+        let lastChanges = changes.reversed().filter { seenKeys.insert($0.key).inserted }
+        try write(Array(lastChanges.reversed()), maxBatchBytes: .max)
+    }
+
+    /// Applies changes in order, in batches of at most `maxTxnOperations` and `maxBatchBytes`. A change that's larger
+    /// than that gets a batch of its own.
+    private func write(_ changes: [Change], maxBatchBytes: Int) throws(CommandFailure) {
+        var batch: [Change] = []
+        var batchBytes = 0
+        for change in changes {
+            if batch.count == maxTxnOperations || batchBytes + change.byteCount > maxBatchBytes {
+                try write(batch: batch[...])
+                batch = []
+                batchBytes = 0
+            }
+            batch.append(change)
+            batchBytes += change.byteCount
         }
-        mirroredCount += operations.count
+        try write(batch: batch[...])
+    }
+
+    /// Applies a batch in one request. We can't ask the destination for its limits, so if it rejects the request as too
+    /// large, we send the two halves instead.
+    private func write(batch: ArraySlice<Change>) throws(CommandFailure) {
+        guard let first = batch.first else { return }
+        do throws(GRPCStatus) {
+            try send(batch)
+            mirroredCount += batch.count
+        } catch {
+            guard error.isAboutRequestSize else { throw CommandFailure(error) }
+            guard batch.count > 1 else {
+                throw CommandFailure(
+                    "cannot mirror the key \(first.key), which has \(first.byteCount) bytes with its value: "
+                        + error.message,
+                    hint: "Raise --max-request-bytes on the destination's members, and run make-mirror again.")
+            }
+            try write(batch: batch.prefix(batch.count / 2))
+            try write(batch: batch.dropFirst(batch.count / 2))
+        }
+    }
+
+    private func send(_ batch: ArraySlice<Change>) throws(GRPCStatus) {
+        // A transaction adds a few bytes, so a value that just fit in a put at the source needs a plain put here too.
+        if batch.count == 1, let change = batch.first, let value = change.value {
+            _ = try destination.client.call(PutRequest(key: change.key, value: value))
+        } else {
+            _ = try destination.client.call(TxnRequest(success: batch.map(\.operation)))
+        }
+    }
+}
+
+/// A put or delete of one key at the destination.
+private struct Change {
+    let key: ByteSlice
+    /// Nil for a delete.
+    let value: ByteSlice?
+
+    var byteCount: Int { key.count + (value?.count ?? 0) }
+
+    var operation: RequestOp {
+        guard let value else { return RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key))) }
+        return RequestOp(request: .requestPut(PutRequest(key: key, value: value)))
+    }
+}
+
+extension GRPCStatus {
+    /// Whether a request was too large for the server or, before that, for gRPC, whose error has no code of its own.
+    fileprivate var isAboutRequestSize: Bool {
+        if apiError == .requestTooLarge || apiError == .tooManyOperations { return true }
+        return code == .resourceExhausted && message.contains("larger than max")
     }
 }
