@@ -100,7 +100,7 @@ extension Entry {
         // A normal entry is a new leader's no-op, a v3 request or a v2 request. Nothing marks which, so try each in
         // turn.
         if data.isEmpty { return "a new leader begins its term" }
-        if let request = try? InternalRaftRequest(decoding: data), let command = request.command {
+        if let request = try? InternalRaftRequest(logged: data), let command = request.command {
             return command.summary
         }
         guard let request = try? V2Request(decoding: data) else { return "unknown, \(data.count) bytes" }

@@ -306,7 +306,7 @@ private struct Replayer: ~Copyable {
 
     /// Replaces the revision comparisons that we can't evaluate with their likely results, as the file header explains.
     private mutating func rewriteUnknownRevisionComparisons(in entry: inout Entry) {
-        guard var request = try? InternalRaftRequest(decoding: entry.data) else { return }
+        guard var request = try? InternalRaftRequest(logged: entry.data) else { return }
         guard case .txn(var txn) = request.command else { return }
 
         var comparisons: [Compare] = []

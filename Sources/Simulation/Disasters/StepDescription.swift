@@ -212,7 +212,7 @@ extension Entry {
             let member = changes[0].nodeID.name
             return changes[0].type == .addNode ? .addition(member: member) : .removal(member: member)
         }
-        switch (try? InternalRaftRequest(decoding: data))?.command {
+        switch (try? InternalRaftRequest(logged: data))?.command {
         case .put(let put): return .put(key: put.key.lossyText)
         case .leaseGrant: return .leaseGrant
         case .leaseRevoke: return .leaseRevocation

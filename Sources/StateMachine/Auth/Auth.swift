@@ -98,7 +98,7 @@ package struct Auth {
         var cursor = try backend.tree(.authUsers).cursor()
         try cursor.first()
         while cursor.isValid {
-            guard let user = try? AuthUser(decoding: cursor.value) else { return nil }
+            guard let user = try? AuthUser(stored: cursor.value) else { return nil }
             users.insert(User(user))
             try cursor.next()
         }

@@ -32,6 +32,7 @@ struct Role: AuthRecord {
     mutating func grant(_ permission: AuthPermission) {
         // Like etcd, we only compare against the first permission with the same start key, which can miss a match. If a
         // role has [a, c) followed by [a, f), granting [a, f) again leaves it with two permissions on that range.
+        // We can't fix that without disagreeing with etcd's members, so we only log a warning (Applying.swift).
         let first = permissions.countLeading { $0.key < permission.key }
         if first < permissions.count, permissions[first].hasSameRange(as: permission) {
             permissions[first].permType = permission.permType
@@ -91,6 +92,13 @@ extension Auth {
         roles.insert(role)
         changed(.role(role.name))
         mergeRanges { $0.has(role.name) }
+    }
+
+    /// Whether the role has a permission on this grant's range with another access type. After the grant, that means it
+    /// failed to replace an earlier one (see `Role.grant`).
+    package func hasConflictingPermission(_ request: AuthRoleGrantPermissionRequest) -> Bool {
+        guard let granted = request.perm, let role = try? role(request.name) else { return false }
+        return role.permissions.contains { $0.hasSameRange(as: granted) && $0.permType != granted.permType }
     }
 
     package mutating func revokePermission(_ request: AuthRoleRevokePermissionRequest) throws(APIError) {

@@ -7,7 +7,7 @@
 // The hardest check is for duplicate writes. All of a transaction's changes share one revision, so if it wrote a key
 // twice, a watcher might not know which write came last. We reject two puts of the same key, and a put together with a
 // delete that covers its key, in either order. The rule has some quirks, mostly in nested transactions. Clients can
-// observe them, so we match etcd:
+// observe them, so we match etcd in all but the last case, which its members then apply incorrectly:
 //
 //     then: put a            else: put a                   allowed: only one of them is executed
 //     put a, txn { put a }                                 rejected
@@ -16,7 +16,7 @@
 //     delete a...c, txn { put b }                          rejected: a branch's own deletes are collected first
 //     txn { delete a...c }, put b                          rejected
 //     txn { put b }, txn { delete a...c }                  allowed: the put is checked before the delete is seen
-//     delete a...(0 byte: no end), put b                   allowed: the end is taken literally, so the range is empty
+//     delete a...(0 byte: no end), put b                   rejected, although etcd 3.7.1 takes the range to be empty
 //
 // COST     O(n log n) for n operations without nesting. Each nested transaction re-sorts the deleted ranges. Checking a
 //          single put, as in most Kubernetes transactions, doesn't allocate.
@@ -241,19 +241,21 @@ private struct Writes {
 private struct Deletions {
     struct Range {
         var key: ByteView
-        /// The exclusive end of the range, or nil if it contains only `key`.
-        var end: ByteView?
+        var end: RangeEnd
 
         init(_ delete: DeleteRangeRequest.View) {
             key = delete.key
-            end = delete.rangeEnd.isEmpty ? nil : delete.rangeEnd
+            end = RangeEnd(delete.rangeEnd)
         }
 
-        var isEmpty: Bool { end.map { $0 <= key } ?? false }
+        var isEmpty: Bool { end.key.map { $0 <= key } ?? false }
 
         func contains(_ other: ByteView) -> Bool {
-            guard let end else { return key == other }
-            return key <= other && other < end
+            switch end {
+            case .point: key == other
+            case .open: key <= other
+            case .before(let end): key <= other && other < end
+            }
         }
     }
 
@@ -275,9 +277,11 @@ private struct Deletions {
 
             // This range starts inside the last one, so extend that if this one ends later. A single key is already
             // covered.
-            guard let end = range.end else { continue }
-            if let lastEnd = last.end, end <= lastEnd { continue }
-            ranges[ranges.count - 1].end = end
+            switch (last.end, range.end) {
+            case (_, .point), (.open, _): break
+            case (.before(let lastEnd), .before(let end)) where end <= lastEnd: break
+            default: ranges[ranges.count - 1].end = range.end
+            }
         }
     }
 

@@ -81,7 +81,8 @@ package final class ReadOnlyTxn {
         revision = store.revision
         compacted = store.compacted
         self.message = ByteSlice(copying: message)
-        request = try TxnRequest.View(decoding: self.message.view, levels: WireReader.storedDepthLimit)
+        request = try TxnRequest.View(
+            decoding: self.message.view, levels: WireReader.storedDepthLimit, options: .skipsWrongWireTypes)
         choice = Choice(request, at: revision)
     }
 

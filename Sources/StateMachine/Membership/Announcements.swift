@@ -73,7 +73,7 @@ extension Membership {
 
         // An entry doesn't say which protobuf message it holds, so try a v3 command first and fall back to a v2
         // request.
-        switch try? InternalRaftRequest(decoding: entry.data).command {
+        switch try? InternalRaftRequest(logged: entry.data).command {
         case .clusterMemberAttrSet(let request)?: try? apply(request)
         case .clusterVersionSet(let request)?: try? apply(request)
         case nil:

@@ -19,6 +19,9 @@
 //
 // `init` only locates these parts, without copying them. `StateMachine.apply` decodes the body later.
 //
+// Members may run different decoders, and one that can't read an entry stops for good. So we accept whatever a version
+// of etcd can log, but only propose what they all read the same way (Protobuf/WireOptions.swift).
+//
 // COST       A put takes one allocation to encode and none to decode.
 // IN ETCD    api/etcdserverpb/raft_internal.pb.go: InternalRaftRequest.
 // READ NEXT  Rules.swift
@@ -132,14 +135,14 @@ package struct Command {
     /// Decodes the body without copying. The result points into the entry's data.
     func view<Request: WireView>(_: Request.Type) throws(StopReason) -> Request {
         do throws(WireError) {
-            return try Request(decoding: body, levels: WireReader.storedDepthLimit)
+            return try Request(decoding: body, levels: WireReader.storedDepthLimit, options: .skipsWrongWireTypes)
         } catch { throw undecodable(error) }
     }
 
     /// Decodes the body into a message that owns its data and can outlive the entry.
     package func request<Request: WireMessage>(_: Request.Type) throws(StopReason) -> Request {
         do throws(WireError) {
-            return try Request(decoding: body, levels: WireReader.storedDepthLimit)
+            return try Request(decoding: body, levels: WireReader.storedDepthLimit, options: .skipsWrongWireTypes)
         } catch { throw undecodable(error) }
     }
 
@@ -181,7 +184,7 @@ extension Command {
         PutCommand(put: put, number: number).encoded()
     }
 
-    /// Encodes a transaction as entry data. The caller must already have checked that it decodes.
+    /// Encodes a transaction as entry data. It must have passed `requiresPlainEncoding`, or come from our own encoder.
     package static func txn(_ checked: ByteView, number: UInt64, from caller: Caller = Caller()) -> ByteSlice {
         // Copy the client's bytes as they are, after a tag and a length. Decoding and re-encoding them, as `data` does,
         // would take a tenth of a second for a hundred thousand operations.
@@ -196,8 +199,8 @@ extension Command {
         return data.slice()
     }
 
-    /// Encodes any request as entry data, or throws if it's malformed. If auth is enabled, the header records the user
-    /// and the auth revision, so that every member can check permissions when it applies the entry.
+    /// Encodes any request as entry data, or throws if it's malformed or has a string that isn't UTF-8. If auth is
+    /// enabled, the header records the user and the auth revision, so that every member can check permissions.
     package static func data(
         _ kind: Kind, _ request: ByteView, number: UInt64, from caller: Caller = Caller()
     ) throws(WireError) -> ByteSlice {
@@ -212,9 +215,10 @@ extension Command {
         }
 
         // Decode it, add the header and re-encode it the way etcd would. Protobuf allows many encodings of the same
-        // request: fields can be reordered or duplicated, and varints can be padded. Normalizing gives the entry the
-        // same size whichever member proposes it, so the size limit means the same everywhere. Only `txn` skips this.
-        var command = try InternalRaftRequest(decoding: wrapped, levels: WireReader.storedDepthLimit)
+        // request: fields can be reordered or duplicated, and varints can be padded. Normalizing leaves nothing for
+        // decoders to disagree about, and makes the size limit mean the same whichever member proposes the entry.
+        var command = try InternalRaftRequest(
+            decoding: wrapped, levels: WireReader.storedDepthLimit, options: .requiresUTF8)
         command.header = RequestHeader(
             id: number, username: String(wire: caller.name), authRevision: caller.revision)
         return command.encoded()

@@ -1,6 +1,6 @@
 // Text.swift: strings that may contain invalid UTF-8.
 //
-// Protobuf requires a `string` to be valid UTF-8, but etcd does not check this. It accepts, replicates and stores a
+// Protobuf requires a `string` to be valid UTF-8, but etcd before 3.7 doesn't check this. It replicates and stores a
 // user name with arbitrary bytes. A Swift String cannot contain such bytes, and the usual solution is to replace them
 // with U+FFFD. But then our member would store a different name than the others. Rejecting the message is not possible
 // either, because it may already be in the log, and every entry of the log must be applied.

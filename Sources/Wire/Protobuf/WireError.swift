@@ -28,6 +28,10 @@ public struct WireError: Error, Hashable, Sendable, CustomStringConvertible {
         /// A list whose elements are in several parts of a split message, which a view cannot represent
         /// (WireView.swift).
         case split
+        /// A string that isn't valid UTF-8 (`WireOptions.requiresUTF8`).
+        case invalidUTF8
+        /// Something that decoders may disagree about (`WireOptions.requiresPlainEncoding`).
+        case unusualEncoding
     }
 
     public let kind: Kind
@@ -65,6 +69,8 @@ public struct WireError: Error, Hashable, Sendable, CustomStringConvertible {
             "the field should be \(name(of: expected)) but is \(name(of: type)); this may be another type of message"
         case .strayGroupEnd: "the end of a group without its start"
         case .split: "the elements of a list are in different parts of a split message"
+        case .invalidUTF8: "string field contains invalid UTF-8"
+        case .unusualEncoding: "the encoding is unusual"
         case .tooDeep: "messages are nested too deeply (a client may send \(WireReader.depthLimit) levels)"
         }
     }

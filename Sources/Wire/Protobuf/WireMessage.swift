@@ -72,17 +72,21 @@ extension WireMessage {
     /// Decodes a message from a whole slice. The bytes in the message share the slice's block and keep it alive.
     /// `levels` is the maximum nesting.
     @inlinable
-    public init(decoding slice: ByteSlice, levels: Int = WireReader.depthLimit) throws(WireError) {
+    public init(
+        decoding slice: ByteSlice, levels: Int = WireReader.depthLimit, options: WireOptions = []
+    ) throws(WireError) {
         self.init()
-        var reader = WireReader(slice.view, levels: levels)
+        var reader = WireReader(slice.view, levels: levels, options: options)
         // Keep the slice alive until the end, because the reader has views of it.
         defer { withExtendedLifetime(slice) {} }
-        try merge(from: &reader, in: slice)
+        try reader.readFields { (reader) throws(WireError) in try merge(from: &reader, in: slice) }
     }
 
     /// Decodes a message from a whole view, which is copied once.
-    public init(decoding view: ByteView, levels: Int = WireReader.depthLimit) throws(WireError) {
-        try self.init(decoding: ByteSlice(copying: view), levels: levels)
+    public init(
+        decoding view: ByteView, levels: Int = WireReader.depthLimit, options: WireOptions = []
+    ) throws(WireError) {
+        try self.init(decoding: ByteSlice(copying: view), levels: levels, options: options)
     }
 }
 
@@ -103,7 +107,11 @@ extension WireReader {
     }
 
     public mutating func text(_ field: WireField) throws(WireError) -> String {
-        String(wire: try view(field))
+        let bytes = try view(field)
+        if options.contains(.requiresUTF8), bytes.utf8Text == nil {
+            throw WireError(.invalidUTF8, at: field.offset, field: field.number)
+        }
+        return String(wire: bytes)
     }
 
     public mutating func append(
@@ -151,7 +159,7 @@ extension WireReader {
     ) throws(WireError) {
         var reader = try nested(field)
         do {
-            try message.merge(from: &reader, in: owner)
+            try reader.readFields { (reader) throws(WireError) in try message.merge(from: &reader, in: owner) }
         } catch {
             throw error.inside(field.number)
         }
@@ -163,8 +171,9 @@ extension WireReader {
     ) throws(WireError) {
         var merged = message ?? Message()
 
-        // Drop the original, so that appending to the copy's arrays doesn't trigger copy-on-write.
-        message = nil
+        // Drop the original, so that appending to the copy's arrays doesn't trigger copy-on-write. We need to keep it
+        // if the field is going to be skipped.
+        if field.wireType == WireType.lengthDelimited { message = nil }
         try merge(field, into: &merged, in: owner)
         message = merged
     }

@@ -8,7 +8,8 @@
 //
 // Go etcd copies a request's unknown fields into the log unchanged, however oddly they're encoded. If we rejected bytes
 // that Go accepts, one such request to a Go member could stop all our members in a mixed cluster. So like Go, we ignore
-// extra bits in a varint's tenth byte and in field numbers, and don't check the field numbers inside a group.
+// extra bits in a varint's tenth byte and in field numbers, and don't check the field numbers inside a group. That's
+// how etcd 3.5 and 3.6 read, and WireOptions.swift explains what we do about 3.7.
 //
 // Nesting is limited, because each level is a recursive call, and a malicious message could overflow the stack. The
 // deepest valid messages are transactions inside transactions. A transaction may contain 128 operations
@@ -20,7 +21,7 @@
 // RULES    Protobuf-R1  Never read past the end of the message, whatever a length in it says.
 //          Protobuf-R2  The reader allocates nothing. The caller decides what to copy.
 // COST     About 2 ns for a short field.
-// READ NEXT  WireMessage.swift
+// READ NEXT  WireOptions.swift
 
 public import Bytes
 
@@ -75,26 +76,32 @@ public struct WireReader: Sendable {
     @usableFromInline let levels: Int
     /// Whether these bytes have already been read without an error.
     @usableFromInline let isChecked: Bool
+    @usableFromInline let options: WireOptions
+    /// Whether a view has read a message that belongs to a `oneof`.
+    @usableFromInline var hasReadOneof = false
 
     /// Reads a message that is the whole input. `levels` is the maximum nesting, including this message.
     @inlinable
-    public init(_ input: ByteView, levels: Int = WireReader.depthLimit) {
-        self.init(input, position: 0, end: input.count, levels: levels, isChecked: false)
+    public init(_ input: ByteView, levels: Int = WireReader.depthLimit, options: WireOptions = []) {
+        self.init(input, position: 0, end: input.count, levels: levels, isChecked: false, options: options)
     }
 
-    /// Reads a message that has already been read without an error.
+    /// Reads part of a message that has already been read without an error, so it can use the most lenient settings.
     @inlinable
-    init(checked input: ByteView) {
-        self.init(input, position: 0, end: input.count, levels: WireReader.storedDepthLimit, isChecked: true)
+    init(checked input: ByteView, from position: Int, to end: Int) {
+        self.init(
+            input, position: position, end: end, levels: WireReader.storedDepthLimit, isChecked: true,
+            options: .skipsWrongWireTypes)
     }
 
     @inlinable
-    init(_ input: ByteView, position: Int, end: Int, levels: Int, isChecked: Bool) {
+    init(_ input: ByteView, position: Int, end: Int, levels: Int, isChecked: Bool, options: WireOptions) {
         self.input = input
         self.position = position
         self.end = end
         self.levels = levels
         self.isChecked = isChecked
+        self.options = options
     }
 
     /// The tag of the next field, or nil at the end of the message.
@@ -113,6 +120,7 @@ public struct WireReader: Sendable {
         guard position < end else { return nil }
         let offset = position
         let tag = try varint(field: 0, from: offset)
+        if tag > UInt32.max { try checkUnusual(at: offset) }
 
         // The low three bits of a tag are the wire type, and the rest is the field number.
         return WireField(number: UInt32(truncatingIfNeeded: tag >> 3), wireType: UInt8(tag & 7), offset: offset)
@@ -131,6 +139,7 @@ public struct WireReader: Sendable {
     @inlinable
     public mutating func view(_ field: WireField) throws(WireError) -> ByteView {
         let length = try self.length(field)
+        if length == 0 { try checkUnusual(at: field.offset) }
         let start = position
         position += length
         return input[start..<position]
@@ -142,7 +151,8 @@ public struct WireReader: Sendable {
         guard levels > 1 else { throw WireError(.tooDeep, at: field.offset, field: field.number) }
         let start = position
         position += length
-        return WireReader(input, position: start, end: position, levels: levels - 1, isChecked: isChecked)
+        return WireReader(
+            input, position: start, end: position, levels: levels - 1, isChecked: isChecked, options: options)
     }
 
     /// The length of a value with wire type 2. Throws if the value would extend past the end of the message
@@ -162,6 +172,7 @@ public struct WireReader: Sendable {
 
     /// Skips an unknown field.
     public mutating func skip(_ field: WireField) throws(WireError) {
+        try checkUnusual(at: field.offset)
         switch field.wireType {
         case WireType.varint: _ = try varint(field: field.number, from: position)
         case WireType.fixed64: try advance(8, in: field)
@@ -245,6 +256,7 @@ public struct WireReader: Sendable {
             position += 1
             // Only the lowest bit of the tenth byte fits into the number. There is no eleventh byte.
             if shift == 63, byte >= 0x80 { throw WireError(.oversizedVarint, at: start, field: field) }
+            if shift == 63, byte > 1 { try checkUnusual(at: start) }
             number |= UInt64(byte & 0x7F) << shift
             if byte < 0x80 { return number }
             shift += 7

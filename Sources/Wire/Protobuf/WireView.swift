@@ -37,10 +37,12 @@ extension WireView {
     /// Creates a view of a message that is the whole input. Valid as long as the input. `levels` is the maximum
     /// nesting.
     @inlinable
-    public init(decoding bytes: ByteView, levels: Int = WireReader.depthLimit) throws(WireError) {
+    public init(
+        decoding bytes: ByteView, levels: Int = WireReader.depthLimit, options: WireOptions = []
+    ) throws(WireError) {
         self.init()
-        var reader = WireReader(bytes, levels: levels)
-        try merge(from: &reader)
+        var reader = WireReader(bytes, levels: levels, options: options)
+        try reader.readFields { (reader) throws(WireError) in try merge(from: &reader) }
     }
 }
 
@@ -92,8 +94,7 @@ extension RepeatedBytes: Sequence {
 
         @inlinable
         init(_ list: RepeatedBytes) {
-            reader = WireReader(
-                list.input, position: list.start, end: list.end, levels: WireReader.storedDepthLimit, isChecked: true)
+            reader = WireReader(checked: list.input, from: list.start, to: list.end)
             number = list.number
         }
 
@@ -101,7 +102,8 @@ extension RepeatedBytes: Sequence {
         public mutating func next() -> ByteView? {
             do throws(WireError) {
                 while let field = try reader.next() {
-                    if field.number == number { return try reader.view(field) }
+                    let isElement = field.number == number && field.wireType == WireType.lengthDelimited
+                    if isElement { return try reader.view(field) }
                     try reader.skip(field)
                 }
                 return nil
@@ -138,8 +140,8 @@ public struct RepeatedView<Element: WireView>: Sendable, Sequence {
             guard let bytes = encoded.next() else { return nil }
             do throws(WireError) {
                 var element = Element()
-                var reader = WireReader(checked: bytes)
-                try element.merge(from: &reader)
+                var reader = WireReader(checked: bytes, from: 0, to: bytes.count)
+                try reader.readFields { (reader) throws(WireError) in try element.merge(from: &reader) }
                 return element
             } catch {
                 preconditionFailure("the bytes under a view changed: \(error)")
@@ -161,8 +163,8 @@ extension WireReader {
     /// Counts one more element of the list and skips over its bytes.
     @inlinable
     public mutating func append(_ field: WireField, to list: inout RepeatedBytes) throws(WireError) {
-        try list.add(field, of: input, end: end)
         _ = try view(field)
+        try list.add(field, of: input, end: end)
     }
 
     /// Checks the element unless it has been checked before.
@@ -170,13 +172,13 @@ extension WireReader {
     public mutating func append<Element: WireView>(
         _ field: WireField, to list: inout RepeatedView<Element>
     ) throws(WireError) {
-        try list.add(field, of: input, end: end)
         if isChecked {
             _ = try view(field)
         } else {
             var element = Element()
             try merge(field, into: &element)
         }
+        try list.add(field, of: input, end: end)
     }
 
     /// Reads a nested message. If the field occurs more than once, the later fields are merged into the earlier ones.
@@ -184,7 +186,7 @@ extension WireReader {
     public mutating func merge<View: WireView>(_ field: WireField, into view: inout View) throws(WireError) {
         var reader = try nested(field)
         do {
-            try view.merge(from: &reader)
+            try reader.readFields { (reader) throws(WireError) in try view.merge(from: &reader) }
         } catch {
             throw error.inside(field.number)
         }
@@ -202,6 +204,8 @@ extension WireReader {
     public mutating func viewed<View: WireView>(
         _ field: WireField, as _: View.Type = View.self
     ) throws(WireError) -> View {
+        if hasReadOneof { try checkUnusual(at: field.offset) }
+        hasReadOneof = true
         var view = View()
         try merge(field, into: &view)
         return view

@@ -141,7 +141,7 @@ extension WALMap.Record {
         if entry.type != .normal { return "members" }
         if entry.data.isEmpty { return "empty" }
 
-        let request = try? InternalRaftRequest(decoding: entry.data)
+        let request = try? InternalRaftRequest(logged: entry.data)
         switch request?.command {
         case .put(let put): return "put \(Typography.printable(put.key, limit: maxKeyLength))"
         case .deleteRange(let range): return "del \(Typography.printable(range.key, limit: maxKeyLength))"

@@ -288,7 +288,7 @@ package struct StoredData {
         // The WAL is append-only, so a repeated index means that a new leader replaced the entries from there on.
         while let last = requests.last, last.index >= lastEntry.index { requests.removeLast() }
 
-        guard entry.type == .normal, let request = try? InternalRaftRequest(decoding: entry.data) else { return }
+        guard entry.type == .normal, let request = try? InternalRaftRequest(logged: entry.data) else { return }
         let effects: [Request.Effect]
         switch request.command {
         case .put(let put): effects = Self.effects(of: .requestPut(put))

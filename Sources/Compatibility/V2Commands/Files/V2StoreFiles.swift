@@ -63,7 +63,7 @@ extension Entry {
         guard type == .normal else { return nil }
 
         // etcd logs a v2 request either on its own or wrapped in an `InternalRaftRequest`.
-        guard let command = try? InternalRaftRequest(decoding: data).command else {
+        guard let command = try? InternalRaftRequest(logged: data).command else {
             return data.isEmpty ? nil : try? V2Request(decoding: data)
         }
         if case .v2(let request) = command { return request }

@@ -23,10 +23,12 @@
 // SHOWN BY   MemberChangeTests, which expects the errors that an etcd cluster returns
 
 import Backend
+import Bytes
 import EtcdAPI
 import Identifiers
 import MVCC
 import Membership
+import Protobuf
 import Raft
 import RaftMessages
 import StateMachine
@@ -77,6 +79,7 @@ struct MemberChanges {
 
     /// Parses peer URLs. Returns nil if there are none, or if another member might fail to parse one of them.
     private func validURLs(_ texts: [String]) -> [MemberURL]? {
+        guard texts.allSatisfy({ ByteSlice(wire: $0).utf8Text != nil }) else { return nil }
         guard let urls = try? MemberURL.list(texts), !urls.isEmpty, urls.allSatisfy(\.hasPort) else { return nil }
         return urls
     }

@@ -169,9 +169,28 @@ extension ServingHalf {
         try proposals.queueRequest(.deleteRange, message, of: call, unless: error, &shared, into: &output)
     }
 
-    /// Validates a transaction, then serves it as a read or queues it to be proposed.
+    /// Decodes a transaction, and makes sure that every member will read its bytes the way we do.
     private mutating func txn(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError) {
+        // To save time, a transaction's bytes go into the log as they are. That's safe for almost every request.
+        if let request = try? TxnRequest.View(decoding: message, options: .requiresPlainEncoding) {
+            return try txn(request, message, &call, into: &output)
+        }
+
+        // But versions of etcd disagree about unusual encodings (Protobuf/WireOptions.swift), so we re-encode those. An
+        // invalid transaction isn't worth the time, since it may be huge and will be rejected anyway.
         let request = try TxnRequest.View(decoding: message)
+        guard RequestCheck.check(request, maximumOperations: shared.options.txnOperations) == nil else {
+            return try txn(request, message, &call, into: &output)
+        }
+        let normalized = TxnRequest(copying: request).encoded()
+        defer { withExtendedLifetime(normalized) {} }
+        try txn(try TxnRequest.View(decoding: normalized.view), normalized.view, &call, into: &output)
+    }
+
+    /// Validates a transaction, then serves it as a read or queues it to be proposed. `message` is its encoding.
+    private mutating func txn(
+        _ request: TxnRequest.View, _ message: ByteView, _ call: inout Call, into output: inout Output
+    ) throws(WireError) {
         let id = call.id.rawValue
         shared.traceArrival(of: &call, Self.arrival(of: request, call: id, sizeBytes: message.count))
 
@@ -200,7 +219,7 @@ extension ServingHalf {
         let lacksSpace = shared.state.alarms.contains(.nospace) && request.hasOnlyNestedPuts
 
         // Second, if the transaction has a read that its user isn't allowed to make, etcd only rejects it on the member
-        // that proposed it (StateMachine/AuthRules.swift).
+        // that proposed it (StateMachine/AuthRules.swift). A range that ends before it starts may count as one.
         let error = lacksSpace ? .noSpace : permissionError(of: request, call)
 
         // Third, it may read a revision that the store doesn't have (DisputedWrites.swift). This member could just be
@@ -222,7 +241,9 @@ extension ServingHalf {
 
     /// Returns the error if the call's user lacks permission for the transaction's keys, or nil.
     private func permissionError(of txn: TxnRequest.View, _ call: Call) -> APIError? {
-        shared.isAuthEnabled ? shared.state.auth.rejection(of: call.identity.caller, txn) : nil
+        guard shared.isAuthEnabled else { return nil }
+        let caller = call.identity.caller
+        return shared.state.auth.rejection(of: caller, txn) ?? DisputedWrites.denial(of: txn, by: caller, shared)
     }
 
     private mutating func compact(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError)

@@ -18,6 +18,7 @@
 // READ NEXT  RequestNumbers.swift
 
 import Backend
+import Auth
 import Bytes
 import EtcdAPI
 import Identifiers
@@ -130,6 +131,7 @@ extension ServingHalf {
         case .put, .txn: try quota.note(command, outcome)
         case .deleteRange, .compaction, .leaseCheckpoint: break
         case .alarm: AlarmCalls.reportChange(in: shared.state.alarms, into: &output)
+        case .authRoleGrantPermission: if case .applied = outcome { try warnOfOldPermission(command, into: &output) }
         case let kind where kind.isAuth: break
         case .leaseGrant, .leaseRevoke:
             try quota.note(command, outcome)
@@ -146,6 +148,16 @@ extension ServingHalf {
             shared.versions.note(command.kind, at: entry.index, leadingTo: shared.state.membership.agreedVersion)
             noteMembership(into: &output)
         }
+    }
+
+    /// Warns if a grant has left another permission on the same range in force (Auth/Roles.swift).
+    private func warnOfOldPermission(_ command: Command, into output: inout Output) throws(StopReason) {
+        let grant = try command.request(AuthRoleGrantPermissionRequest.self)
+        guard let permission = grant.perm, shared.state.auth.hasConflictingPermission(grant) else { return }
+        output.warn(
+            "role \(grant.name) still has another permission on the same range as the one just granted, which starts "
+                + "at \(permission.key.lossyText), so its users keep that access too. To replace it, run `etcdctl role "
+                + "revoke-permission` for the range and then grant the permission again")
     }
 
     // MARK: Replying

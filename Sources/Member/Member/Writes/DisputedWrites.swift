@@ -15,14 +15,19 @@
 //
 // This isn't airtight. For example, a compaction can still enter the log between the check and the transaction.
 //
+// Members also disagree about permissions on a range that ends before it starts, which `denial` keeps out of the log.
+//
 // READ NEXT  ProposalBatches.swift
 // SHOWN BY   VersionTests, Tests/Processes/Cluster/mixed_verdicts.py
 
 import Alarms
+import Auth
+import Bytes
 import EtcdAPI
 import Leases
 import MVCC
 import Membership
+import Protobuf
 import StateMachine
 import Work
 
@@ -49,5 +54,31 @@ enum DisputedWrites {
         var budget = Budget(shared.options.work.expensive)
         defer { shared.turn.charge(budget) }
         return shared.state.store.rejection(of: txn, in: shared.state.backend, &budget) { leases.contains($0) }
+    }
+
+    /// Denies a write transaction that has an inverted range, unless the caller has the root role and so needs no
+    /// permission for it. Whether etcd allows such a range depends on the shape of its search tree of permissions.
+    static func denial(of txn: TxnRequest.View, by caller: Caller, _ shared: borrowing SharedState) -> APIError? {
+        guard shared.state.auth.rejectionUnlessRoot(caller) != nil else { return nil }
+        return txn.hasInvertedRange && RequestCheck.hasWrite(txn) ? .permissionDenied : nil
+    }
+}
+
+extension TxnRequest.View {
+    /// Whether a comparison, get or delete has a range that ends before it starts, at any nesting depth.
+    fileprivate var hasInvertedRange: Bool {
+        func isInverted(_ key: ByteView, _ rangeEnd: ByteView) -> Bool {
+            if case .before(let end) = RangeEnd(rangeEnd) { end < key } else { false }
+        }
+        func hasInvertedRange(_ operation: RequestOp.View) -> Bool {
+            switch operation.request {
+            case .requestRange(let range): isInverted(range.key, range.rangeEnd)
+            case .requestDeleteRange(let deletion): isInverted(deletion.key, deletion.rangeEnd)
+            case .requestTxn(let nested): nested.hasInvertedRange
+            case .requestPut, nil: false
+            }
+        }
+        return compare.contains { isInverted($0.key, $0.rangeEnd) } || success.contains(where: hasInvertedRange)
+            || failure.contains(where: hasInvertedRange)
     }
 }

@@ -207,6 +207,11 @@ struct Proposals {
             return shared.reject(call, error, into: &output)
         }
 
+        // etcd 3.7 can't decode an entry whose user name isn't UTF-8, although older versions can create such a user.
+        guard call.identity.name.isEmpty || call.identity.name.utf8Text != nil else {
+            return shared.reject(call, .permissionDenied, into: &output)
+        }
+
         // Wrap the request with a unique number, so we can find its client again when the entry is applied. Include the
         // user too: every member checks permissions when it applies the entry, but only this one knows who sent it.
         let number = shared.numbers.next()
@@ -226,7 +231,10 @@ struct Proposals {
         let message = request.encoded()
         do throws(WireError) {
             try queueRequest(kind, message.view, of: call, for: purpose, &shared, into: &output)
-        } catch { preconditionFailure("a request of this member cannot be decoded: \(error)") }
+        } catch {
+            // We've just encoded the request, so the problem can only be one of the client's strings.
+            output.effects.append(.malformed(call.id, error))
+        }
         withExtendedLifetime(message) {}
     }
 

@@ -303,7 +303,7 @@ extension BackendBucket {
         case .auth:
             if key == "authEnabled" { return value.count == 1 && value[0] <= 1 }
             return key == "authRevision" && isNumber(bytes: Self.integerBytes)
-        case .authUsers: return !key.isEmpty && (try? AuthUser(decoding: value))?.name == ByteSlice(copying: key)
+        case .authUsers: return !key.isEmpty && (try? AuthUser(stored: value))?.name == ByteSlice(copying: key)
         case .authRoles: return !key.isEmpty && (try? AuthRole(decoding: value))?.name == ByteSlice(copying: key)
         case .key, .members, .membersRemoved, .cluster: return !key.isEmpty
         }

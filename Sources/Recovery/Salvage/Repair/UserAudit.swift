@@ -30,7 +30,7 @@ extension Salvage {
         for index in logSummary.authOrAlarmChanges where index <= lastIndex && log.isIntact(from: index, to: lastIndex)
         {
             for salvaged in log.entries(from: index, to: index) {
-                if let request = try? InternalRaftRequest(decoding: salvaged.entry.data) { audit.check(request) }
+                if let request = try? InternalRaftRequest(logged: salvaged.entry.data) { audit.check(request) }
             }
         }
 
@@ -144,7 +144,7 @@ extension AuthPermission {
 
 extension StoreImage {
     fileprivate func user(_ name: String) -> AuthUser? {
-        self[.authUsers][ByteSlice(wire: name)].flatMap { try? AuthUser(decoding: $0) }
+        self[.authUsers][ByteSlice(wire: name)].flatMap { try? AuthUser(stored: $0.view) }
     }
 
     func user(_ name: String, hasRole role: String) -> Bool { user(name)?.roles.contains(role) == true }
