@@ -33,6 +33,7 @@ package final class Shutdown {
     /// After this many election timeouts without a leader, we assume that the cluster has lost quorum.
     private static let leaderlessElectionTimeouts = 3
     private static let removalDelayNanoseconds: UInt64 = 1_000_000_000
+    private static let lockCleanupNanoseconds: UInt64 = 1_000_000_000
 
     private unowned let server: EtcdServer
     private let settings: Settings
@@ -89,9 +90,16 @@ package final class Shutdown {
         for port in server.listeners.clientPorts {
             port.shutdown(within: graceMilliseconds * 1_000_000) { [unowned self] in
                 openPorts -= 1
-                if openPorts == 0 { closeMember() }
+                if openPorts == 0 { waitForLockCleanup(until: server.loop.now + Self.lockCleanupNanoseconds) }
             }
         }
+    }
+
+    /// Closes the member once the lock waiters that we've just disconnected have left their queues (Withdrawal.swift).
+    private func waitForLockCleanup(until deadline: UInt64) {
+        guard server.handlers.cleanupSteps > 0, server.loop.now < deadline else { return closeMember() }
+        let recheck = Deadline { [unowned self] in waitForLockCleanup(until: deadline) }
+        server.loop.deadlines.arm(recheck, after: Self.lockCleanupNanoseconds / 100)
     }
 
     /// Exports the remaining tracing spans, then tells the member to stop.

@@ -9,7 +9,7 @@
 // All modules use this type: the store for keys and revisions, the member when there is no leader, the server for
 // requests that are too large.
 //
-// READ NEXT  LockQueue.swift.
+// READ NEXT  LoggedRequest.swift.
 
 /// The status codes of gRPC that etcd uses for its errors.
 package enum APICode: Int, Hashable, Sendable {

@@ -44,7 +44,7 @@ extension LeaderKey {
     package func join(_ value: ByteSlice) -> TxnRequest {
         // A key that doesn't exist has a create revision of zero.
         TxnRequest(
-            compare: [isCreated(.equal, .zero)],
+            compare: [isCreated(at: .zero)],
             success: [RequestOp(request: .requestPut(PutRequest(key: key, value: value, lease: lease)))],
             failure: [RequestOp(request: .requestRange(RangeRequest(key: key)))])
     }
@@ -87,15 +87,15 @@ extension LeaderKey {
 
     /// Returns a transaction that only runs `operation` if the key hasn't been deleted since the client joined.
     package func ifUnchanged(_ operation: RequestOp.Request) -> TxnRequest {
-        // A key that was deleted and created again has the same name, but a later create revision. The second
-        // comparison is for a client that leaves out `rev`, which would otherwise match a key that doesn't exist.
-        TxnRequest(
-            compare: [isCreated(.equal, rev), isCreated(.greater, .zero)], success: [RequestOp(request: operation)])
+        // A key that was deleted and created again has the same name, but a later create revision. If a client leaves
+        // out `rev`, comparing with zero would match a key that doesn't exist, so we use a revision that never matches.
+        let created = rev == .zero ? Revision(rawValue: -1) : rev
+        return TxnRequest(compare: [isCreated(at: created)], success: [RequestOp(request: operation)])
     }
 
-    /// Compares the key's create revision with `revision`.
-    private func isCreated(_ relation: Compare.CompareResult, _ revision: Revision) -> Compare {
-        Compare(result: relation, target: .create, key: key, targetUnion: .createRevision(revision))
+    /// True if the key's create revision is `revision`.
+    private func isCreated(at revision: Revision) -> Compare {
+        Compare(result: .equal, target: .create, key: key, targetUnion: .createRevision(revision))
     }
 }
 

@@ -32,6 +32,9 @@ public struct WireOptions: OptionSet, Sendable {
 }
 
 extension WireReader {
+    /// A tag or a length that takes more bytes than this is padded or oversized, at least in a request.
+    @inlinable static var longestPlainVarint: Int { 4 }
+
     /// Calls `merge`, which reads fields until the end of the message. With `skipsWrongWireTypes`, it skips a field that
     /// `merge` rejects for its wire type, and calls `merge` again for the rest.
     @inlinable @inline(__always)

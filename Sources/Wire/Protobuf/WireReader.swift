@@ -120,7 +120,7 @@ public struct WireReader: Sendable {
         guard position < end else { return nil }
         let offset = position
         let tag = try varint(field: 0, from: offset)
-        if tag > UInt32.max { try checkUnusual(at: offset) }
+        if position - offset > WireReader.longestPlainVarint { try checkUnusual(at: offset) }
 
         // The low three bits of a tag are the wire type, and the rest is the field number.
         return WireField(number: UInt32(truncatingIfNeeded: tag >> 3), wireType: UInt8(tag & 7), offset: offset)
@@ -164,6 +164,7 @@ public struct WireReader: Sendable {
         }
         let start = position
         let length = try varint(field: field.number, from: start)
+        if position - start > WireReader.longestPlainVarint { try checkUnusual(at: start) }
         guard length <= UInt64(end - position) else {
             throw WireError(.truncated, at: start, field: field.number)
         }

@@ -248,12 +248,36 @@ def test_hundreds_of_waiters_that_give_up_together_share_their_scans_of_the_queu
     (member,) = start()
     join(member, "Lock", A).result()
     channel = connect(member)
-    calls = [begin(channel, "Lock", pb.LockRequest(name=b"q")) for _ in range(400)]
+    leases = [member.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=600), timeout=PATIENCE).ID for _ in range(400)]
+    calls = [begin(channel, "Lock", pb.LockRequest(name=b"q", lease=lease)) for lease in leases]
     wait_for(lambda: watchers(member) == len(calls), "the waiters")
 
     channel.close()
     wait_for(lambda: metric(member, "etcd_debugging_mvcc_keys_total") == 1, "the cleanup")
     assert metric(member, 'grpc_server_started_total{grpc_method="Range"') < len(calls) / 10
+
+
+def test_a_member_that_shuts_down_takes_its_waiters_out_of_the_queue():
+    leader, follower, _ = start(3)
+    join(leader, "Lock", A).result()
+    leases = [leader.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=600)).ID for _ in range(10)]
+    for _ in range(3):
+        waiters = [wait_in_line(follower, "Lock", lease) for lease in leases]
+        follower.stop()
+        assert {waiter.code() for waiter in waiters} == {grpc.StatusCode.UNAVAILABLE}
+        wait_for_queue(leader, A)
+        follower.start()
+
+
+def test_a_call_without_a_lease_leaves_even_from_the_front_since_nobody_can_retry_it():
+    leader, frozen, _ = start(3)
+    join(leader, "Lock", A).result()
+    abandoned = wait_in_line(frozen, "Lock", 0)
+    frozen.pause()
+    abandoned.cancel()
+    release(leader, A)
+    frozen.resume()
+    wait_for_queue(leader)
 
 
 def test_a_timeline_shows_a_cleanup_as_part_of_the_lock():

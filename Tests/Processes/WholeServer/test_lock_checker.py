@@ -28,13 +28,16 @@ EDITS = {
     "        perform(clientKey.checkPosition) {": """
         var check = clientKey.checkPosition
         if mutantProbe(0, goneError.hasPrefix("election"), false) { check.compare = [] }
-        if mutantProbe(1, true, false) { check.compare.removeFirst() }
+        if mutantProbe(1, true, false) {
+            check.compare[0].result = .greater
+            check.compare[0].targetUnion = .createRevision(.zero)
+        }
         if mutantProbe(3, !hasWaited, false) { check.compare = [] }
         hasWaited = true
         perform(check) {""",
-    "        if let key = queued.take() {": """
-        if mutantProbe(2, true, false), let key = queued.take() { perform(key.leave) { _ in } }
-        if let key = queued.take() {""",
+    "withdraw(key, behind: ahead)": """
+        if mutantProbe(2, true, false) { return perform(key.leave) { _ in } }
+        withdraw(key, behind: ahead)""",
 }
 SEEDS = 100
 

@@ -34,7 +34,7 @@ final class RequestCounter {
     /// The member has no clock of its own, so it's given the wall-clock time once, at startup.
     fileprivate init(_ member: MemberID, _ milliseconds: UInt64) {
         // Hash the ID's other 48 bits down to 40, so that even similar IDs get offsets that are far apart. A member's
-        // offset never changes, so a later start still means later numbers.
+        // offset never changes, so each start still gets different numbers.
         let offset = ((member.rawValue >> 16) &* 0x9E37_79B9_7F4A_7C15) >> 24
         let start = (milliseconds &+ offset) & ((1 << 40) - 1)
         last = member.rawValue << 48 | start << 8

@@ -17,8 +17,8 @@
 // IN ETCD    server/etcdserver/server.go: apply, applyEntryNormal.
 // READ NEXT  RequestNumbers.swift
 
-import Backend
 import Auth
+import Backend
 import Bytes
 import EtcdAPI
 import Identifiers

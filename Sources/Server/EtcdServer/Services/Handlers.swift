@@ -26,6 +26,8 @@ package final class Handlers {
     var openStreams = GradualDictionary<ObjectIdentifier, GRPCServerCall>()
     /// Abandoned Lock and Campaign calls that are waiting to learn who owns their lock (Withdrawal.swift).
     var ownerReads: [RecipeCall.SharedRead: [(LeaderKey?) -> Void]] = [:]
+    /// How many requests are in progress to clean up after such calls.
+    var cleanupSteps = 0
 
     private let loop: EventLoop
     private var lastStream: UInt64 = 0

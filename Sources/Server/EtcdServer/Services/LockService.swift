@@ -4,7 +4,7 @@
 // lock for as long as that key exists. The key is attached to a lease, so a client that crashes can't hold it forever.
 //
 // This also means a client can lose the lock without noticing, for example if it's paused until its lease expires. To
-// be safe, it has to make each write in a transaction that checks that its key still exists, which is known as fencing.
+// be safe, it has to make each write in a transaction that checks its key's create revision, which is known as fencing.
 //
 // READ NEXT  ElectionService.swift
 

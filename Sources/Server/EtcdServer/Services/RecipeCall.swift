@@ -43,6 +43,8 @@ final class RecipeCall: GRPCCallHandler {
     private var queued: LeaderKey?
     /// The key that was just ahead of the client's when we last looked.
     private var ahead: LeaderKey?
+    /// The lease that we've granted for a client that didn't bring one, until we reply.
+    private var grantedLease: LeaseID?
     /// The client's user, once a step has shown that its credentials are valid. Nil while auth is disabled.
     private(set) var user: ByteSlice?
 
@@ -63,7 +65,13 @@ final class RecipeCall: GRPCCallHandler {
         step?.cancel()
         step = nil
         nextStep = nil
-        if let key = queued.take() { withdraw(key, behind: ahead) }
+
+        // If we haven't replied, the client has given up or a step has failed, so take its key out of the queue.
+        if let lease = grantedLease {
+            revoke(lease)
+        } else if let key = queued {
+            withdraw(key, behind: ahead)
+        }
     }
 
     func fail(_ text: String) { call.finish(GRPCStatus(.unknown, text)) }
@@ -167,6 +175,7 @@ final class RecipeCall: GRPCCallHandler {
         // grant one. We don't keep it alive.
         guard lease != .none else {
             return perform(LeaseGrantRequest(ttl: Self.defaultLeaseSeconds)) { [self] granted in
+                grantedLease = granted.id
                 enqueue(name, granted.id, value, then: done)
             }
         }
@@ -211,6 +220,7 @@ final class RecipeCall: GRPCCallHandler {
     /// Ends the call successfully, leaving the client's key in the queue.
     func reply(_ response: some WireMessage) {
         queued = nil
+        grantedLease = nil
         call.reply(response)
     }
 }

@@ -8,15 +8,18 @@
 //     member 2                  B retries --- gets the lock ---------------- C would get it too
 //
 // So we only delete a key while an older one is still ahead of it, when nobody can have been told that it owns the lock
-// (EtcdAPI-Q2). A key that's already at the front stays, and so does that of a call that ended while it was joining. To
-// the client, that's the same as a successful call whose reply was lost: it has to retry, or revoke its lease.
+// (EtcdAPI-Q2). A key that's already at the front stays. So may one whose call ended while it was joining, or whose
+// cleanup keeps failing. To the client, that's like a successful call whose reply was lost: it has to retry, or revoke
+// its lease.
 //
 // READ NEXT  LockService.swift
 // SHOWN BY  Tests/Processes/Cluster/test_lock_handover.py
 
 internal import Bytes
 internal import EtcdAPI
+internal import GRPC
 internal import Identifiers
+internal import Protobuf
 
 extension RecipeCall {
     /// Identifies the calls that can share a read of a queue. They need the same permissions, so it includes the user.
@@ -39,15 +42,16 @@ extension RecipeCall {
             }
         }
 
-        // The transaction fails if the older key has left too, and then we need another one.
-        attempt(clientKey.leave(ifBehind: older)) { [self] result in
-            switch result {
-            case .success(let response) where response.succeeded: break
-            case .success: withdraw(clientKey, behind: nil, attempts: attempts)
-            case .failure: withdraw(clientKey, behind: older, attempts: attempts - 1)
-            }
+        // The transaction does nothing if the older key has left too, and then we need another one.
+        cleanUp(with: clientKey.leave(ifBehind: older)) { [self] response in
+            guard let response else { return withdraw(clientKey, behind: nil, attempts: attempts - 1) }
+            if !response.succeeded { withdraw(clientKey, behind: nil, attempts: attempts) }
         }
     }
+
+    /// Revokes a lease that we granted for this call, which deletes its key even at the front of the queue. The client
+    /// never learned the lease's ID, so it can't have retried with it. If this fails, the lease will expire.
+    func revoke(_ lease: LeaseID) { cleanUp(with: LeaseRevokeRequest(id: lease)) { _ in } }
 
     /// Passes `done` the oldest key in a queue, or nil if the read fails or finds none. The answer may be out of date.
     private func findOwner(of queue: ByteSlice, then done: @escaping (LeaderKey?) -> Void) {
@@ -57,9 +61,19 @@ extension RecipeCall {
         server.handlers.ownerReads[read, default: []].append(done)
         guard server.handlers.ownerReads[read]?.count == 1 else { return }
 
-        attempt(KeyRange(queue: queue).oldest) { [server] result in
-            let owner = (try? result.get())?.kvs.first.map { LeaderKey($0, in: queue) }
+        cleanUp(with: KeyRange(queue: queue).oldest) { [server] response in
+            let owner = response?.kvs.first.map { LeaderKey($0, in: queue) }
             for done in server.handlers.ownerReads.removeValue(forKey: read) ?? [] { done(owner) }
+        }
+    }
+
+    /// Runs one step of a cleanup, which a graceful shutdown waits for. `done` receives nil if the step fails.
+    private func cleanUp<Request: UnaryRequest>(with request: Request, then done: @escaping (Request.Response?) -> Void)
+    {
+        server.handlers.cleanupSteps += 1
+        attempt(request) { [server] result in
+            done(try? result.get())
+            server.handlers.cleanupSteps -= 1
         }
     }
 }

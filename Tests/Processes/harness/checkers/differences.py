@@ -239,7 +239,24 @@ def smallest_value(side):
     return side.ask("Range", request).kvs[0].key.decode()
 
 
+def put_in_open_deletion(side):
+    """Puts a key, and then deletes it again in the same transaction with a range that has no end."""
+    operations = [
+        pb.RequestOp(request_put=pb.PutRequest(key=b"\xff\xff\xff/b")),
+        pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=b"\xff\xff\xff/", range_end=b"\0")),
+    ]
+    reply = side.ask("Txn", pb.TxnRequest(success=operations))
+    return reply if isinstance(reply, str) else "accepted"
+
+
 CASES = [
+    Case(
+        "a put that overlaps a delete without an end",
+        put_in_open_deletion,
+        "accepted",
+        "INVALID_ARGUMENT: etcdserver: duplicate key given in txn request",
+        "etcd's check for overlaps takes such a range to be empty (etcd issue 22376)",
+    ),
     Case(
         "a limit with a sort target but no sort order",
         smallest_value,

@@ -471,11 +471,11 @@ class Workload:
             )
         else:
             request = self.txn_request(errors=self.chance(25))
-        if any(True for _ in deletes(request)):
-            # etcd crashes if a key is deleted by a range without end and then put with its old value or lease
-            # (see NOT TESTED in differences.py).
-            for put in puts(request):
-                put.ignore_lease = put.ignore_value = False
+        if any(True for _ in puts(request)):
+            # Only etcd accepts a put that overlaps a delete without an end (see CASES in differences.py).
+            for delete in deletes(request):
+                if delete.range_end == b"\0":
+                    delete.range_end = b"\xff\xff\xff"
         return Call("Txn", request, self.metadata())
 
     def compact(self):
