@@ -51,7 +51,7 @@ extension LockRequest {
 package struct LockResponse: WireMessage {
     /// See `ResponseHeader`.
     package var header: ResponseHeader?
-    /// The key that represents the ownership. The client owns the lock as long as this key exists.
+    /// The key that represents the ownership. The client owns the lock until this key is deleted.
     package var key: ByteSlice = ByteSlice()
 
     package init() {}
