@@ -2,7 +2,7 @@
 //
 // Some requests are invalid no matter what's in the store, such as a put with an empty key. We can reject those just by
 // looking at the message, with no disk access or Raft round trip. Whichever member receives a request runs these checks
-// before proposing it, so every request in the Raft log has passed them.
+// before proposing it, so every request that we put in the Raft log has passed them.
 //
 // The hardest check is for duplicate writes. All of a transaction's changes share one revision, so if it wrote a key
 // twice, a watcher might not know which write came last. We reject two puts of the same key, and a put together with a

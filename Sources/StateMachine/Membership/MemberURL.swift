@@ -80,6 +80,35 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
         return isHost && address[colon...].dropFirst().allSatisfy { $0.isASCII && $0.isNumber }
     }
 
+    /// False if the host is in brackets but isn't an IPv6 address. Old etcd releases accept such a URL, so we can't
+    /// reject it when parsing, but newer ones panic when they apply a membership change that has one.
+    package var hasValidBrackets: Bool {
+        guard address.hasPrefix("[") else { return true }
+        return Self.isIPv6(address.dropFirst().prefix { $0 != "]" })
+    }
+
+    /// Whether the text is eight groups of hex digits, or fewer with one `::` standing for the rest.
+    private static func isIPv6(_ text: Substring) -> Bool {
+        // Splitting turns `::` into an empty group, or into two at either end of the address.
+        var groups = text.split(separator: ":", omittingEmptySubsequences: false)
+        guard groups.first?.isEmpty == text.hasPrefix("::"), groups.last?.isEmpty == text.hasSuffix("::") else {
+            return false
+        }
+        if text.hasPrefix("::") { groups.removeFirst() }
+        if text.hasSuffix("::") { groups.removeLast() }
+
+        // The last two groups can be written as an IPv4 address, without leading zeros.
+        let octets = groups.last?.split(separator: ".", omittingEmptySubsequences: false) ?? []
+        if octets.count == 4, octets.allSatisfy({ UInt8($0)?.description == String($0) }) {
+            groups.removeLast()
+            groups += ["0", "0"]
+        }
+
+        let gaps = groups.count(where: \.isEmpty)
+        let hasRightLength = gaps == 0 ? groups.count == 8 : gaps == 1 && groups.count <= 8
+        return hasRightLength && groups.allSatisfy { $0.count <= 4 && $0.allSatisfy(\.isHexDigit) }
+    }
+
     /// Parses a list. The result is sorted and has no duplicates.
     package static func list(_ texts: [String]) throws(MemberURLError) -> [MemberURL] {
         var parsed: Set<MemberURL> = []

@@ -199,8 +199,8 @@ extension Command {
         return data.slice()
     }
 
-    /// Encodes any request as entry data, or throws if it's malformed or has a string that isn't UTF-8. If auth is
-    /// enabled, the header records the user and the auth revision, so that every member can check permissions.
+    /// Encodes a client's request as entry data, or throws if it's malformed or has a string that isn't UTF-8. If auth
+    /// is enabled, the header records the user and the auth revision, so that every member can check permissions.
     package static func data(
         _ kind: Kind, _ request: ByteView, number: UInt64, from caller: Caller = Caller()
     ) throws(WireError) -> ByteSlice {

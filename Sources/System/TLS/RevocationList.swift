@@ -84,9 +84,9 @@ final class RevocationList: @unchecked Sendable {
         return parsed.count == blocks.count ? parsed.flatMap { $0 } : nil
     }
 
-    /// Whether this is a BEGIN or END line, or what's left of one.
+    /// Whether this is a BEGIN or END line, or what's left of one. A comment may have dashes too.
     private static func isBoundary(_ line: ArraySlice<UInt8>) -> Bool {
-        line.contains(UInt8(ascii: "-")) && line.firstRange(of: "-----".utf8) != nil
+        line.first != UInt8(ascii: "#") && line.contains(UInt8(ascii: "-")) && line.firstRange(of: "-----".utf8) != nil
     }
 
     /// The bytes that each PEM block encodes, up to the first block that's corrupt.
@@ -102,6 +102,8 @@ final class RevocationList: @unchecked Sendable {
             var length = 0
             while unsafe PEM_read_bio(bio, &label, &headers, &content, &length) == 1 {
                 blocks.append(unsafe Array(UnsafeBufferPointer(start: content, count: length)))
+
+                // SAFETY: we've copied the content, and none of these is used again.
                 unsafe CRYPTO_free(label, nil, 0)
                 unsafe CRYPTO_free(headers, nil, 0)
                 unsafe CRYPTO_free(content, nil, 0)

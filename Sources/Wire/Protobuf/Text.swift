@@ -14,7 +14,8 @@
 // (Python does the same with other characters and calls it surrogateescape.)
 //
 // Every byte sequence can be converted to a String and back without a change. (If the input contains one of the 128
-// characters itself, its four bytes are treated as invalid, so this works too.)
+// characters itself, its four bytes are treated as invalid, so this works too. A String from anywhere else mustn't
+// have one.)
 //
 // COST     For ordinary text only a search for the byte F4, with which the UTF-8 of all these characters begins.
 //          Otherwise about 30 ns per byte. This runs on the event loop, and a request can have megabytes of such text.

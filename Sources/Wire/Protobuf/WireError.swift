@@ -38,19 +38,23 @@ public struct WireError: Error, Hashable, Sendable, CustomStringConvertible {
     /// In bytes from the start of the whole input.
     public let offset: Int
     /// The numbers of the enclosing fields, outermost first.
-    public private(set) var path: [UInt32]
+    public var path: [UInt32] { enclosing + (field == 0 ? [] : [field]) }
+    // The innermost field is stored separately, so creating an error doesn't allocate. That matters when a reader skips
+    // thousands of fields that each cause one (WireOptions.swift).
+    let field: UInt32
+    private var enclosing: [UInt32] = []
 
     /// `field` is the number of the field, or 0 if the error is not inside a field.
     public init(_ kind: Kind, at offset: Int, field: UInt32 = 0) {
         self.kind = kind
         self.offset = offset
-        path = field == 0 ? [] : [field]
+        self.field = field
     }
 
     /// The same error with the enclosing field `field` added to its path.
     public func inside(_ field: UInt32) -> WireError {
         var error = self
-        error.path.insert(field, at: 0)
+        error.enclosing.insert(field, at: 0)
         return error
     }
 

@@ -8,10 +8,10 @@
 //     a string that isn't UTF-8                     accepted                an error
 //     an oversized number or field number           mostly accepted         an error
 //     the same message twice in a `oneof`           the last one counts     the two are merged
-//     bytes that are present but empty              not quite absent        absent
+//     a `range_end` that's present but empty        a range without end     a single key
 //
-// By default we read like 3.5. We're more lenient with what's already in the log, which we have to apply whoever wrote
-// it, and stricter with what we're about to put there (StateMachine/Command.swift).
+// By default we read like 3.5, apart from the last row. We're more lenient with what's already in the log, which we
+// have to apply whoever wrote it, and stricter with what we're about to put there (StateMachine/Command.swift).
 //
 // READ NEXT  WireMessage.swift
 
@@ -26,8 +26,8 @@ public struct WireOptions: OptionSet, Sendable {
     @inlinable public static var skipsWrongWireTypes: Self { Self(rawValue: 1) }
     /// Rejects a string that isn't valid UTF-8. This has no effect on views.
     @inlinable public static var requiresUTF8: Self { Self(rawValue: 2) }
-    /// Rejects what another decoder might read differently: the last three rows above, and all unknown fields, since it
-    /// might know them. This only works for views without strings.
+    /// Rejects what another decoder might read differently: oversized numbers, a repeated `oneof` message, empty bytes,
+    /// and unknown fields, since it might know them. This only works for views without strings.
     @inlinable public static var requiresPlainEncoding: Self { Self(rawValue: 4) }
 }
 
@@ -35,8 +35,8 @@ extension WireReader {
     /// A tag or a length that takes more bytes than this is padded or oversized, at least in a request.
     @inlinable static var longestPlainVarint: Int { 4 }
 
-    /// Calls `merge`, which reads fields until the end of the message. With `skipsWrongWireTypes`, it skips a field that
-    /// `merge` rejects for its wire type, and calls `merge` again for the rest.
+    /// Calls `merge`, which reads fields until the end of the message. With `skipsWrongWireTypes`, it skips a field
+    /// that `merge` rejects for its wire type, and calls `merge` again for the rest.
     @inlinable @inline(__always)
     mutating func readFields(with merge: (inout WireReader) throws(WireError) -> Void) throws(WireError) {
         while true {
@@ -49,7 +49,7 @@ extension WireReader {
     mutating func skipField(causing error: WireError) throws(WireError) {
         // A nested message skips its own fields, so this error can only be about one of ours.
         guard options.contains(.skipsWrongWireTypes), case .wrongWireType(let type, _) = error.kind else { throw error }
-        try skip(WireField(number: error.path[0], wireType: type, offset: error.offset))
+        try skip(WireField(number: error.field, wireType: type, offset: error.offset))
     }
 
     /// Throws if only plain encodings are allowed. Call it on finding something unusual at `offset`.

@@ -2,9 +2,9 @@
 //
 // An encoded message contains neither its type nor its length, so the reader must know both. The same bytes can even be
 // valid as several types. This matters for the Raft log: an entry may contain an InternalRaftRequest or the older
-// V2Request, and the only way to tell them apart is that decoding one of them fails (internal.proto). The reader must
-// therefore be strict with fields that it knows: a wrong wire type is an error. But it skips unknown fields, because a
-// newer version of etcd may have written them.
+// V2Request, and the only way to tell them apart is that decoding one of them fails (internal.proto). The reader is
+// therefore strict by default with fields that it knows: a wrong wire type is an error. But it skips unknown fields,
+// because a newer version of etcd may have written them.
 //
 // Go etcd copies a request's unknown fields into the log unchanged, however oddly they're encoded. If we rejected bytes
 // that Go accepts, one such request to a Go member could stop all our members in a mixed cluster. So like Go, we ignore

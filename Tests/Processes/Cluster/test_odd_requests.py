@@ -1,15 +1,18 @@
 """test_odd_requests.py: all members read each log entry the same way, however its request was encoded.
 
-etcd 3.7 decodes with another library than 3.5 and 3.6 (Sources/Wire/Protobuf/WireOptions.swift). CI doesn't have 3.7, so
-Python's protobuf package stands in for it: it also checks strings, merges repeated messages and keeps unknown fields.
+etcd 3.7 decodes with another library than 3.5 and 3.6 (Sources/Wire/Protobuf/WireOptions.swift). CI doesn't have 3.7,
+so Python's protobuf package stands in: it also checks strings, merges repeated messages and keeps unknown fields.
 The mixed clusters run with 3.5, and with the newer releases too if you have them (test_newer_etcd.py):
 
     ETCD_RELEASES=DIR ETCD_TEST_SEEDS=20 pytest Tests/Processes/Cluster/test_odd_requests.py
 """
 
 import collections
+import ipaddress
 import json
 import os
+import random
+import subprocess
 
 import grpc
 import pytest
@@ -18,7 +21,7 @@ from mixed_verdicts import NAMES, get, put, txn
 
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
-from harness.servers import RELEASES, at_end, wanted_seeds
+from harness.servers import RELEASES, at_end, program, wanted_seeds
 from harness.storage import wal
 from harness.workloads.auth_workload import AuthWorkload, permit, token
 from harness.workloads.odd_requests import CALLS, OddRequests, field
@@ -256,6 +259,35 @@ def test_requests_that_members_used_to_disagree_about(release):
         error = sender.send(name, request, caller)
         assert expected in (error or "") if expected else error is None, what
         assert len({state(member) for member in members}) == 1, what
+
+
+def test_a_peer_url_is_only_logged_if_go_can_parse_it():
+    """Go's members panic on any other. We update a member that doesn't exist, so a valid URL has no effect."""
+    (member,) = start()
+    sender = Sender(member)
+
+    def is_logged(url):
+        return "not found" in sender.send("MemberUpdate", pb.MemberUpdateRequest(ID=5, peerURLs=[url]))
+
+    def is_ipv6(text):
+        try:
+            return bool(ipaddress.IPv6Address(text).exploded)
+        except ValueError:
+            return False
+
+    assert is_logged(" http://a:1\n")
+    assert not is_logged(" \u0301http://a:1")
+    rng = random.Random(1)
+    groups = ["1", "aB", "ffff", "0"] * 6 + ["", "", "", "12345", "1.2.3.4", "1.2.3.04", "1.2.3"]
+    hosts = ["", "1", "::", ":::", "::1", "1::", "::ffff:1.2.3.4", "1.2.3.4", "1:2:3:4:5:6:7::", "1:2:3:4:5:6:1.2.3.4"]
+    hosts += [":".join(rng.choices(groups, k=rng.randint(2, 9))) for _ in range(1_000)]
+    assert [host for host in hosts if is_logged(f"http://[{host}]:1") != is_ipv6(host)] == []
+
+
+def test_a_member_name_that_we_would_log_as_invalid_text_is_refused(tmp_path):
+    command = [program("etcd"), "--name=m\U0010ffff", f"--data-dir={tmp_path}", "--listen-peer-urls=http://192.0.2.1:1"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert "Choose another name" in done.stdout + done.stderr
 
 
 # ---- What stays possible

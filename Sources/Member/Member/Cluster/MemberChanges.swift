@@ -23,12 +23,10 @@
 // SHOWN BY   MemberChangeTests, which expects the errors that an etcd cluster returns
 
 import Backend
-import Bytes
 import EtcdAPI
 import Identifiers
 import MVCC
 import Membership
-import Protobuf
 import Raft
 import RaftMessages
 import StateMachine
@@ -79,9 +77,10 @@ struct MemberChanges {
 
     /// Parses peer URLs. Returns nil if there are none, or if another member might fail to parse one of them.
     private func validURLs(_ texts: [String]) -> [MemberURL]? {
-        guard texts.allSatisfy({ ByteSlice(wire: $0).utf8Text != nil }) else { return nil }
-        guard let urls = try? MemberURL.list(texts), !urls.isEmpty, urls.allSatisfy(\.hasPort) else { return nil }
-        return urls
+        // A valid peer URL is ASCII, and Go trims different Unicode whitespace than we do.
+        guard texts.allSatisfy({ $0.unicodeScalars.allSatisfy(\.isASCII) }) else { return nil }
+        guard let urls = try? MemberURL.list(texts), !urls.isEmpty else { return nil }
+        return urls.allSatisfy { $0.hasPort && $0.hasValidBrackets } ? urls : nil
     }
 
     /// Whether this member and the voters it has been connected to for the last five seconds would still be a quorum

@@ -219,7 +219,7 @@ extension ServingHalf {
         let lacksSpace = shared.state.alarms.contains(.nospace) && request.hasOnlyNestedPuts
 
         // Second, if the transaction has a read that its user isn't allowed to make, etcd only rejects it on the member
-        // that proposed it (StateMachine/AuthRules.swift). A range that ends before it starts may count as one.
+        // that proposed it (StateMachine/AuthRules.swift). It may also forbid a range that ends before it starts.
         let error = lacksSpace ? .noSpace : permissionError(of: request, call)
 
         // Third, it may read a revision that the store doesn't have (DisputedWrites.swift). This member could just be

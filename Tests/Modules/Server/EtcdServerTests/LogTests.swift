@@ -31,16 +31,16 @@ struct LogTests {
         let log = try ServerLog(level: .info, settings)
 
         // Logging 4.5 MB rotates the 1 MiB file four times, but only two backups may remain.
-        let message = String(repeating: "m", count: 100_000)
+        let padding = String(repeating: "m", count: 100_000)
         for number in 0..<45 {
-            log.info(message) { $0.number("number", number) }
+            log.info("line \(number)") { $0.text("padding", padding, maxBytes: .max) }
             // The names of the files contain the time in milliseconds.
             usleep(1000)
         }
         let files = directory.list("")
         #expect(files.count == 4 && files.first == "etcd-1.log" && files.last == "etcd.log")
         let current = try String(contentsOfFile: directory["etcd.log"], encoding: .utf8)
-        #expect(current.hasSuffix("\t\(message)\t{\"number\":44}\n") && current.utf8.count < 1 << 20)
+        #expect(current.hasSuffix("\tline 44\t{\"padding\":\"\(padding)\"}\n") && current.utf8.count < 1 << 20)
         settings.logRotation = "x"
         #expect(throws: SettingsError.self) { try ServerLog(level: .info, settings) }
     }
@@ -61,16 +61,15 @@ struct LogTests {
     @Test("rotated log files are compressed, and their names and timestamps use local time")
     func rotatedFilesAreCompressed() throws {
         let directory = try TemporaryDirectory()
-        // The first log line contains all flags. Here it exceeds 1 MiB, so the next line begins a new file.
-        let longFlags = [String](
-            repeating: "--initial-cluster-token=" + String(repeating: "x", count: 120_000), count: 9)
+        // The file has room for the server's first line, but not for all that it logs at startup.
+        let earlierLog = Data(repeating: UInt8(ascii: "\n"), count: (1 << 20) - 1500)
+        try earlierLog.write(to: URL(fileURLWithPath: directory["etcd.log"]))
         let rotation = #"{"maxsize": 1, "localtime": true, "compress": true}"#
         let server = try ServerProcess(
             Program.ours, in: directory,
             flags: [
                 "--enable-log-rotation", "--log-outputs", directory["etcd.log"], "--log-rotation-config-json", rotation,
-            ]
-                + longFlags,
+            ],
             shell: "export TZ=JST-9")
         var rotatedFiles: [String] = []
         try server.process.wait(for: "the first log file to be compressed") {
@@ -85,7 +84,7 @@ struct LogTests {
         #expect(abs(time.timeIntervalSinceNow) < 60, "\(rotatedFiles)")
         let text = try runCommand(["gunzip", "-c", directory[rotatedFiles[0]]]).text
         #expect(text.contains("+0900\",\"caller\":"))
-        #expect(text.count > 1 << 20 && text.contains("\"msg\":\"Running: \"") && text.hasSuffix("}\n"))
+        #expect(text.count > earlierLog.count && text.contains("\"msg\":\"Running: \"") && text.hasSuffix("}\n"))
     }
 
     @Test("rejected connections are logged once per second for each host and error, with an attempt count")

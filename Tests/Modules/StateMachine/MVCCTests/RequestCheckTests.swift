@@ -103,6 +103,9 @@ struct RequestCheckTests {
             [delete("a", "c"), delete("b", "e"), put("d")],
             [delete("a", "e"), delete("b", "c"), put("d")],
             [txn([txn([put("a")])]), put("a")],
+            [delete("a", openEnd), put("b")],
+            [delete("a", "c"), delete("b", openEnd), delete("d", "e"), put("f")],
+            [txn([delete("a", openEnd)]), txn([put("b")])],
         ]
         for operations in rejected {
             #expect(try check(operations) == .duplicateKey, "\(operations)")
@@ -115,7 +118,7 @@ struct RequestCheckTests {
             [delete("a"), delete("a"), delete("a", "c")],
             [txn([put("a")], else: [put("a")])],
             [txn([put("b")]), txn([delete("a", "c")])],
-            [delete("a", openEnd), put("b")],
+            [delete("z", openEnd), delete("a"), put("b")],
             [delete("c", "a"), put("b")],
             [delete("a", "b"), put("b")],
             [delete("a", "b"), delete("d", "e"), put("c")],
