@@ -202,11 +202,14 @@ private final class Mirror {
     }
 
     private func send(_ batch: ArraySlice<Change>) throws(GRPCStatus) {
-        // A transaction adds a few bytes, so a value that just fit in a put at the source needs a plain put here too.
-        if batch.count == 1, let change = batch.first, let value = change.value {
-            _ = try destination.client.call(PutRequest(key: change.key, value: value))
-        } else {
+        do {
             _ = try destination.client.call(TxnRequest(success: batch.map(\.operation)))
+        } catch {
+            // A transaction adds a few bytes, so a value that just fit in a put at the source needs a plain put too.
+            guard error.isAboutRequestSize, batch.count == 1, let change = batch.first, let value = change.value else {
+                throw error
+            }
+            _ = try destination.client.call(PutRequest(key: change.key, value: value))
         }
     }
 }

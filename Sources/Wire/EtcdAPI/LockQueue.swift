@@ -15,7 +15,7 @@
 // send a request and watch a key:
 //
 //     join --> checkPosition --+-- first ---> the client owns the lock
-//                   ^          +-- gone ----> fail
+//                   ^          +-- gone ----> fail, or join again
 //                   |          +-- behind --> watch the key ahead
 //                   +--------------------------------+ until it's deleted
 //

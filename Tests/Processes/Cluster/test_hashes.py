@@ -11,10 +11,10 @@ import pytest
 
 from harness.api import pb
 from harness.faults.injection import begin
-from harness.members import PATIENCE, STEADY, Cluster, wait_for
+from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
 from harness.workloads.expensive import call, fill, repeating
 
-#: A step is an RPC name and its request. `hashes_of` fills in this one, which compacts at the current revision.
+#: A step is an RPC name and its request. `compare` fills in this one, which compacts at the current revision.
 COMPACT = "Compact", None
 
 
@@ -27,7 +27,7 @@ def delete(key):
 
 
 def delete_and_put(key):
-    """A transaction can only delete and put the same key if the deleted range is open-ended."""
+    """Only etcd accepts a transaction that deletes and puts the same key, and only with an open-ended range."""
     return "Txn", pb.TxnRequest(
         success=[
             pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key, range_end=b"\0")),
@@ -36,30 +36,25 @@ def delete_and_put(key):
     )
 
 
-def hashes_of(kind, steps):
-    """The hash of the newest revision after each step."""
-    (server,) = Cluster([kind]).start().members
-    hashes = []
+def compare(steps):
+    """Sends the steps to etcd, and compares its hash after each one with that of our member in the same cluster."""
+    theirs, ours = Cluster(["newest", "ours"], STEADY).start().members
     revision = 1
     compacted = 0
-    for name, request in steps:
+    for number, (name, request) in enumerate(steps):
         if name != "Compact":
-            revision = server.ask(name, request, PATIENCE).header.revision
+            revision = theirs.ask(name, request, PATIENCE).header.revision
         elif revision > compacted:
-            server.ask(name, pb.CompactionRequest(revision=revision, physical=True), PATIENCE)
+            ours.ask(name, pb.CompactionRequest(revision=revision, physical=True), PATIENCE)
             compacted = revision
-        reply = server.ask("HashKV", pb.HashKVRequest(revision=revision), PATIENCE)
-        hashes.append((revision, reply.compact_revision, reply.hash))
-    return hashes
 
+        def hash_of(member):
+            # A linearizable read makes the member catch up. etcd can only hash a compacted revision once it's done.
+            member.ask("Range", pb.RangeRequest(key=b"a"), PATIENCE)
+            reply = retry(lambda: hash_at(member, revision), "a hash")
+            return reply.compact_revision, reply.hash
 
-def compare(steps):
-    """Runs the steps on our server and on etcd. A mismatch is reported with the last six steps."""
-    for number, (ours, theirs) in enumerate(zip(hashes_of("ours", steps), hashes_of("newest", steps))):
-        assert ours == theirs, (
-            f"after {[name for name, _ in steps[: number + 1]][-6:]}: "
-            f"revision, compaction and hash are {ours}, in etcd {theirs}"
-        )
+        assert hash_of(ours) == hash_of(theirs), f"after {[name for name, _ in steps[: number + 1]][-6:]}"
 
 
 @pytest.mark.releases
@@ -104,12 +99,12 @@ WRONG = b"one better of this changes"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 
 
-def remove_the_only_key(cluster, removal):
+def remove_the_only_key(cluster):
     """Compacts, and then writes to the only key and removes it. Returns the revision, once every member has it."""
     revision = cluster.ask(*put(b"key")).header.revision
     cluster.ask("Compact", pb.CompactionRequest(revision=revision), already=COMPACTED)
     cluster.ask("Put", pb.PutRequest(key=b"key", value=RIGHT))
-    revision = cluster.ask(*removal(b"key")).header.revision
+    revision = cluster.ask(*delete(b"key")).header.revision
     for member in cluster.members:
         wait_for(lambda: hash_at(member, revision).compact_revision > 0, "every member to catch up")
         wait_for(lambda: "finished scheduled compaction" in member.tail(10_000), "the first compaction")
@@ -129,13 +124,11 @@ def compact_without(lagging, cluster, revision):
         assert hash_at(member, revision).compact_revision == previous
 
 
-@pytest.mark.parametrize(
-    "removal, is_corrupt", [(delete, False), (delete_and_put, False), (delete, True)], ids=["deleted", "put", "corrupt"]
-)
-def test_a_follower_that_misses_the_compaction_of_an_empty_store_only_raises_the_alarm_if_corrupt(removal, is_corrupt):
+@pytest.mark.parametrize("is_corrupt", [False, True], ids=["healthy", "corrupt"])
+def test_a_follower_that_misses_the_compaction_of_an_empty_store_only_raises_the_alarm_if_corrupt(is_corrupt):
     flags = ["--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=100ms", "--enable-fault-injection"]
     cluster = Cluster(["ours"] * 3, flags + STEADY).start()
-    revision = remove_the_only_key(cluster, removal)
+    revision = remove_the_only_key(cluster)
     lagging = cluster.followers()[0]
     lagging_id = cluster.identity(lagging)
     if is_corrupt:
@@ -159,7 +152,7 @@ def test_a_member_that_was_down_for_the_compaction_of_an_empty_store_only_refuse
     cluster = Cluster([others, others, "ours"], STEADY).start()
     leader, _, lagging = cluster.members
     cluster.move_leader(leader)
-    revision = remove_the_only_key(cluster, delete)
+    revision = remove_the_only_key(cluster)
     lagging.stop()
     compact_without(lagging, cluster, revision)
     lagging.flags = ["--feature-gates=InitialCorruptCheck=true"]

@@ -43,6 +43,8 @@ final class RecipeCall: GRPCCallHandler {
     private var queued: LeaderKey?
     /// The key that was just ahead of the client's when we last looked.
     private var ahead: LeaderKey?
+    /// Joins the queue again. It's only set until we've first seen the client's key waiting there.
+    private var rejoin: (() -> Void)?
     /// The lease that we've granted for a client that didn't bring one, until we reply.
     private var grantedLease: LeaseID?
     /// The client's user, once a step has shown that its credentials are valid. Nil while auth is disabled.
@@ -65,6 +67,7 @@ final class RecipeCall: GRPCCallHandler {
         step?.cancel()
         step = nil
         nextStep = nil
+        rejoin = nil
 
         // If we haven't replied, the client has given up or a step has failed, so take its key out of the queue.
         if let lease = grantedLease {
@@ -187,12 +190,13 @@ final class RecipeCall: GRPCCallHandler {
         perform(clientKey.join(value)) { [self] response in
             let storedValue = clientKey.joined(response)
             queued = clientKey
+            rejoin = { [self] in enqueue(name, lease, value, then: done) }
             done(clientKey, storedValue ?? value, response.header)
         }
     }
 
     /// Waits until `clientKey` is the oldest key in the queue, and passes `done` the header of the read that showed it.
-    /// Fails the call with `goneError` if the key has been deleted.
+    /// Fails the call with `goneError` if the key is deleted while it waits.
     func waitUntilFirst(
         _ clientKey: LeaderKey, orFailWith goneError: String, then done: @escaping (ResponseHeader?) -> Void
     ) {
@@ -200,9 +204,12 @@ final class RecipeCall: GRPCCallHandler {
             switch QueuePosition(response) {
             case .first: done(response.header)
             case .gone:
+                // A quick retry often finds its old key just before the first call's cleanup deletes it. The client
+                // hasn't waited yet, so it loses nothing by joining again.
                 queued = nil
-                fail(goneError)
+                if let rejoin { rejoin() } else { fail(goneError) }
             case .behind(let predecessor):
+                rejoin = nil
                 ahead = LeaderKey(predecessor, in: clientKey.name)
 
                 // Wait for that key to be deleted. If everyone watched the holder instead, each unlock would wake them

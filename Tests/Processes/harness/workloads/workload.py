@@ -293,7 +293,7 @@ class Workload:
         return request
 
     def put(self):
-        if self.chance(0.25):
+        if self.chance(0.5):
             return Call("Put", pb.PutRequest(key=b"large", value=bytes(MAX_REQUEST)), self.metadata())
         if self.chance(0.5):
             return Call("Put", pb.PutRequest(key=b"larger", value=bytes(MAX_GRPC_MESSAGE)), self.metadata())
