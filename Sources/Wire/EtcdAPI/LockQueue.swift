@@ -65,7 +65,11 @@ extension LeaderKey {
     /// Finding nobody ahead isn't enough to own the lock. The client's own key may have been deleted while it waited,
     /// and then the next client finds nobody ahead either. Two separate reads won't do, since the queue can change
     /// between them, so we check both things at the same revision (EtcdAPI-Q1).
-    package var checkPosition: TxnRequest { ifUnchanged(.requestRange(predecessor)) }
+    package var checkPosition: TxnRequest {
+        var check = ifUnchanged(.requestRange(predecessor))
+        check.failure = check.success
+        return check
+    }
 
     /// A request for the key just ahead of this one in the queue.
     package var predecessor: RangeRequest {
@@ -106,16 +110,21 @@ package enum QueuePosition {
     /// This key was just ahead of the client's. Watch it, starting at the next revision, and check again once it has
     /// been deleted. The client isn't necessarily first by then, because that key's owner may only have given up.
     case behind(KeyValue)
-    /// The client's key had been deleted, for example because its lease ended.
-    case gone
+    /// The client's key had been deleted, for example because its lease ended. If an older key is still there, the
+    /// client's can't ever have owned the lock.
+    case gone(neverOwnedLock: Bool)
 
     /// Interprets the response to `checkPosition`.
     package init(_ response: TxnResponse) {
-        guard response.succeeded, case .responseRange(let ahead) = response.responses.first?.response else {
-            self = .gone
+        guard case .responseRange(let ahead) = response.responses.first?.response else {
+            self = .gone(neverOwnedLock: false)
             return
         }
-        self = ahead.kvs.first.map(Self.behind) ?? .first
+        if response.succeeded {
+            self = ahead.kvs.first.map(Self.behind) ?? .first
+        } else {
+            self = .gone(neverOwnedLock: !ahead.kvs.isEmpty)
+        }
     }
 }
 

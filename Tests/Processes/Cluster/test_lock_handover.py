@@ -134,6 +134,20 @@ def test_a_key_that_was_created_again_does_not_keep_its_old_position(method):
     assert outcome(retry) == "acquired"
 
 
+@both_methods
+def test_a_retry_that_has_lost_its_key_joins_again_if_it_cannot_have_been_first(method):
+    (member,) = start()
+    join(member, method, A).result()
+    ahead = wait_in_line(member, method, C)
+    retry = wait_in_line(member, method, B)
+    wait_in_line(member, method, B).cancel()
+    wait_for_queue(member, A, C)
+    ahead.cancel()
+    wait_for_queue(member, A, B)
+    release(member, A)
+    assert outcome(retry) == "acquired"
+
+
 def etcdctl(members, *arguments):
     endpoints = ",".join(member.address for member in members)
     process = subprocess.Popen(

@@ -43,7 +43,7 @@ final class RecipeCall: GRPCCallHandler {
     private var queued: LeaderKey?
     /// The key that was just ahead of the client's when we last looked.
     private var ahead: LeaderKey?
-    /// Joins the queue again. It's only set until we've first seen the client's key waiting there.
+    /// Joins the queue again, at the back.
     private var rejoin: (() -> Void)?
     /// The lease that we've granted for a client that didn't bring one, until we reply.
     private var grantedLease: LeaseID?
@@ -196,20 +196,19 @@ final class RecipeCall: GRPCCallHandler {
     }
 
     /// Waits until `clientKey` is the oldest key in the queue, and passes `done` the header of the read that showed it.
-    /// Fails the call with `goneError` if the key is deleted while it waits.
+    /// If the key has been deleted, it joins again or fails the call with `goneError`.
     func waitUntilFirst(
         _ clientKey: LeaderKey, orFailWith goneError: String, then done: @escaping (ResponseHeader?) -> Void
     ) {
         perform(clientKey.checkPosition) { [self] response in
             switch QueuePosition(response) {
             case .first: done(response.header)
-            case .gone:
-                // A quick retry often finds its old key just before the first call's cleanup deletes it. The client
-                // hasn't waited yet, so it loses nothing by joining again.
+            case .gone(let neverOwnedLock):
+                // The cleanup after an earlier call with the same lease may have deleted the key, so join again. But if
+                // the client may have got the lock and released it through another call, it doesn't want it again.
                 queued = nil
-                if let rejoin { rejoin() } else { fail(goneError) }
+                if neverOwnedLock { rejoin?() } else { fail(goneError) }
             case .behind(let predecessor):
-                rejoin = nil
                 ahead = LeaderKey(predecessor, in: clientKey.name)
 
                 // Wait for that key to be deleted. If everyone watched the holder instead, each unlock would wake them
