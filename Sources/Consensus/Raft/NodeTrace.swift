@@ -31,7 +31,9 @@ final class NodeTrace: TraceSink {
     func start(_ raft: inout Raft) {
         let origin = TraceOrigin(member: raft.id, epoch: BootEpoch(rawValue: epoch))
         raft.trace = Tracer(to: TraceRecorder(origin, sink: self))
-        raft.trace.emit(MemberStarted(name: "n\(raft.id.rawValue)", cluster: ClusterID(rawValue: 1), version: ""))
+        var started = MemberStarted(name: "n\(raft.id.rawValue)", cluster: ClusterID(rawValue: 1), version: "")
+        if epoch > 1 { started.start = .restarted }
+        raft.trace.emit(started)
         raft.traceStart()
     }
 

@@ -63,6 +63,8 @@ struct MemberLoader {
     let reports: Mailbox<StorageReport>
     /// The result of `planFirstStart`, which we keep so that the other members are only asked once.
     var firstEntries: FirstEntries?
+    /// Whether `--force-new-cluster` has taken effect.
+    var isForced = false
 
     /// Restores or bootstraps the member and starts its storage threads. Blocks while the directory is locked.
     mutating func load() throws(StartupError) -> ServerComponents {
@@ -117,8 +119,8 @@ struct MemberLoader {
 
         // A joining member creates its files before it hears from the leader. If it was stopped in between, we only
         // find out now that this is still its first start, and it has to pass the same checks again.
-        let isForced = settings.forceNewCluster
-        return try directory.open(database, beginningWith: planFirstStart(), acceptsAnyDatabase: isForced)
+        let mayBeForced = settings.forceNewCluster
+        return try directory.open(database, beginningWith: planFirstStart(), acceptsAnyDatabase: mayBeForced)
     }
 
     /// Opens and locks the database. Like etcd, we wait indefinitely if another process holds the lock, since it may be
@@ -180,7 +182,7 @@ struct MemberLoader {
     }
 
     /// Handles `--force-new-cluster` by planning Raft entries that remove all other members (ForcedCluster.swift).
-    private func forceNewCluster(_ storage: inout MemberStorage<FileSystem>) throws {
+    private mutating func forceNewCluster(_ storage: inout MemberStorage<FileSystem>) throws {
         // A member without data has nothing to recover, and may be about to join a running cluster. Obeying the flag
         // would start a second cluster with the same ID, so we ignore it, as etcd does on a first start.
         let isLogEmpty = storage.snapshot == nil && storage.persistentState.entries.isEmpty
@@ -201,6 +203,7 @@ struct MemberLoader {
             )
         }
         storage.append(forced.snapshot, forced.entries, leadingTo: forced.persistentState)
+        isForced = true
     }
 
     /// Rebuilds the member in memory, runs the remaining checks, and starts the storage threads.
@@ -223,10 +226,11 @@ struct MemberLoader {
         let trace = try TraceOutputs(settings, of: id, log, on: listeners.loop)
         var options = settings.makeMemberOptions()
         options.renewalConnections = listeners.renewalConnections
+        let start = try isForced ? .forced : TraceStart(from: storage.persistentState, backend, options)
         let wallMilliseconds = UInt64(SystemClock.wallNanoseconds / 1_000_000)
         var member = try Member(
             id: id, cluster: cluster, options: options, persistentState: storage.persistentState, backend: backend,
-            membership: membership, requestSeed: wallMilliseconds, trace: trace.tracer
+            membership: membership, requestSeed: wallMilliseconds, start: start, trace: trace.tracer
         ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
         if settings.isOn(.initialCorruptCheck) {
             try listeners.peers.runInitialCorruptionCheck(of: &member, with: latestMembership.peers, settings, log)

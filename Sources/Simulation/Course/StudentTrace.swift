@@ -78,8 +78,11 @@ package final class StudentTrace {
         positions[id] = Position(epoch: previousEpoch + 1)
         shownVoters[id] = voters
 
+        var member = MemberStarted(name: "n\(id)", cluster: ClusterID(rawValue: 1), version: "")
+        member.start = previousEpoch == 0 ? .founded : .restarted
+        record(id, .memberStarted(member))
+
         let base = state.snapshot.index
-        record(id, .memberStarted(MemberStarted(name: "n\(id)", cluster: ClusterID(rawValue: 1), version: "")))
         let started = RaftStarted(
             term: state.term.asTerm, vote: state.savedVote.asMemberID, commit: base.asLogIndex,
             applied: base.asLogIndex,

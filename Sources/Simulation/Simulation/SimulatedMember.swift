@@ -250,7 +250,8 @@ package final class SimulatedMember {
         var storage = try directory.open(directory.openUnusedDatabase(), beginningWith: firstEntries)
         let backend = try storage.database.backend(Self.backendLimits, simulatedBy: storage.database.mapping.bytes)
         let applied = backend.applied
-        if exchange(&forcesNewCluster, with: false) { try Self.forceNewCluster(&storage, at: applied) }
+        let isForced = exchange(&forcesNewCluster, with: false)
+        if isForced { try Self.forceNewCluster(&storage, at: applied) }
 
         // Validate what we found before writing to the WAL.
         let membership = try Self.membership(in: storage, announces: !options.clientURLs.isEmpty)
@@ -268,9 +269,11 @@ package final class SimulatedMember {
 
         // Create the member last. That starts its trace, and a crash in the steps above must not show up there.
         do throws(StopReason) {
+            var start = TraceStart.forced
+            if !isForced { start = try TraceStart(from: storage.persistentState, backend, options) }
             member = try Member(
                 id: id, cluster: membership.clusterID, options: options, persistentState: storage.persistentState,
-                backend: backend, membership: membership, requestSeed: requestSeed, trace: trace)
+                backend: backend, membership: membership, requestSeed: requestSeed, start: start, trace: trace)
         } catch {
             throw StorageError(error.description)
         }

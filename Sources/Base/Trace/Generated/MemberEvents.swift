@@ -4,6 +4,31 @@
 
 package import Identifiers
 
+/// How a member came by the data that it starts with.
+package enum TraceStart: UInt8, TraceWord {
+    /// The trace doesn't say.
+    case unknown
+    /// It continues from where it stopped.
+    case restarted
+    /// It has no data, and is one of the initial members of its cluster.
+    case founded
+    /// It has no data, and will get it from the leader of an existing cluster.
+    case joined
+    /// Its data was restored from a backup, and it's one of the initial members of a new cluster.
+    case restored
+    /// It was started with `--force-new-cluster`, so it keeps its data and removes all other members.
+    case forced
+
+    package static let names: [StaticString] = [
+        "unknown",
+        "restarted",
+        "founded",
+        "joined",
+        "restored",
+        "forced",
+    ]
+}
+
 /// A sign of trouble that a member can see for itself.
 package enum TraceSymptom: UInt8, TraceWord {
     /// `peer` doesn't answer this member's heartbeats, appends or vote requests.
@@ -139,18 +164,23 @@ package struct MemberStarted: EventPayload {
     /// How many milliseconds the member waits for something before it emits `symptom-observed`. It's 0 or missing in a
     /// trace that doesn't record symptoms.
     package var symptomThreshold: Int = 0
+    /// Where its data comes from. This tells a restart from the beginning of a new cluster, which may have the same
+    /// IDs.
+    package var start: TraceStart = .unknown
 
     package init() {}
     package init(
         name: String,
         cluster: ClusterID,
         version: String,
-        symptomThreshold: Int = 0
+        symptomThreshold: Int = 0,
+        start: TraceStart = .unknown
     ) {
         self.name = name
         self.cluster = cluster
         self.version = version
         self.symptomThreshold = symptomThreshold
+        self.start = start
     }
 
     package mutating func fields(_ visitor: inout some FieldVisitor) {
@@ -158,6 +188,7 @@ package struct MemberStarted: EventPayload {
         visitor.field("cluster", &cluster)
         visitor.field("version", &version)
         visitor.field("symptom_threshold", &symptomThreshold)
+        visitor.field("start", &start)
     }
 }
 

@@ -251,18 +251,22 @@ package struct StoreRestored: EventPayload {
     package var keys: Int = 0
     /// The number of revisions in the file.
     package var revisions: Int = 0
+    /// If nothing has changed since a restore with `--bump-revision`: the revision of that backup. Otherwise 0.
+    package var bumpedFrom: Revision = .zero
 
     package init() {}
     package init(
         revision: Revision,
         compacted: Revision,
         keys: Int,
-        revisions: Int
+        revisions: Int,
+        bumpedFrom: Revision = .zero
     ) {
         self.revision = revision
         self.compacted = compacted
         self.keys = keys
         self.revisions = revisions
+        self.bumpedFrom = bumpedFrom
     }
 
     package mutating func fields(_ visitor: inout some FieldVisitor) {
@@ -270,6 +274,7 @@ package struct StoreRestored: EventPayload {
         visitor.field("compacted", &compacted)
         visitor.field("keys", &keys)
         visitor.field("revisions", &revisions)
+        visitor.field("bumped_from", &bumpedFrom)
     }
 }
 

@@ -12,7 +12,7 @@
 // would every member that it adds. So before starting, we rebuild the snapshot. All it contains is the membership,
 // which we can work out from the entries that it covers.
 //
-// READ NEXT  MemberStartup.swift
+// READ NEXT  StartKinds.swift
 // SHOWN BY   test_lost_files.py
 
 package import Backend

@@ -40,7 +40,8 @@ extension Store {
         // (KeySorting.swift). An empty store starts at revision 1.
         var index = KeyIndex(seed: seed)
         var last: Int64 = 1
-        let count = try Self.read(backend, into: &index, last: &last, progress)
+        var lastChange: Int64 = 1
+        let count = try Self.read(backend, into: &index, last: &last, lastChange: &lastChange, progress)
         index.restored()
 
         // A compaction takes effect as soon as it's scheduled. Even if it never finished, some of the older history may
@@ -52,8 +53,11 @@ extension Store {
         self.init(
             index: index, revision: Revision(rawValue: max(last, compacted.rawValue)), compacted: compacted,
             finished: finished, trace: trace)
-        self.trace.emit(
-            StoreRestored(revision: revision, compacted: self.compacted, keys: self.index.count, revisions: count))
+        var restored = StoreRestored(
+            revision: revision, compacted: self.compacted, keys: self.index.count, revisions: count)
+        let isJustBumped = lastChange < last && finished.rawValue < last
+        if isJustBumped { restored.bumpedFrom = Revision(rawValue: max(lastChange, finished.rawValue)) }
+        self.trace.emit(restored)
 
         // If a compaction was interrupted, run it again from the start. That's safe because it keeps the same revisions
         // as before, and just finds fewer to delete.
@@ -86,9 +90,10 @@ extension Store {
     }
 
     /// Replays every stored change into `index` and returns how many there were. Sets `last` to the last one's
-    /// revision.
+    /// revision, and `lastChange` to that of the last one that isn't a revision bump.
     private static func read(
-        _ backend: borrowing Backend, into index: inout KeyIndex, last: inout Int64, _ progress: (Int) -> Void
+        _ backend: borrowing Backend, into index: inout KeyIndex, last: inout Int64, lastChange: inout Int64,
+        _ progress: (Int) -> Void
     ) throws(StoreError) -> Int {
         var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
         var count = 0
@@ -105,6 +110,7 @@ extension Store {
                 try history.next()
                 continue
             }
+            lastChange = last
             let keyValue = try history.keyValue()
             guard 1...KeyArena.maximumLength ~= keyValue.key.count else {
                 throw .corrupt(revision: stored.revision, why: "its key has \(keyValue.key.count) bytes")
