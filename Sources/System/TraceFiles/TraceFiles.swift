@@ -72,7 +72,7 @@ package final class TraceFiles: TraceSink {
     /// thread.
     package init(_ settings: TraceSettings, member: MemberID) throws(DiskError) {
         let names = TraceFileNames(member: member, directory: settings.directory)
-        let origin = TraceOrigin(member: member, epoch: try names.startEpoch(on: FileSystem()))
+        let origin = TraceOrigin(member: member, epoch: try Self.claimEpoch(names))
         let writer = try TraceFileWriter(FileSystem(), names, origin.epoch, settings)
         let shared = Shared(ring: TraceRing(capacity: settings.ringBytes))
         self.origin = origin
@@ -80,6 +80,22 @@ package final class TraceFiles: TraceSink {
         ring = shared.ring
         thread = WorkerThread(named: "trace") {
             Self.run(TraceLoop(shared.ring, writer, origin), shared, pause: settings.pauseNanoseconds)
+        }
+    }
+
+    /// Starts an epoch that no other process has. Members that were restored with the default flags all have the same
+    /// ID, and may start at the same moment. Only one of them can create an epoch's first file, and the rest try again.
+    private static func claimEpoch(_ names: TraceFileNames) throws(DiskError) -> BootEpoch {
+        var attemptsLeft = 10
+        while true {
+            do {
+                let epoch = try names.startEpoch(on: FileSystem())
+                _ = try FileSystem().open(names.traceFile(epoch, 1), .creatingNew)
+                return epoch
+            } catch {
+                attemptsLeft -= 1
+                if attemptsLeft == 0 { throw error }
+            }
         }
     }
 

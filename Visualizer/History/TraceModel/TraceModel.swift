@@ -13,6 +13,9 @@
 // We can't just sort by timestamp, because clocks on different machines disagree. The causal order never depends on
 // them. It comes from the messages instead, since a message is always sent before it's received.
 //
+// A restore starts a new cluster, whose terms and indexes contradict the old one's. So a history only has the events of
+// one cluster, by default the latest (ClusterGrouping.swift).
+//
 // The rest of the module builds on those answers. HistoryCursor.swift walks through the history one event at a time.
 // Episodes.swift groups events into episodes: elections, writes, reads, Raft log repairs and key lifetimes.
 // EpisodeStep.swift breaks an episode down into steps, and RunSummary.swift summarizes the whole run and numbers its

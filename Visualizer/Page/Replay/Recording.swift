@@ -32,15 +32,19 @@ struct Recording: Sendable {
     private var stores = StoreFacts()
     private var questions = QuestionFacts()
     private let requests: RequestFacts?
-    private let timeline: TimelineStrip
+    private var timeline: TimelineStrip
 
     var stepCount: Int { context.events.count }
 
-    /// If the request's history is an excerpt, `outline` supplies the timeline of the whole run. `isRingOnly` skips the
-    /// data that only the detailed views need.
-    init(_ request: DiagramRequest, outline: CausalHistory?, isRingOnly: Bool) {
-        let timelineRequest = outline.map { DiagramRequest($0) } ?? request
+    /// If the request's history is an excerpt, `outlines` supply the timeline of the whole run, with one for each
+    /// cluster. `isRingOnly` skips the data that only the detailed views need.
+    init(_ request: DiagramRequest, outlines: [CausalHistory], isRingOnly: Bool) {
+        let timelineRequest = outlines.last.map { DiagramRequest($0) } ?? request
         timeline = TimelineStrip(timelineRequest, omissions: request.history.omissions)
+        for earlier in outlines.dropLast().reversed() {
+            timeline.prepend(TimelineStrip(DiagramRequest(earlier), omissions: []))
+        }
+
         var cursor = isRingOnly ? HistoryCursor(ofMembers: request.history) : HistoryCursor(request.history)
         context = ReplayContext(request, events: cursor.remainingEvents)
         title = request.title

@@ -30,25 +30,31 @@ extension Sandbox {
         let text: String
     }
 
-    /// The members' events in causal order. This is rebuilt from the trace on every access.
-    var history: CausalHistory {
+    /// The members' events in causal order. This is rebuilt from the trace on every call.
+    func history(of cluster: ClusterChoice) -> CausalHistory {
         var loader = HistoryLoader()
+        loader.cluster = cluster
         loader.isComplete = true
         loader.isExcerpt = true
         for record in trace.records { loader.add(record) }
-        return loader.finish()
+        var history = loader.finish()
+        history.promptRequests = promptRequests
+        return history
     }
 
     /// The run so far, as JSON.
     package var animation: String {
-        var request = DiagramRequest(history, title: "The cluster in this tab")
-        request.history.promptRequests = promptRequests
+        // The ring shows machines, so it keeps going through a restore. The timeline draws conclusions from the events,
+        // so each cluster gets its own part.
+        var request = DiagramRequest(history(of: .all), title: "The cluster in this tab")
         request.history.detailedRange = fullTraceStart...Int64.max
+        let clusters = request.history.clusters
+        let outlines = clusters.count > 1 ? clusters.map { history(of: .number($0.number)) } : []
         let losses = lostWriteDetector.loss.map { [$0] } ?? []
 
         return jsonObject { json in
             json.key("replay")
-            json.raw(json: Replay(request).json)
+            json.raw(json: Replay(request, outlines: outlines).json)
             json.list("members", request.names.members) { json, id in
                 json.field("id", "\(id)")
                 json.field("name", cluster.name(of: id))

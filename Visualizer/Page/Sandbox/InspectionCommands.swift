@@ -33,9 +33,7 @@ extension Sandbox {
             throw PromptError("only `playground` can draw this; this page has plain text, no files and no Kubernetes")
         }
 
-        var history = history
-        history.promptRequests = promptRequests
-        var (kind, request) = try command.request(in: history)
+        var (kind, request) = try command.request(in: history(of: command.cluster))
 
         // A detailed timeline lists individual events, so by default it only covers the part that hasn't been pruned.
         let isDetailedTimeline = kind == .timeline && request.level == .details
@@ -72,7 +70,7 @@ extension Sandbox {
     /// Executes `logs` for the given members, or for all if there are none. A simulated member has no server process to
     /// write a log file, so we show its latest trace events instead.
     func showEvents(of members: [MemberID]) throws(PromptError) {
-        let history = history
+        let history = history(of: .all)
         var request = DiagramRequest(history, title: "A simulated member has no log file. These are the last events.")
         request.filter.members = members.map(cluster.name)
         let events = history.displayOrder().filter {

@@ -182,7 +182,7 @@ package final class Sandbox {
     var grammar: Grammar {
         var grammar = Grammar(of: .sandbox, members: currentMembers.map(cluster.name))
         grammar.memberInRole = { role throws(PromptError) in self.cluster.name(of: try self.member(inRole: role)) }
-        grammar.keys = { self.history.storedKeys }
+        grammar.keys = { self.history(of: .latest).storedKeys }
         return grammar
     }
 

@@ -44,13 +44,13 @@ extension Visualizer {
         switch command.subcommand {
         case .diagram(let kind): try draw(kind, command)
         case .replay:
-            let history = try loadHistory(command.sources)
+            let history = try loadHistory(command)
             try replay(DiagramRequest(history, filter: command.filter, title: command.title), command)
         case .explain where command.has(.list): StandardStream.output.write(Catalogue.referencePage)
         case .explain: try explain(command)
         case .kubernetes: try drawKubernetes(command)
         case .storage: try drawStorage(command)
-        case .export: try export(try loadHistory(command.sources), command.format ?? .ndjson, command)
+        case .export: try export(try loadHistory(command), command.format ?? .ndjson, command)
         case .demo where command.has(.list): listScenarios()
         case .demo where command.has(.listRules): listRules()
         case .demo: try runDemo(command)

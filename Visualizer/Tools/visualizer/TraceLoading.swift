@@ -9,23 +9,25 @@
 import Bytes
 import Disk
 import Files
+import Prompts
 import Simulation
 import TraceModel
 
 extension Visualizer {
     private static let maxRequestsFileBytes = 4 << 20
 
-    /// Loads and merges every event in the traces at the given paths, and fails if there are none.
-    static func loadHistory(_ sources: [String]) throws(Failure) -> CausalHistory {
-        try load(sources, outlinesLongTraces: false).history
+    /// Loads and merges every event of the cluster that a command asks for, and fails if there are none.
+    static func loadHistory(_ command: DrawCommand) throws(Failure) -> CausalHistory {
+        try load(command, outlinesLongTraces: false).history
     }
 
     /// With `outlinesLongTraces`, long traces are only read in part, and the result has a reader for fetching more. The
     /// playground does the same (RunReader.swift), so both tools give an episode, such as an election, the same number.
-    static func load(_ sources: [String], outlinesLongTraces: Bool) throws(Failure)
+    static func load(_ command: DrawCommand, outlinesLongTraces: Bool) throws(Failure)
         -> (history: CausalHistory, reader: RunReader<FileSystem>?)
     {
         let disk = FileSystem()
+        let sources = command.sources
         let playground = sources.first { isPlaygroundDirectory($0, on: disk) }
 
         var history: CausalHistory
@@ -37,15 +39,17 @@ extension Visualizer {
                 files += try HistoryLoader.files(at: tracePath, on: disk)
             }
             if outlinesLongTraces { reader = try RunReader.outlining(files, on: disk) }
+            reader?.cluster = command.cluster
             if let reader {
                 history = try reader.overview()
             } else {
-                history = try HistoryLoader.fullHistory(in: files, on: disk)
+                history = try HistoryLoader.fullHistory(of: command.cluster, in: files, on: disk)
             }
         } catch {
             throw Failure(reason: "\(error)")
         }
         guard history.count > 0 else { throw noEventsFailure(for: history, sources: sources) }
+        do { try command.checkCluster(of: history) } catch { throw Failure(reason: error.description) }
 
         if let playground, let requests = promptRequests(inPlayground: playground, on: disk) {
             history.promptRequests = requests

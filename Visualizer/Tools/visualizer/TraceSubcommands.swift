@@ -30,10 +30,10 @@ extension Visualizer {
         let reader: RunReader<FileSystem>?
         do {
             (history, reader) = try load(
-                command.sources, outlinesLongTraces: isOverview || command.episode != nil || command.wantsLatestEpisode)
+                command, outlinesLongTraces: isOverview || command.episode != nil || command.wantsLatestEpisode)
         } catch {
             // The sources may be ordinary server logs, which only have enough information for an overview.
-            guard isOverview else { throw error }
+            guard isOverview, !command.has(.cluster) else { throw error }
             return try drawServerLogs(command, else: error)
         }
 
@@ -55,7 +55,7 @@ extension Visualizer {
         let kind = try mappingDiagramErrors { try command.choose(in: &request, as: requestedKind) }
 
         if reader != nil, command.searchesAllEvents {
-            request.history = try loadHistory(command.sources)
+            request.history = try loadHistory(command)
         } else if let reader {
             let focus = request.focus(of: kind)
             do {
@@ -118,6 +118,7 @@ extension Visualizer {
             throw Failure(reason: "export can write ndjson or tla, not \(format.rawValue)", code: .usage)
         }
 
+        if let otherClusters = source.otherClusters { StandardStream.error.write("visualizer: \(otherClusters)\n") }
         for problem in source.problems.list.prefix(maxReportedProblems) {
             StandardStream.error.write("visualizer: \(problem)\n")
         }

@@ -35,7 +35,7 @@ extension LocalCluster {
         request.filter.hiddenKeys = [LoadRequest.prefix]
         var overview = overview
         overview.promptRequests = typedRequests
-        return Replay(request, predicts: command?.has(.predict) == true, outline: overview, isRingOnly: isRingOnly)
+        return Replay(request, predicts: command?.has(.predict) == true, outlines: [overview], isRingOnly: isRingOnly)
     }
 }
 
@@ -94,7 +94,7 @@ extension Session {
         if pageWantsImage, isOverallTimeline, command.level == .lecture { command.level = .plain }
 
         do {
-            let traces = try readTraces()
+            let traces = try readTraces(of: command.cluster)
             var (kind, request) = try chooseDiagram(for: command, in: traces)
             request.history = try events(toDraw: kind, request, from: traces)
             let diagram = try kind.draw(request, width: textWidth(for: command, orElse: Self.defaultDiagramColumns))
@@ -115,7 +115,9 @@ extension Session {
         // An episode number from the live page refers to the page's own overview. That can be numbered differently from
         // ours, because it still has the episodes from trace files that have since been deleted.
         var numberedOverview = traces.overview
-        if command.episode != nil, let pageOverview = pageCommand?.overview { numberedOverview = pageOverview }
+        if command.episode != nil, !command.has(.cluster), let pageOverview = pageCommand?.overview {
+            numberedOverview = pageOverview
+        }
         var (kind, request) = try command.request(in: numberedOverview)
         request.history = traces.overview
 
@@ -149,11 +151,12 @@ extension Session {
 
     /// Reads all members' traces, retrying briefly if they're incomplete. Members flush independently, so a message can
     /// appear in the receiver's trace before it's in the sender's.
-    func readTraces() throws(DiskError) -> Traces {
+    func readTraces(of chosenCluster: ClusterChoice = .latest) throws(DiskError) -> Traces {
         let deadline = SystemClock.monotonicNanoseconds + Self.completeTraceTimeout
         while true {
             sleepUnlessInterrupted(for: Self.traceFlushDelay)
             var reader = try RunReader(cluster.traceFiles(), on: FileSystem())
+            reader.cluster = chosenCluster
             reader.running = cluster.runningMemberNames
             var history = try reader.overview()
             history.promptRequests = cluster.typedRequests
@@ -166,8 +169,11 @@ extension Session {
 
     /// Runs `replay [FILE.html]`. If Kubernetes uses the cluster, the page also gets a view of its objects.
     private func writeReplay(_ command: DrawCommand) throws(PlaygroundError) {
-        let (overview, history) = try FileSystem().wrapDiskErrors { () throws(DiskError) in try readTracesForReplay() }
+        let (overview, history) = try FileSystem().wrapDiskErrors { () throws(DiskError) in
+            try readTracesForReplay(of: command.cluster)
+        }
         guard history.count > 0 else { throw PlaygroundError("\(cluster.traceDirectory) contains no events") }
+        do { try command.checkCluster(of: history) } catch { throw PlaygroundError(error.description) }
         do {
             try DiagramRequest(history, filter: command.filter).requireKeys()
         } catch {
@@ -178,11 +184,14 @@ extension Session {
     }
 
     /// Returns an overview of the whole run, and as many of its newest events as fit in a replay.
-    private func readTracesForReplay() throws(DiskError) -> (overview: CausalHistory, history: CausalHistory) {
+    private func readTracesForReplay(of chosenCluster: ClusterChoice) throws(DiskError) -> (
+        overview: CausalHistory, history: CausalHistory
+    ) {
         sleepUnlessInterrupted(for: Self.replayFlushDelay)
 
         // `isBounded` makes an outline forget old requests, so that even a very long run fits in a page.
         var reader = try RunReader(cluster.traceFiles(), on: FileSystem(), budget: Self.replayBytes, isBounded: true)
+        reader.cluster = chosenCluster
         reader.running = cluster.runningMemberNames
         let overview = try reader.overview()
         guard reader.isOutlined else { return (overview, overview) }

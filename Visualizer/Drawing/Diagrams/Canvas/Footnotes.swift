@@ -29,9 +29,10 @@ struct Footnotes: Sendable {
     private var hints: [String] = []
     private let problems: TraceProblems
 
-    /// Starts with notes about truncated, missing or otherwise incomplete traces.
+    /// Starts with notes about the run's other clusters, and about truncated, missing or otherwise incomplete traces.
     init(_ history: CausalHistory, _ names: MemberNames) {
         problems = history.problems
+        hints = history.clusterNotes
 
         // If we only loaded an excerpt, every trace ends early, so that isn't worth a note.
         for member in history.truncatedMembers where !history.isExcerpt {

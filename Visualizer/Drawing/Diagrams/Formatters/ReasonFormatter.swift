@@ -7,7 +7,7 @@
 // Often the event's usual description will do (EventFormatter.swift). But a label like "ok · match 5" explains nothing,
 // so messages, disk writes and faults have their own wording here, which says what they meant to the member.
 //
-// READ NEXT  RequestFormatter.swift
+// READ NEXT  ClusterFormatter.swift
 
 import Identifiers
 import Trace

@@ -135,13 +135,18 @@ struct CaptionFormatter {
         "prevLogIndex \(append.index), prevLogTerm \(append.logTerm)"
     }
 
-    /// A warning if the traces prove that one of Raft's safety guarantees was violated, and nil otherwise.
+    /// A warning if the traces show that one of Raft's safety guarantees didn't hold, and nil otherwise.
     var violationWarning: String? {
+        let contradiction: String
         switch history.safetyViolation {
-        case .twoLeaders(let members, let term): "Raft safety was violated: \(list(members)) both led term \(term)."
+        case .twoLeaders(let members, let term): contradiction = "\(list(members)) both led term \(term)"
         case .twoEntries(let members, let index):
-            "Raft safety was violated: \(list(members)) applied different entries at index \(index)."
-        case nil: nil
+            contradiction = "\(list(members)) applied different entries at index \(index)"
+        case nil: return nil
         }
+
+        // We only blame Raft if we know that all of this happened in one cluster.
+        if history.explainsRestarts { return "Raft safety was violated: \(contradiction)." }
+        return "The histories don't fit together: \(contradiction). A member may have been restored, forced or wiped."
     }
 }

@@ -253,13 +253,14 @@ extension DiagramRequest {
         return (title, [headline] + summary)
     }
 
-    /// Brief notes about what's missing from the traces.
+    /// Brief notes about the run's other clusters, and about what's missing from the traces.
     var traceNotes: [String] {
         var notes: [String] = []
         if history.mayContinue { notes.append("Only part of these long traces was loaded.") }
 
         // With `--details`, `Footnotes` covers the rest in more depth.
         if level == .details { return notes }
+        notes += history.clusterNotes
 
         // An excerpt is incomplete on purpose, so it needs no warning.
         if history.problems.count > 0, !history.isExcerpt {

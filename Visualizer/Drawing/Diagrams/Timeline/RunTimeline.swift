@@ -60,17 +60,21 @@ extension Timeline {
         addFootnotes(for: request)
     }
 
-    /// Applies the user's title, which pushes our headline into the summary. A safety violation overrides that summary.
+    /// Applies the user's title, which pushes our headline into the summary. A safety violation overrides that summary,
+    /// and a restore or a forced cluster adds to it.
     private mutating func finishHeading(for request: DiagramRequest) {
         if let customTitle = request.title {
             summary = title
             title = customTitle
         }
         if let warning = CaptionFormatter(request).violationWarning { summary = warning }
+        summary = ([summary] + request.history.boundaries).filter { !$0.isEmpty }.joined(separator: " ")
     }
 
     /// Says what the traces can't show, and how to see more.
     private mutating func addFootnotes(for request: DiagramRequest) {
+        if let otherClusters = request.history.otherClusters { footnotes.append(otherClusters) }
+
         let formatter = CaptionFormatter(request)
         let untraced = formatter.list(members.filter(request.history.isInferred))
         if !untraced.isEmpty {

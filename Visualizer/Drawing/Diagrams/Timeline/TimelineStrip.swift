@@ -42,7 +42,7 @@ package struct TimelineStrip: Sendable {
         package let texts: [String]
         /// Tells the page how to draw the item, such as "leader" or "failed".
         package let style: String
-        package let number: Int
+        package fileprivate(set) var number: Int
         /// For a role: whether the member's state is missing from the traces.
         package var isUnknown = false
         /// For a note: what its text already says, so that the page's caption doesn't repeat it.
@@ -91,6 +91,23 @@ package struct TimelineStrip: Sendable {
         addBands(.load, covering: timeline.load.map { $0.start...$0.start }, maxGap: Self.maxLoadGap)
         addBands(.omitted, covering: omissions.sorted { $0.lowerBound < $1.lowerBound }, maxGap: 0)
         addNotes(from: timeline)
+        addBoundary(of: request.history)
+    }
+
+    /// Puts the strip of an earlier cluster in front. Its episodes lose their numbers, because `draw` would take those
+    /// for the latest cluster's.
+    package mutating func prepend(_ earlier: TimelineStrip) {
+        var earlierItems = earlier.items.filter { $0.kind != .episode }
+        for index in earlierItems.indices where earlierItems[index].kind == .call { earlierItems[index].number = 0 }
+        items = earlierItems + items
+    }
+
+    /// Adds a note that says how the cluster began, if it's not simply the run's first.
+    private mutating func addBoundary(of history: CausalHistory) {
+        guard let boundary = history.cluster?.boundary else { return }
+        let start = history.span.lowerBound
+        let firstNote = items.firstIndex { $0.kind == .note } ?? items.count
+        items.insert(Item(.note, Interval(start, start, ()), [boundary], style: "milestone"), at: firstNote)
     }
 
     private mutating func addLane(of member: MemberID, from timeline: Timeline) {

@@ -57,6 +57,13 @@ extension CausalHistory {
         return voters.isEmpty ? members : voters
     }
 
+    /// Whether the traces rule out that a member was restored or forced between two boots. Older ones don't say.
+    package var explainsRestarts: Bool {
+        zip(lanes, lanes.dropFirst()).allSatisfy { previous, lane in
+            lane.member != previous.member || payload(MemberStarted.self, at: lane.events.first)?.start != .unknown
+        }
+    }
+
     /// A safety violation that the recorded events prove, or nil if there's none.
     package var safetyViolation: SafetyViolation? {
         var leaders: [Term: MemberID] = [:]

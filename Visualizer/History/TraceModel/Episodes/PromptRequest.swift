@@ -185,6 +185,17 @@ extension CausalHistory {
         return matches
     }
 
+    /// Leaves out the commands that were meant for the run's other clusters. If a command isn't in our traces, all we
+    /// can go by is whether ours was the newest cluster when it was entered.
+    func promptRequestsOfCluster() -> [PromptRequest] {
+        guard let cluster else { return promptRequests }
+        let recorded = Set(promptRequestsByArrival.values)
+        return promptRequests.filter { command in
+            let newest = clusters.last { $0.startTime <= command.time.upperBound } ?? clusters[0]
+            return recorded.contains(command) || newest.number == cluster.number
+        }
+    }
+
     /// The diagram steps for a command that isn't in any member's trace.
     package func stepList(ofUnrecorded command: PromptRequest) -> StepList {
         // A removed member and its replacement can share a name. Prefer the one that's still in the cluster.

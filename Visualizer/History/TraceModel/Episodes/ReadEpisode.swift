@@ -65,7 +65,7 @@ package struct ReadEpisode {
     }
 
     /// If the result was stale, the write that it missed.
-    package var missedWrite: MissedWrite? {
+    package var missedWrite: AcknowledgedWrite? {
         guard client.reply == .success, let reply = path.replied else { return nil }
         let ranges = range.map { [$0] } ?? history.ranges(ofRequest: path.received, answeredAt: reply)
         return StaleReadDetector(history).missedWrite(of: path.received, ranges)

@@ -7,7 +7,7 @@
 // At this stage a record is identified by its arrival index: 0 for the first one added, 1 for the second, and so on.
 // It only gets its final index in the history when the records are sorted.
 //
-// READ NEXT  LaneLayout.swift
+// READ NEXT  BootNumbering.swift
 
 import Bytes
 import Identifiers
@@ -99,6 +99,28 @@ struct CollectedRecords: ~Copyable {
         if Self.trafficKinds.contains(record.event.kind.number) { indexTraffic(record, at: arrival) }
     }
 
+    /// Returns the records of the given boots. Their epochs are renumbered as if the other boots had never happened,
+    /// which would otherwise look like missing files.
+    func keeping(_ boots: Set<TraceOrigin>) -> CollectedRecords {
+        let renumbered: [TraceOrigin?] = origins.map { origin in
+            guard boots.contains(origin) else { return nil }
+            let skipped = origins.count { $0.member == origin.member && $0.epoch < origin.epoch && !boots.contains($0) }
+            let epoch = BootEpoch(rawValue: origin.epoch.rawValue - UInt64(skipped))
+            return TraceOrigin(member: origin.member, epoch: epoch)
+        }
+
+        var kept = CollectedRecords()
+        kept.problems = problems
+        for arrival in 0..<count {
+            guard let origin = renumbered[Int(originIndexes[arrival])] else { continue }
+            let time = times.isEmpty ? nil : times[arrival]
+            if let record = try? TraceRecord(compact: bytes(at: Int32(arrival)), from: origin, at: time) {
+                kept.append(record)
+            }
+        }
+        return kept
+    }
+
     /// Returns an origin's index in `origins`, adding it if it's new.
     private mutating func register(_ origin: TraceOrigin) -> Int32 {
         if let index = indexByOrigin[origin] { return index }
@@ -144,5 +166,5 @@ struct CollectedRecords: ~Copyable {
         problems.note("member \(origin.member), boot \(origin.epoch.rawValue): \(description)")
     }
 
-    private func origin(at arrival: Int32) -> TraceOrigin { origins[Int(originIndexes[Int(arrival)])] }
+    func origin(at arrival: Int32) -> TraceOrigin { origins[Int(originIndexes[Int(arrival)])] }
 }

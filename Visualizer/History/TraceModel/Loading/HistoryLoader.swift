@@ -6,9 +6,10 @@
 //     1  Group the events into lanes, one per boot of a member, and sort each lane.    LaneLayout.swift
 //     2  Match the send event and the receive event of each message.                   MessageMatching.swift
 //     3  Order the events so that causes come before their effects.                    CausalOrder.swift
-//     4  Deduce events that are missing from the traces, such as crashes,              UnrecordedEvents.swift
+//     4  If the traces span several clusters, keep one and build its history.          ClusterGrouping.swift
+//     5  Deduce events that are missing from the traces, such as crashes,              UnrecordedEvents.swift
 //        or everything done by a member that has no trace.                             InferredMembers.swift
-//     5  If there were any, add them and build the history again.
+//     6  If there were any, add them and build the history again.
 //
 // Clocks play no part in the causal order. Timestamps only date the events and reveal that a trace ended early.
 //
@@ -23,8 +24,18 @@ package import Bytes
 import Identifiers
 package import Trace
 
+/// Which of a run's clusters to load.
+package enum ClusterChoice: Hashable, Sendable {
+    case latest
+    /// Counting from 1. If there's no such cluster we load the latest, so the caller should check `cluster.number`.
+    case number(Int)
+    /// All boots together. That's only good for showing each member's state, since the clusters contradict each other.
+    case all
+}
+
 /// Collects trace records and turns them into a `CausalHistory`.
 package struct HistoryLoader: ~Copyable {
+    package var cluster = ClusterChoice.latest
     /// Whether the run is over and the members recorded everything, as in a simulator scenario.
     package var isComplete = false
     /// Whether we're deliberately reading only part of the traces, so missing events are expected.
@@ -38,6 +49,9 @@ package struct HistoryLoader: ~Copyable {
     /// The boots that went silent and were followed by a restart. They must have crashed, but we don't know when.
     var undatedCrashes: Set<TraceOrigin> = []
     private var records = CollectedRecords()
+    private var bootNumbering = BootNumbering()
+    private var clusters: [RunCluster] = []
+    private var chosenCluster: RunCluster?
 
     package init() {}
 
@@ -48,7 +62,11 @@ package struct HistoryLoader: ~Copyable {
     package var problems: TraceProblems { records.problems }
 
     /// Decodes one line of a trace file and adds its record.
-    package mutating func add(line: ByteView) throws(TraceLineError) { add(try TraceRecord(line: line)) }
+    package mutating func add(line: ByteView) throws(TraceLineError) {
+        var record = try TraceRecord(line: line)
+        bootNumbering.renumber(&record)
+        add(record)
+    }
 
     /// Adds a record. Its causes must be earlier events in the same lane, so any others are dropped as corrupt.
     package mutating func add(_ record: TraceRecord) {
@@ -75,6 +93,17 @@ package struct HistoryLoader: ~Copyable {
         let readingProblems = records.problems
         var history = build()
 
+        // We need a history to find the clusters, but from here on we only look at one of them.
+        clusters = ClusterBoundaries(ClusterGrouping(history, records), in: history).clusters
+        chosenCluster = chooseCluster()
+        history.clusters = clusters
+        history.cluster = chosenCluster
+        if let chosenCluster, clusters.count > 1 {
+            records.problems = readingProblems
+            keep(chosenCluster, of: history)
+            history = build()
+        }
+
         // Deducing missing events takes a finished history, so adding any means building it again.
         let addedRoles = addRoles(in: history)
         let addedCrashes = addCrashes(in: history)
@@ -93,6 +122,29 @@ package struct HistoryLoader: ~Copyable {
         for record in inferred { add(record) }
         records.problems = readingProblems
         return build()
+    }
+
+    private func chooseCluster() -> RunCluster? {
+        switch cluster {
+        case .latest: clusters.last
+        case .number(let number): clusters.first { $0.number == number } ?? clusters.last
+        case .all: clusters.count > 1 ? nil : clusters.last
+        }
+    }
+
+    /// Discards the records of all other clusters. `history` still has them.
+    private mutating func keep(_ cluster: RunCluster, of history: CausalHistory) {
+        // A running member's name refers to its newest boot, which may be in another cluster.
+        running = running.filter { name in
+            let lanes = history.lanes.indices.filter {
+                history.firstPayload(MemberStarted.self, inLane: $0)?.name == name
+            }
+            let newest = lanes.max {
+                history.wallTimes(ofLane: $0).lowerBound < history.wallTimes(ofLane: $1).lowerBound
+            }
+            return newest.map { cluster.boots.contains(history.lanes[$0].origin) } ?? true
+        }
+        records = records.keeping(cluster.boots)
     }
 
     /// Builds a history from exactly the records added so far.
@@ -121,9 +173,9 @@ package struct HistoryLoader: ~Copyable {
         let times = validatedTimes(in: layout)
         let hasTimes = !times.isEmpty && !times.contains { $0 == nil }
         var history = CausalHistory(
-            lanes: layout.lanes, order: causalOrder.sorted(),
+            lanes: layout.lanes, order: causalOrder.sorted(), clusters: clusters, cluster: chosenCluster,
             problems: records.problems, truncatedMembers: messages.truncatedMembers,
-            hasTimes: hasTimes, isExcerpt: isExcerpt,
+            hasTimes: hasTimes, isComplete: isComplete, isExcerpt: isExcerpt,
             sequences: layout.sequences, kinds: layout.kinds, offsets: offsets, records: encoded.slice(),
             partners: messages.partners, dependencies: causalOrder.dependencies, lamport: causalOrder.timestamps,
             times: times, releases: messages.releases, transmissionsBySend: messages.transmissionsBySend,

@@ -24,7 +24,7 @@ package import Disk
 import Identifiers
 import Trace
 
-/// Builds histories from the trace files of one cluster run, however long it was.
+/// Builds histories from the trace files of one run, however long it was.
 package struct RunReader<D: Disk> {
     /// A window's radius is a sum of powers of two with these exponents, from about 67 ms to 137 s.
     private static var radiusExponents: ClosedRange<Int> { 26...37 }
@@ -35,6 +35,7 @@ package struct RunReader<D: Disk> {
         [EntriesAppended.kind, WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind]
     }
 
+    package var cluster = ClusterChoice.latest
     /// The names of the members that are known to be running.
     package var running: Set<String> = []
     /// See `HistoryLoader.runningCheckedAt`.
@@ -106,7 +107,7 @@ package struct RunReader<D: Disk> {
         // The outlines reduced bulk requests to intervals, which don't go through the loader. They need the same clock
         // correction as the member's events (DisplayOrder.swift).
         for outline in outlines {
-            guard let member = outline.member else { continue }
+            guard let member = outline.member, history.members.contains(member) else { continue }
             let span = history.span
             let offset = history.clockOffset(of: member, at: span.upperBound)
             let corrected = outline.load.map { Interval($0.start &+ offset, $0.end &+ offset, $0.value) }
@@ -193,6 +194,7 @@ package struct RunReader<D: Disk> {
 
     private func loaderWithOutlines() -> HistoryLoader {
         var loader = HistoryLoader()
+        loader.cluster = cluster
         loader.running = running
         loader.runningCheckedAt = runningCheckedAt
         loader.isExcerpt = isOutlined
@@ -258,19 +260,24 @@ package struct RunReader<D: Disk> {
 }
 
 extension RunReader {
-    /// Opens arbitrary trace files if they're long enough to outline. Nil if they aren't, or if they've been renamed.
+    /// Opens arbitrary trace files if they're long enough to outline. Nil if they aren't, or if their names aren't
+    /// enough to put them in order.
     package static func outlining(_ files: [String], on disk: D) throws(DiskError) -> RunReader? {
         let haveOriginalNames = files.allSatisfy { $0.contains(/[0-9a-f]-\d{6}-\d{6}\.ndjson$/) }
-        guard haveOriginalNames else { return nil }
+        let haveUniqueNames = Set(files.map { fileName(of: $0) }).count == files.count
+        guard haveOriginalNames, haveUniqueNames else { return nil }
         let reader = try RunReader(files, on: disk)
         return reader.isOutlined ? reader : nil
     }
 }
 
 extension HistoryLoader {
-    /// Loads every event in the files, however long they are.
-    package static func fullHistory(in files: [String], on disk: some Disk) throws(DiskError) -> CausalHistory {
+    /// Loads every event of a cluster, however long the files are.
+    package static func fullHistory(of cluster: ClusterChoice = .latest, in files: [String], on disk: some Disk)
+        throws(DiskError) -> CausalHistory
+    {
         var loader = HistoryLoader()
+        loader.cluster = cluster
         for file in files { try loader.load(file, on: disk) }
         return loader.finish()
     }

@@ -20,7 +20,7 @@
 // are estimates, and it has no details about requests, keys or disks.
 //
 // SHOWN BY   InferredMemberTests, Tests/Processes/Visualizer/test_cluster_pictures.py
-// READ NEXT  TraceSources.swift
+// READ NEXT  MemberLife.swift
 
 package import Identifiers
 import Trace

@@ -32,10 +32,12 @@ package import Trace
 /// One boot of one member. A diagram usually draws it as one horizontal line.
 package struct Lane: Hashable, Sendable {
     package let member: MemberID
-    /// Which boot this is, counting from 1.
+    /// Which boot this is, counting from 1. The member's boots in other clusters don't count.
     package let epoch: BootEpoch
     /// The indexes of its events in the history.
     package let events: Range<Int>
+
+    var origin: TraceOrigin { TraceOrigin(member: member, epoch: epoch) }
 }
 
 /// A set of event kinds, with a lookup that's cheap enough to run on every event.
@@ -50,7 +52,7 @@ package struct EventKinds: Sendable {
     func contains(_ number: UInt8) -> Bool { flags[Int(number)] }
 }
 
-/// All events of all traced members, with their causal order.
+/// All events of one cluster's traced members, with their causal order.
 ///
 /// There can be a million events, so they aren't stored as objects. An event is just an `Int`, an index into a few
 /// parallel arrays in which each lane's events are contiguous. Its full record takes about 30 bytes in a shared buffer
@@ -68,6 +70,11 @@ package struct CausalHistory: Sendable {
     /// the pause, because no other member could notice them earlier (DisplayOrder.swift).
     package internal(set) var order: [Int32]
 
+    /// The clusters in the traces, oldest first (ClusterGrouping.swift).
+    package internal(set) var clusters: [RunCluster] = []
+    /// The one that these events belong to. Nil if there are no events, or if they weren't separated by cluster.
+    package internal(set) var cluster: RunCluster?
+
     // MARK: - How complete the history is
 
     /// Problems found while loading. A diagram should mention them.
@@ -77,6 +84,8 @@ package struct CausalHistory: Sendable {
     package let truncatedMembers: [MemberID]
     /// Whether every event has a timestamp.
     package let hasTimes: Bool
+    /// See `HistoryLoader.isComplete`.
+    let isComplete: Bool
     /// Whether only part of the traces was read (RunReader.swift).
     package let isExcerpt: Bool
     /// Whether the traces may go on after that part, with an outcome that we haven't read.
@@ -137,9 +146,13 @@ package struct CausalHistory: Sendable {
     var gaps: [MemberID: [Range<Int64>]] = [:]
     /// For each member that was removed from the cluster, the moment at which anyone first applied the removal.
     var removals: [MemberID: Int64] = [:]
-    /// The requests entered at a playground prompt, oldest first (PromptRequest.swift). The caller supplies these.
+    /// The requests entered at a playground prompt, oldest first (PromptRequest.swift). The caller supplies these,
+    /// and we keep the ones that went to this cluster.
     package var promptRequests: [PromptRequest] = [] {
-        didSet { promptRequestsByArrival = matchPromptRequests() }
+        didSet {
+            promptRequestsByArrival = matchPromptRequests()
+            if clusters.count > 1 { promptRequests = promptRequestsOfCluster() }
+        }
     }
     /// Those requests, keyed by the event at which a member received them.
     var promptRequestsByArrival: [Int: PromptRequest] = [:]

@@ -63,7 +63,7 @@ package struct RunRequest {
     /// Whether the timeline lists it as a numbered episode.
     package var isEpisode = false
     /// For a stale read, the write that it should have seen.
-    package var missedWrite: MissedWrite?
+    package var missedWrite: AcknowledgedWrite?
 }
 
 /// All of a run's client requests, grouped by how the timeline draws them.

@@ -13,19 +13,11 @@
 // reaches its member. If a trace is missing or the clocks can't tell which came first, we say nothing.
 //
 // SHOWN BY   StaleReadTests
-// READ NEXT  StoreActivity.swift
+// READ NEXT  AcknowledgedWrites.swift
 
 import Bytes
-package import Identifiers
-package import Trace
-
-/// An acknowledged change that a later read didn't see.
-package struct MissedWrite: Sendable {
-    package let change: RevisionWritten
-    /// The member that acknowledged it, and the event at which it did.
-    package let member: MemberID
-    package let reply: Int
-}
+import Identifiers
+import Trace
 
 /// An index of a history's acknowledged writes, against which reads can be checked.
 struct StaleReadDetector {
@@ -33,8 +25,8 @@ struct StaleReadDetector {
     /// The periods in which a member's process didn't run.
     private let stalls: [Interval<Symptom>]
     /// All acknowledged changes, and those of each key, in revision order.
-    private var writes: [MissedWrite] = []
-    private var writesByKey: [TraceBytes: [MissedWrite]] = [:]
+    private var writes: [AcknowledgedWrite] = []
+    private var writesByKey: [TraceBytes: [AcknowledgedWrite]] = [:]
 
     /// How many nanoseconds we allow a member, after a stall, to read the requests that were waiting in its sockets.
     private static let backlogTime: Int64 = 100_000_000
@@ -48,43 +40,14 @@ struct StaleReadDetector {
         let hasReads = history.kinds.contains(RangeEvaluated.kind.number)
         guard hasReads else { return }
 
-        for lane in history.lanes { addWrites(acknowledgedIn: lane) }
+        for lane in history.lanes { writes += history.acknowledgedWrites(in: lane) }
         writes.sort { ($0.change.main, $0.change.sub) < ($1.change.main, $1.change.sub) }
         writesByKey = Dictionary(grouping: writes) { $0.change.key }
     }
 
-    /// Adds the writes that a member acknowledged during one boot. It applies a write before acknowledging it, so its
-    /// own trace has everything we need.
-    private mutating func addWrites(acknowledgedIn lane: Lane) {
-        let kinds = EventKinds(RequestProposed.kind, RevisionWritten.kind, EntryApplied.kind, RequestCompleted.kind)
-        var requestsByProposalID: [UInt64: EventSequence] = [:]
-        var currentEntryChanges: [RevisionWritten] = []
-        var changesByRequest: [EventSequence: [RevisionWritten]] = [:]
-
-        // Each write goes through these four cases in order. Entries that other members proposed match no request here.
-        for event in history.events(of: kinds, in: lane.events) {
-            switch history.record(at: event).event {
-            case .requestProposed(let proposal): requestsByProposalID[proposal.id] = proposal.request
-            case .revisionWritten(let change): currentEntryChanges.append(change)
-            case .entryApplied(let entry):
-                if let request = requestsByProposalID.removeValue(forKey: entry.id) {
-                    changesByRequest[request] = currentEntryChanges.filter { $0.main == entry.revision }
-                }
-                currentEntryChanges = []
-            case .requestCompleted(let reply):
-                let isAcknowledgment = reply.code == 0 && !history.isSuspended(event)
-                guard isAcknowledgment, let changes = changesByRequest.removeValue(forKey: reply.request) else {
-                    continue
-                }
-                writes += changes.map { MissedWrite(change: $0, member: lane.member, reply: event) }
-            default: break
-            }
-        }
-    }
-
     /// A write that a successful read missed, or nil if it isn't known to be stale. `arrival` is the event at which the
     /// read reached its member, and `ranges` are its results.
-    func missedWrite(of arrival: Int, _ ranges: [RangeEvaluated]) -> MissedWrite? {
+    func missedWrite(of arrival: Int, _ ranges: [RangeEvaluated]) -> AcknowledgedWrite? {
         guard let request = history.request(at: arrival), request.isRead else { return nil }
 
         // A range at a specific revision is supposed to ignore later writes. A transaction can mix both kinds.
@@ -92,7 +55,7 @@ struct StaleReadDetector {
         return latestRanges.compactMap { oldestWrite(missingFrom: $0, of: arrival) }.first
     }
 
-    private func oldestWrite(missingFrom range: RangeEvaluated, of arrival: Int) -> MissedWrite? {
+    private func oldestWrite(missingFrom range: RangeEvaluated, of arrival: Int) -> AcknowledgedWrite? {
         // The read saw everything up to its own revision, so it can only have missed writes after that.
         let keys = KeyRange(range.key, range.rangeEnd)
         let isSingleKey = range.rangeEnd.isEmpty
@@ -111,7 +74,7 @@ struct StaleReadDetector {
     }
 
     /// Whether the write's reply left before the read arrived, even allowing for clock error and stalled processes.
-    private func isAcknowledged(_ write: MissedWrite, before arrival: Int) -> Bool {
+    private func isAcknowledged(_ write: AcknowledgedWrite, before arrival: Int) -> Bool {
         guard let elapsed = history.minimumElapsed(from: write.reply, to: arrival) else { return false }
 
         // A member that stalls or is paused may hold on to a finished reply until it runs again.

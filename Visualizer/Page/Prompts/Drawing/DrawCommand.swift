@@ -29,6 +29,7 @@ package struct DrawCommand {
     package var sources: [String] = []
     /// The member, key, Kubernetes object or scenario to draw.
     package internal(set) var subject: String?
+    package private(set) var cluster = ClusterChoice.latest
     /// The number of the episode to draw, as shown on the timeline.
     package private(set) var episode: Int?
     /// The diagram that the subcommand or `--diagram` names.
@@ -90,7 +91,7 @@ package struct DrawCommand {
 
     /// Records an option, and converts its value unless it's free-form text.
     mutating func set(_ option: DrawOption, to text: String) throws(PromptError) {
-        if has(option), [.episode, .skipEvent, .output].contains(option) {
+        if has(option), [.cluster, .episode, .skipEvent, .output].contains(option) {
             throw PromptError("\(option.flag) can be given only once, and `\(text)` is a second value for it")
         }
         rawValues[option] = text
@@ -106,6 +107,7 @@ package struct DrawCommand {
         case .width: width = try value.columns()
         case .lecture: level = .lecture
         case .details: level = .details
+        case .cluster: cluster = .number(try value.require(Int(text), expected: "a number"))
         case .episode: episode = try value.require(Int(text), expected: "a number")
         case .seed: seed = try value.require(UInt64(text), expected: "a number")
         case .stale: staleVersion = try value.require(Int(text), expected: "a number")
@@ -175,6 +177,13 @@ package struct DrawCommand {
 
     // MARK: The request
 
+    /// Throws unless `history` is of the cluster that was asked for.
+    package func checkCluster(of history: CausalHistory) throws(PromptError) {
+        guard case .number(let number) = cluster, history.cluster?.number != number else { return }
+        let clusters = Typography.pluralized(history.clusters.count, "cluster")
+        throw PromptError("there is no cluster \(number); this run has \(clusters)")
+    }
+
     /// Narrows a request to the chosen episode, member or key, and returns the diagram that shows it.
     package func choose(in request: inout DiagramRequest, as kind: DiagramKind) throws(DiagramError) -> DiagramKind {
         if let episode { return try request.choose(episode: episode, as: kind) }
@@ -196,6 +205,7 @@ package struct DrawCommand {
     /// Builds the diagram request for a prompt, which draws its own cluster's history.
     package func request(in history: CausalHistory) throws(PromptError) -> (kind: DiagramKind, request: DiagramRequest)
     {
+        try checkCluster(of: history)
         var request = DiagramRequest(history, filter: filter, title: title)
         request.isAtPrompt = true
 

@@ -70,18 +70,18 @@ package enum DrawSubcommand: Equatable, Sendable {
         let output: [DrawOption] = [.output, .format, .width, .color]
         switch self {
         case .diagram(let kind):
-            return input + output + DrawOption.drawing.filter { $0.applies(to: kind) }
+            return input + output + [.cluster] + DrawOption.drawing.filter { $0.applies(to: kind) }
         case .kubernetes:
             let selection: [DrawOption] = [.last, .revisions, .name, .namespace, .keys, .all, .stale, .title]
             return output + selection + [.from, .traces, .endpoints, .cacert, .cert, .key, .user]
-        case .replay: return input + [.output, .title, .predict, .keys]
+        case .replay: return input + [.output, .cluster, .title, .predict, .keys]
         case .storage: return input + output
         case .explain: return input + [.endpoints, .key, .list, .output, .format, .width]
         case .demo:
             let scenarios: [DrawOption] = [.list, .diagram, .seed, .listEvents, .skipEvent, .predict]
             let rules: [DrawOption] = [.listRules, .withoutRule, .saveSteps, .steps]
             return scenarios + rules + output + DrawOption.drawing
-        case .export: return input + [.output, .format, .redact]
+        case .export: return input + [.output, .format, .cluster, .redact]
         }
     }
 
@@ -100,7 +100,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
     case output, format, width, color, title, figure, predict, redact
 
     // Which part of a trace to draw, and in how much detail.
-    case episode, lecture, details, time, members, keys, request, terms, indexes, window, all
+    case cluster, episode, lecture, details, time, members, keys, request, terms, indexes, window, all
 
     // Which Kubernetes changes to draw.
     case last, revisions, name, namespace, stale
@@ -170,6 +170,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         case .figure: (nil, "leave out the title and captions")
         case .predict: (nil, "have a replay's viewer predict each vote and commit")
         case .redact: (nil, "replace keys and values with numbers")
+        case .cluster: ("N", "after a restore, use this cluster instead of the latest")
         case .episode: ("N", "draw the episode with this number on the timeline")
         case .lecture: (nil, "a space-time diagram with Raft's message names (as text, a ladder)")
         case .details: (nil, "every step or event, or a request's latency breakdown")
