@@ -33,6 +33,7 @@ class Facts:
         parts = json.loads(text) if text.startswith("[") else map(json.loads, DATA.findall(text))
         contents, self.chapter, *_ = parts
         self.members = contents["recordings"][0]["members"]
+        self.timeline = contents["recordings"][0]["timeline"]
 
     def __getitem__(self, name):
         return [{**row, "member": self.members[row.get("member", 0)]} for row in decode_table(self.chapter, name)]

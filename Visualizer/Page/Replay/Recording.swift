@@ -32,19 +32,14 @@ struct Recording: Sendable {
     private var stores = StoreFacts()
     private var questions = QuestionFacts()
     private let requests: RequestFacts?
-    private var timeline: TimelineStrip
+    private let timeline: TimelineStrip
 
     var stepCount: Int { context.events.count }
 
     /// If the request's history is an excerpt, `outlines` supply the timeline of the whole run, with one for each
     /// cluster. `isRingOnly` skips the data that only the detailed views need.
     init(_ request: DiagramRequest, outlines: [CausalHistory], isRingOnly: Bool) {
-        let timelineRequest = outlines.last.map { DiagramRequest($0) } ?? request
-        timeline = TimelineStrip(timelineRequest, omissions: request.history.omissions)
-        for earlier in outlines.dropLast().reversed() {
-            timeline.prepend(TimelineStrip(DiagramRequest(earlier), omissions: []))
-        }
-
+        timeline = Self.timeline(of: request, outlines: outlines)
         var cursor = isRingOnly ? HistoryCursor(ofMembers: request.history) : HistoryCursor(request.history)
         context = ReplayContext(request, events: cursor.remainingEvents)
         title = request.title
@@ -74,6 +69,23 @@ struct Recording: Sendable {
             if isRingOnly { addBriefStep(step) } else { addDetailedStep(step) }
             addMessage(step, cursor)
         }
+    }
+
+    private static func timeline(of request: DiagramRequest, outlines: [CausalHistory]) -> TimelineStrip {
+        let first = outlines.first.map { DiagramRequest($0) } ?? request
+        let omissions = request.history.omissions
+        var timeline = TimelineStrip(first, omissions: omissions)
+        timeline.addBoundary(of: first.history, hint: outlines.count > 1 ? nil : first.history.otherClusters)
+
+        for outline in outlines.dropFirst() {
+            let start = outline.span.lowerBound
+            let laterOmissions = omissions.filter { $0.upperBound > start }
+            var next = TimelineStrip(
+                DiagramRequest(outline), omissions: laterOmissions.map { max($0.lowerBound, start)...$0.upperBound })
+            next.addBoundary(of: outline)
+            timeline.append(next, from: start)
+        }
+        return timeline
     }
 
     /// Records only where and when an event happened, and its type.

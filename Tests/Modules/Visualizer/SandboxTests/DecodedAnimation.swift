@@ -18,6 +18,8 @@ struct DecodedAnimation {
     let outputs: [String]
     /// Whether each line has printed an error.
     let failures: [Bool]
+    /// All the labels and notes on the page's timeline.
+    let timelineTexts: [String]
     /// The members' names. The tables refer to members by their index here.
     private let names: [String]
     private var tables: [String: [Fact]] = [:]
@@ -47,7 +49,11 @@ struct DecodedAnimation {
         // The replay's first part lists the members, and its second holds the tables. A text column stores indexes into
         // a shared list of strings.
         let replay = try #require(animation["replay"] as? [[String: Any]])
-        names = try #require((replay[0]["recordings"] as? [[String: Any]])?.first?["members"] as? [String])
+        let recording = try #require((replay[0]["recordings"] as? [[String: Any]])?.first)
+        names = try #require(recording["members"] as? [String])
+        timelineTexts = try #require(recording["timeline"] as? [[String: Any]]).flatMap {
+            $0["texts"] as? [String] ?? []
+        }
         let texts = try #require(replay[1]["texts"] as? [String])
         let encodedTables = try #require(replay[1]["tables"] as? [String: [String: Any]])
         for name in ["steps", "roles", "cutLinks", "entries", "headlines"] {

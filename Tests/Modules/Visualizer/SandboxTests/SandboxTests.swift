@@ -48,6 +48,29 @@ struct SandboxTests {
             ])
     }
 
+    @Test("after a restore, `draw` shows one cluster at a time")
+    func drawsOneClusterAfterRestore() throws {
+        let restores = ["n1", "n2", "n3"].map {
+            "etcdutl snapshot restore b.db --name=\($0) --initial-cluster=$CLUSTER"
+        }
+        let lines =
+            ["put x blue", "snapshot save b.db", "put x green", "put x yellow", "stop"] + restores
+            + ["start", "timeout n1", "status", "status", "put x red", "get x", "draw", "draw --cluster 1"]
+        let animation = try DecodedAnimation(lines)
+        let timelines = animation.outputs.suffix(2).map {
+            $0.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+        }
+
+        let boundary = "Restored to revision 2. The 2 writes that were acknowledged after that backup are lost."
+        #expect(timelines.allSatisfy { $0.contains(boundary) && !$0.contains("violat") }, "\(timelines)")
+        #expect(timelines.map { $0.contains("green") } == [false, true])
+        #expect(timelines.map { $0.contains("x red") } == [true, false])
+
+        // The page's own timeline has both clusters.
+        let strip = animation.timelineTexts.joined(separator: "\n")
+        #expect(strip.contains(boundary) && strip.contains("green") && strip.contains("x red"), "\(strip)")
+    }
+
     @Test("a flag only becomes data after `--`")
     func flagsAreNotData() throws {
         let invalidLines = [

@@ -146,7 +146,7 @@ struct CaptionFormatter {
         }
 
         // We only blame Raft if we know that all of this happened in one cluster.
-        if history.explainsRestarts { return "Raft safety was violated: \(contradiction)." }
+        if history.isOneCluster { return "Raft safety was violated: \(contradiction)." }
         return "The histories don't fit together: \(contradiction). A member may have been restored, forced or wiped."
     }
 }

@@ -91,23 +91,30 @@ package struct TimelineStrip: Sendable {
         addBands(.load, covering: timeline.load.map { $0.start...$0.start }, maxGap: Self.maxLoadGap)
         addBands(.omitted, covering: omissions.sorted { $0.lowerBound < $1.lowerBound }, maxGap: 0)
         addNotes(from: timeline)
-        addBoundary(of: request.history)
     }
 
-    /// Puts the strip of an earlier cluster in front. Its episodes lose their numbers, because `draw` would take those
-    /// for the latest cluster's.
-    package mutating func prepend(_ earlier: TimelineStrip) {
-        var earlierItems = earlier.items.filter { $0.kind != .episode }
-        for index in earlierItems.indices where earlierItems[index].kind == .call { earlierItems[index].number = 0 }
-        items = earlierItems + items
-    }
-
-    /// Adds a note that says how the cluster began, if it's not simply the run's first.
-    private mutating func addBoundary(of history: CausalHistory) {
+    /// Adds a note that says how a cluster began, followed by `hint`. Does nothing for an ordinary first cluster.
+    package mutating func addBoundary(of history: CausalHistory, hint: String? = nil) {
         guard let boundary = history.cluster?.boundary else { return }
+        let text = [boundary, hint].compactMap(\.self).joined(separator: " ")
         let start = history.span.lowerBound
-        let firstNote = items.firstIndex { $0.kind == .note } ?? items.count
-        items.insert(Item(.note, Interval(start, start, ()), [boundary], style: "milestone"), at: firstNote)
+        let position = items.firstIndex { $0.kind == .note && $0.start >= start } ?? items.count
+        items.insert(Item(.note, Interval(start, start, ()), [text], style: "milestone"), at: position)
+    }
+
+    /// Continues the strip with that of the next cluster, which begins at `start`.
+    package mutating func append(_ next: TimelineStrip, from start: Int64) {
+        // Only the old cluster's requests carry on past that point. Its episodes lose their numbers, because `draw`
+        // would take those for the latest cluster's.
+        items.removeAll { $0.kind == .episode || ($0.start >= start && $0.kind != .call) }
+        for index in items.indices {
+            if items[index].kind == .call {
+                items[index].number = 0
+            } else {
+                items[index].end = min(items[index].end, start)
+            }
+        }
+        items += next.items
     }
 
     private mutating func addLane(of member: MemberID, from timeline: Timeline) {

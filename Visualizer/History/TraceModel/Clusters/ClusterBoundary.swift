@@ -25,6 +25,13 @@ package struct RunCluster: Hashable, Sendable {
         package var lastRevision = Revision.zero
     }
 
+    /// Where `--force-new-cluster` left a member as the only voter.
+    struct ForcedMember: Hashable, Sendable {
+        let member: MemberID
+        /// The index of the last removal.
+        let index: LogIndex
+    }
+
     /// Its position in the run, counting from 1.
     package let number: Int
     /// How its first member started. See `MemberLife.start`.
@@ -44,6 +51,7 @@ package struct RunCluster: Hashable, Sendable {
     package fileprivate(set) var concurrentClusters: [Int] = []
     /// Whether it exchanged messages with one of them, which is possible if they have the same cluster ID.
     package fileprivate(set) var hadContact = false
+    fileprivate(set) var forcedAt: ForcedMember?
     /// The boots that belong to it.
     let boots: Set<TraceOrigin>
 }
@@ -83,6 +91,10 @@ struct ClusterBoundaries {
         let stores = restoredLives.compactMap { history.firstPayload(StoreRestored.self, inLane: $0.lanes[0]) }
         cluster.backupRevisions = Set(stores.map(\.inheritedRevision)).sorted()
         cluster.bumpedRevision = stores.first { $0.bumpedFrom != .zero }?.revision
+
+        if cluster.start == .forced, let log = inheritance(of: index)?.log {
+            cluster.forcedAt = RunCluster.ForcedMember(member: lives[0].member, index: log.commit)
+        }
 
         let earlier = 0..<index
         cluster.concurrentClusters = earlier.filter { ranAtOnce($0, index) }.map { $0 + 1 }
@@ -159,37 +171,49 @@ struct ClusterBoundaries {
             let endTime = lanes.map { history.wallTimes(ofLane: $0).upperBound }.max() ?? startTime
             if endTime &- startTime > Self.tolerance { continue }
 
-            for lane in lanes { addChanges(inLane: lane, missingFrom: inheritance, to: &loss) }
-            if !isFullyTraced(predecessor, after: inheritance.revision) { loss.isExact = false }
+            let changes = lanes.flatMap { changes(inLane: $0, missingFrom: inheritance) }
+            for change in changes { loss.lastRevision = max(loss.lastRevision, change.revision) }
+
+            // A transaction can change several keys, but it's one write with one reply.
+            let writes = lanes.flatMap { history.acknowledgedWrites(in: history.lanes[$0]) }
+            loss.acknowledgedWrites += Set(writes.filter { !inheritance.includes($0.entry) }.map(\.reply)).count
+
+            let firstChangeTime = changes.map(\.wallTime).min() ?? endTime
+            if !isFullyTraced(predecessor, after: inheritance.revision, since: firstChangeTime) { loss.isExact = false }
         }
         return loss.lastRevision == .zero ? nil : loss
     }
 
-    private func addChanges(inLane lane: Int, missingFrom inheritance: Inheritance, to loss: inout RunCluster.Loss) {
-        // A transaction can change several keys, but it's one write with one reply.
-        let lostWrites = history.acknowledgedWrites(in: history.lanes[lane]).filter { !inheritance.includes($0.entry) }
-        loss.acknowledgedWrites += Set(lostWrites.map(\.reply)).count
+    /// A revision that the new cluster lacks, and when a member of the old one created it.
+    private struct LostChange {
+        let revision: Revision
+        let wallTime: Int64
+    }
 
-        // An entry's changes are traced just before it. An outline has the last change without its entry, and then
-        // only the revision can tell us whether it's lost.
-        var change: RevisionWritten?
+    private func changes(inLane lane: Int, missingFrom inheritance: Inheritance) -> [LostChange] {
+        // An entry's changes are traced just before the entry itself.
+        var lost: [LostChange] = []
+        var pending: LostChange?
         let kinds = EventKinds(RevisionWritten.kind, EntryApplied.kind)
         for event in history.events(of: kinds, in: history.lanes[lane].events) {
             if let written = history.payload(RevisionWritten.self, at: event) {
-                change = written
+                pending = LostChange(revision: written.main, wallTime: history.time(of: event)?.wall ?? 0)
             } else if let entry = history.payload(EntryApplied.self, at: event) {
-                let isLost = change?.main == entry.revision && !inheritance.includes(entry)
-                if isLost { loss.lastRevision = max(loss.lastRevision, entry.revision) }
-                change = nil
+                if let pending, pending.revision == entry.revision, !inheritance.includes(entry) {
+                    lost.append(pending)
+                }
+                pending = nil
             }
         }
-        if let change, change.main > inheritance.revision, !inheritance.hasWrites {
-            loss.lastRevision = max(loss.lastRevision, change.main)
-        }
+
+        // An outline can have the last change without its entry. Then all we can go by is the revision.
+        if let pending, pending.revision > inheritance.revision, !inheritance.hasWrites { lost.append(pending) }
+        return lost
     }
 
-    /// Whether the traces have every reply that a cluster sent for the revisions after this one.
-    private func isFullyTraced(_ cluster: Int, after revision: Revision) -> Bool {
+    /// Whether the traces have every reply that a cluster sent for the changes after `revision`. The first of those was
+    /// made at `wallTime`.
+    private func isFullyTraced(_ cluster: Int, after revision: Revision, since wallTime: Int64) -> Bool {
         if history.isExcerpt, !history.isComplete { return false }
         let lives = lives(of: cluster)
         let members = Set(lives.map(\.member))
@@ -199,12 +223,10 @@ struct ClusterBoundaries {
             let firstRevision = history.firstPayload(StoreRestored.self, inLane: life.lanes[0])?.revision
             guard let firstRevision, firstRevision <= revision || life.start != .restarted else { return false }
 
-            for lane in life.lanes {
-                let events = history.lanes[lane].events
-                let hasGap = history.eventsAfterGaps.contains(where: events.contains)
-                if hasGap || mayHaveLostReplies(inLane: lane) || !peers(inLane: lane).isSubset(of: members) {
-                    return false
-                }
+            for lane in life.lanes where history.wallTimes(ofLane: lane).upperBound &+ Self.tolerance >= wallTime {
+                let hasGap = history.eventsAfterGaps.contains(where: history.lanes[lane].events.contains)
+                if hasGap || mayHaveLostReplies(inLane: lane) { return false }
+                guard peers(inLane: lane).isSubset(of: members) else { return false }
             }
         }
         return true

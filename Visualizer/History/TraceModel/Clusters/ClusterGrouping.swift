@@ -102,8 +102,11 @@ struct ClusterGrouping {
 
     /// Whether the later group has a new life of a member that had already taken part in the earlier one.
     private func replacesMember(_ later: Int, of earlier: Int) -> Bool {
-        let members = Set(group(of: later).map { lives[$0].member })
-        return group(of: earlier).contains { members.contains(lives[$0].member) && history.hadLeader(lives[$0]) }
+        let newLives = group(of: later)
+        return group(of: earlier).contains { oldLife in
+            let isReplaced = newLives.contains { $0 > oldLife && lives[$0].member == lives[oldLife].member }
+            return isReplaced && history.hadLeader(lives[oldLife])
+        }
     }
 
     private func firstRevision(of life: Int) -> Revision? {

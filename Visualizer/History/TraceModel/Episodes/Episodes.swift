@@ -57,9 +57,13 @@ extension CausalHistory {
         return voters.isEmpty ? members : voters
     }
 
-    /// Whether the traces rule out that a member was restored or forced between two boots. Older ones don't say.
-    package var explainsRestarts: Bool {
-        zip(lanes, lanes.dropFirst()).allSatisfy { previous, lane in
+    /// Whether we can be sure that no other cluster had a part in these events. We can't if messages came from one, or
+    /// if the traces are too old to say whether a restart was really a restore.
+    package var isOneCluster: Bool {
+        for other in clusters where other.hadContact {
+            if other == cluster || other.concurrentClusters.contains(cluster?.number ?? 0) { return false }
+        }
+        return zip(lanes, lanes.dropFirst()).allSatisfy { previous, lane in
             lane.member != previous.member || payload(MemberStarted.self, at: lane.events.first)?.start != .unknown
         }
     }

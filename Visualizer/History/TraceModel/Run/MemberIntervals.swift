@@ -48,10 +48,27 @@ extension CausalHistory {
             }
 
             let milestone = Milestone(record.event, earlierRole: replicas[member]?.role)
-            replicas[member, default: Replica(member)].apply(record.event)
+            replicas[member, default: Replica(member)].apply(hidingOldMembers(in: record.event))
             intervals.append(RoleInterval(event: event, milestone: milestone, replicas: replicas))
         }
         return intervals
+    }
+
+    /// A forced cluster's log starts with the old cluster's membership changes, and its members replay them. But the
+    /// old members were never part of it, so we skip to the end, where the forced member is alone.
+    private func hidingOldMembers(in event: Event) -> Event {
+        guard let forced = cluster?.forcedAt else { return event }
+        var alone = TraceConfiguration()
+        alone.voters = [forced.member]
+        switch event {
+        case .raftStarted(var started) where started.applied < forced.index && !started.configuration.voters.isEmpty:
+            started.configuration = alone
+            return .raftStarted(started)
+        case .configurationChanged(var change) where change.index < forced.index:
+            change.configuration = alone
+            return .configurationChanged(change)
+        default: return event
+        }
     }
 
     /// The members' roles just after an event.
