@@ -8,7 +8,7 @@
 
 import Identifiers
 import Trace
-import TraceModel
+package import TraceModel
 
 package struct TimelineStrip: Sendable {
     /// What an item shows, which determines the meaning of its texts and number.

@@ -171,7 +171,7 @@ struct ClusterBoundaries {
             let endTime = lanes.map { history.wallTimes(ofLane: $0).upperBound }.max() ?? startTime
             if endTime &- startTime > Self.tolerance { continue }
 
-            let changes = lanes.flatMap { changes(inLane: $0, missingFrom: inheritance) }
+            let changes = lanes.flatMap { lostChanges(inLane: $0, missingFrom: inheritance) }
             for change in changes { loss.lastRevision = max(loss.lastRevision, change.revision) }
 
             // A transaction can change several keys, but it's one write with one reply.
@@ -190,7 +190,7 @@ struct ClusterBoundaries {
         let wallTime: Int64
     }
 
-    private func changes(inLane lane: Int, missingFrom inheritance: Inheritance) -> [LostChange] {
+    private func lostChanges(inLane lane: Int, missingFrom inheritance: Inheritance) -> [LostChange] {
         // An entry's changes are traced just before the entry itself.
         var lost: [LostChange] = []
         var pending: LostChange?
