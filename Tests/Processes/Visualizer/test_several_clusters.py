@@ -122,7 +122,7 @@ def test_a_restore_starts_a_second_cluster(tool):
     run = restored_run(tool=tool)
     boundary = (
         f"Restored to revision {run.backup_revision}. "
-        f"The {run.lost} writes that were acknowledged after that backup are lost."
+        f"The {run.lost} writes that were acknowledged after that revision are lost."
     )
     timeline = run.check_is_consistent()
     assert boundary in timeline and "cluster 2 of 2" in timeline and "--cluster 1" in timeline, timeline
@@ -149,7 +149,7 @@ def test_a_bumped_restore_counts_from_the_backups_revision():
     run = restored_run(["--bump-revision=1000", "--mark-compacted"], size=1)
     timeline = run.draw("timeline")
     assert f"Restored to revision {run.backup_revision}, and bumped to {run.backup_revision + 1000}." in timeline
-    assert f"The {run.lost} writes that were acknowledged after that backup are lost." in timeline
+    assert f"The {run.lost} writes that were acknowledged after that revision are lost." in timeline
 
 
 def test_clusters_with_the_same_ids_can_have_separate_trace_directories():
@@ -168,17 +168,19 @@ def test_clusters_with_the_same_ids_can_have_separate_trace_directories():
     run.stop()
     for sources in (old_traces, run.traces), (run.traces, old_traces):
         text = flat(printed("timeline", *sources))
-        assert "The 1 write that was acknowledged after that backup is lost." in text and "cluster 2 of 2" in text, text
+        assert "The 1 write that was acknowledged after that revision is lost." in text and "cluster 2 of 2" in text, text
         assert not re.search("incomplete|green", text), text
 
 
-def test_going_back_to_the_old_directory_resumes_the_old_cluster():
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_going_back_to_the_old_directory_resumes_the_old_cluster(is_killed):
     run = Run(1)
     [member] = run.members
     run.put("blue")
     backup, _ = run.back_up()
     run.put("green")
-    run.stop()
+    time.sleep(0.3)
+    member.kill() if is_killed else member.stop()
     old_data = shutil.copytree(member.directory, snapshots.folder() + "/old")
 
     run.restore(backup)
@@ -188,9 +190,92 @@ def test_going_back_to_the_old_directory_resumes_the_old_cluster():
     member.directory = old_data
     run.start()
     assert run.get() == "green"
+    time.sleep(0.3)
     run.stop()
-    assert "lost" not in run.draw("timeline")
-    assert not re.search(r"\bred\b|violat", run.check_is_consistent("--cluster=1"))
+    timeline = run.check_is_consistent()
+    assert "cluster 1 of 2" in timeline and "abandoned" in timeline, timeline
+    assert not re.search(r"\bred\b|lost", timeline), timeline
+
+
+@pytest.mark.parametrize("how", ["copy", "untraced restore"])
+def test_a_rollback_that_no_trace_records_is_not_blamed_on_raft(how):
+    run = Run()
+    run.put("blue")
+    backup, _ = run.back_up()
+    run.stop()
+    copies = [shutil.copytree(member.directory, snapshots.folder() + "/copy") for member in run.members]
+    run.start()
+    run.put("green")
+    run.get()
+    run.stop()
+
+    if how == "copy":
+        for member, copy in zip(run.members, copies):
+            member.directory = copy
+    else:
+        run.restore(backup)
+        trace_flag = run.cluster.flags.pop()
+        run.start()
+        run.stop()
+        run.cluster.flags.append(trace_flag)
+    run.start()
+    run.put("red")
+    assert run.get() == "red"
+    run.stop()
+    assert "don't fit together" in run.check_is_consistent()
+
+
+def test_the_count_of_lost_writes_is_only_exact_if_the_traces_prove_it():
+    run = Run(1)
+
+    def restore_and_count(backup):
+        run.stop()
+        run.restore(backup)
+        run.start()
+        return wait_for(lambda: re.search(r"(The|At least) (\d+) write", run.draw("timeline")), "a count").groups()
+
+    run.put("blue")
+    older, _ = run.back_up()
+    run.put("green")
+    newer, _ = run.back_up()
+    run.put("yellow")
+    assert restore_and_count(newer) == ("The", "1")
+
+    # An older backup also lacks what the first restore had kept.
+    run.put("red")
+    assert restore_and_count(older) == ("The", "3")
+
+    # Every cluster so far has had a revision 3, and the traces don't say which one this backup is from.
+    run.put("pink")
+    run.put("white")
+    assert restore_and_count(newer) == ("At least", "1")
+
+    # Here, a boot without a trace acknowledges one of the two writes.
+    run = Run(1)
+    run.put("blue")
+    backup, _ = run.back_up()
+    for flags in [], run.cluster.flags:
+        run.stop()
+        run.cluster.flags = flags
+        run.start()
+        run.put("green")
+    assert restore_and_count(backup) == ("At least", "1")
+
+
+def test_an_empty_member_that_starts_before_the_restored_ones_is_in_their_cluster():
+    run = Run()
+    run.put("blue")
+    backup, _ = run.back_up()
+    run.stop()
+    empty = run.members[0]
+    shutil.rmtree(empty.directory)
+    wait_for(empty.spawn().known_members, "the empty member to start")
+    run.restore(backup, run.members[1:])
+    run.start(run.members[1:])
+    empty.wait_until_ready()
+    run.stop()
+    timeline = run.draw("timeline")
+    assert "cluster 2 of 2" in timeline and "Restored to revision" in timeline, timeline
 
 
 def test_a_forced_cluster_does_not_inherit_a_write_that_it_missed():
@@ -203,12 +288,32 @@ def test_a_forced_cluster_does_not_inherit_a_write_that_it_missed():
     assert run.get(survivor) == "red"
     survivor.stop()
     timeline = run.check_is_consistent()
-    assert f"The 1 write that was acknowledged without {survivor.name} is lost." in timeline, timeline
+    assert "The 1 acknowledged write that it didn't have is lost." in timeline, timeline
     assert "cluster 2 of 2" in timeline and "Unknown" not in timeline, timeline
     assert "green" not in run.draw("mvcc")
 
     run.forget_how_members_started()
     assert "don't fit together" in run.check_is_consistent()
+
+
+def test_joining_a_member_that_was_forced_without_a_trace_starts_another_cluster():
+    run, survivor = forced_run()
+    survivor.stop()
+    for path in run.traces.glob("*.ndjson"):
+        if '"start":"forced"' in path.read_text():
+            path.unlink()
+    trace_flag = run.cluster.flags.pop()
+    survivor.flags = []
+    survivor.start()
+
+    run.cluster.members = [survivor]
+    run.cluster.flags.append(trace_flag)
+    joiner = run.cluster.add("ours")
+    run.put("red", joiner)
+    assert run.get(joiner) == "red"
+    run.stop([joiner, survivor])
+    assert "don't fit together" in run.check_is_consistent()
+    assert "green" not in run.draw("mvcc")
 
 
 def test_forcing_a_cluster_while_the_old_one_runs_is_reported():
@@ -229,7 +334,7 @@ def test_forcing_a_cluster_while_the_old_one_runs_is_reported():
     run.stop()
     for choice in "--cluster=1", "--cluster=2":
         timeline = run.check_is_consistent(choice)
-        assert "two clusters ran at once" in timeline and "lost." not in timeline, timeline
+        assert "two clusters ran at once" in timeline and "It lacks 1 acknowledged write" in timeline, timeline
 
 
 def test_members_restored_from_different_backups_are_one_cluster_that_says_so():

@@ -84,6 +84,16 @@ package enum DiagramKind: String, CaseIterable, Sendable {
 
     /// Draws the diagram, with its text form `width` columns wide. Throws if the history has nothing to show.
     package func draw(_ request: DiagramRequest, width: Int) throws(DiagramError) -> Diagram {
+        do {
+            return try drawCluster(request, width: width)
+        } catch {
+            // What the user is looking for may be in another cluster.
+            guard let hint = request.history.otherClusters else { throw error }
+            throw DiagramError(error.reason + "\n" + hint)
+        }
+    }
+
+    private func drawCluster(_ request: DiagramRequest, width: Int) throws(DiagramError) -> Diagram {
         switch self {
         // Traces without timestamps can't be placed on a time axis, so they always get the event list.
         case .timeline where request.level == .details || !request.history.hasTimes:

@@ -49,7 +49,8 @@ extension Sandbox {
         var request = DiagramRequest(history(of: .all), title: "The cluster in this tab")
         request.history.detailedRange = fullTraceStart...Int64.max
         let clusters = request.history.clusters
-        let outlines = clusters.count > 1 ? clusters.map { history(of: .number($0.number)) } : []
+        let shownClusters = clusters.count > 1 ? clusters.filter { !$0.isAbandoned } : []
+        let outlines = shownClusters.map { history(of: .number($0.number)) }
         let losses = lostWriteDetector.loss.map { [$0] } ?? []
 
         return jsonObject { json in

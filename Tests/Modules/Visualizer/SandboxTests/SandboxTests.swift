@@ -61,7 +61,7 @@ struct SandboxTests {
             $0.split(whereSeparator: \.isWhitespace).joined(separator: " ")
         }
 
-        let boundary = "Restored to revision 2. The 2 writes that were acknowledged after that backup are lost."
+        let boundary = "Restored to revision 2. The 2 writes that were acknowledged after that revision are lost."
         #expect(timelines.allSatisfy { $0.contains(boundary) && !$0.contains("violat") }, "\(timelines)")
         #expect(timelines.map { $0.contains("green") } == [false, true])
         #expect(timelines.map { $0.contains("x red") } == [true, false])

@@ -3,7 +3,7 @@
 // A diagram shows one cluster (ClusterGrouping.swift). If that one was restored or forced, or the run has others, the
 // reader has to know. So a diagram says how its cluster began, what came after it, and how to see the rest:
 //
-//     Restored to revision 12. The 50 writes that were acknowledged after that backup are lost.
+//     Restored to revision 12. The 50 writes that were acknowledged after that revision are lost.
 //     This is cluster 2 of 2. Draw the other with --cluster 1 (n1, n2, n3).
 //
 // READ NEXT  RequestFormatter.swift
@@ -16,7 +16,8 @@ extension RunCluster {
     /// How the cluster began and what that cost. Nil for a first cluster with an ordinary start.
     package var boundary: String? {
         guard let beginning else { return nil }
-        return [beginning, lostWrites, overlap].compactMap(\.self).joined(separator: " ")
+        return [beginning, loss, overlap, isAbandoned ? "That cluster was abandoned." : nil].compactMap(\.self).joined(
+            separator: " ")
     }
 
     private var beginning: String? {
@@ -24,10 +25,10 @@ extension RunCluster {
         case .restored: return restoration
         case .forced: return "Forced from \(Typography.printable(firstName))'s data with --force-new-cluster."
         case .founded: return number == 1 ? nil : "Founded as a new cluster, without any data."
-        case .joined, .restarted: return number == 1 ? nil : "The traces don't show how this cluster began."
-        case .unknown:
-            return "The histories before and after \(Typography.printable(firstName))'s restart don't fit together, "
-                + "and the traces don't say whether it was restored, forced or wiped."
+        case .joined, .restarted, .unknown:
+            if number == 1 { return nil }
+            return "The histories before and after \(Typography.printable(firstName)) started don't fit together, "
+                + "and the traces don't say whether the cluster was restored, forced or wiped."
         }
     }
 
@@ -39,33 +40,38 @@ extension RunCluster {
         return "Restored to revision \(revisions), and bumped to \(bumpedRevision)."
     }
 
-    private var lostWrites: String? {
-        guard let loss else { return nil }
-        let count = loss.acknowledgedWrites
-        if count == 0 { return "The changes that were made \(occasion) are lost, up to revision \(loss.lastRevision)." }
+    private var loss: String? {
+        guard let lost = lostWrites else { return nil }
+        let count = lost.acknowledged
+        let extent = lost.isExact && count > 0 ? "" : ", up to revision \(lost.lastRevision)"
 
-        let writes = count == 1 ? "1 write that was" : "\(count) writes that were"
-        let lost = "\(writes) acknowledged \(occasion) \(count == 1 ? "is" : "are") lost"
-        if loss.isExact { return "The \(lost)." }
-        return "At least \(lost), up to revision \(loss.lastRevision)."
+        // The writes aren't lost for certain if an old member outlived the start of this cluster.
+        if lost.mayRemainElsewhere {
+            let writes = count == 0 ? "changes" : Typography.pluralized(count, "acknowledged write")
+            return "It lacks \(lost.isExact || count == 0 ? "" : "at least ")\(writes) of the old cluster\(extent)."
+        }
+        if count == 0 { return "The old cluster's later changes are lost\(extent)." }
+        return
+            "\(lost.isExact ? "The" : "At least") \(describeWrites(count)) \(count == 1 ? "is" : "are") lost\(extent)."
     }
 
-    /// Which of the old cluster's writes were lost.
-    private var occasion: String {
-        switch start {
-        case .restored: "after that backup"
-        case .forced: "without \(Typography.printable(firstName))"
-        default: "before"
+    /// Says which of the old cluster's writes were lost.
+    private func describeWrites(_ count: Int) -> String {
+        let writes = count == 1 ? "1 write that was" : "\(count) writes that were"
+        return switch start {
+        case .restored: "\(writes) acknowledged after that revision"
+        case .forced: "\(Typography.pluralized(count, "acknowledged write")) that it didn't have"
+        default: "\(writes) acknowledged before"
         }
     }
 
     private var overlap: String? {
         if concurrentClusters.isEmpty { return nil }
         let others = CaptionFormatter.list(concurrentClusters.map { "\($0)" })
-        let subject = concurrentClusters.count == 1 ? "Cluster \(others) was" : "Clusters \(others) were"
+        let subject = concurrentClusters.count == 1 ? "cluster \(others)" : "clusters \(others)"
         let count = concurrentClusters.count == 1 ? "two" : "several"
         let contact = hadContact ? ", and even exchanged messages" : ""
-        return "\(subject) still running, so \(count) clusters ran at once\(contact)."
+        return "Members of \(subject) were running too, so \(count) clusters ran at once\(contact)."
     }
 }
 

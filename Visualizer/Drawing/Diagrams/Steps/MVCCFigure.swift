@@ -263,7 +263,7 @@ struct MVCCFigure {
         if let end = leaseEnd(at: revision) { return opening + "was deleted when its lease \(end.verb)." }
 
         // If the traces are missing a later revision, or a later cluster took over, the key may have changed since.
-        let isLatestCluster = formatter.history.cluster == formatter.history.clusters.last
+        let isLatestCluster = formatter.history.cluster == formatter.history.clusters.latest
         let isCurrent = isLatestCluster && store.record(of: key, at: keyspace.revision) != nil
         let time = isCurrent ? "now" : "at revision \(revision)"
         return opening + "is \(values.last ?? "") \(time)."

@@ -104,15 +104,18 @@ package struct TimelineStrip: Sendable {
 
     /// Continues the strip with that of the next cluster, which begins at `start`.
     package mutating func append(_ next: TimelineStrip, from start: Int64) {
-        // Only the old cluster's requests carry on past that point. Its episodes lose their numbers, because `draw`
-        // would take those for the latest cluster's.
-        items.removeAll { $0.kind == .episode || ($0.start >= start && $0.kind != .call) }
-        for index in items.indices {
-            if items[index].kind == .call {
-                items[index].number = 0
-            } else {
-                items[index].end = min(items[index].end, start)
-            }
+        // The old cluster's episodes lose their numbers, because `draw` would take those for the latest cluster's.
+        items.removeAll { $0.kind == .episode }
+        for index in items.indices where items[index].kind == .call { items[index].number = 0 }
+
+        // Only its requests carry on past that point, and the lanes of members that aren't in the new cluster.
+        let newMembers = Set(next.items.filter { $0.kind == .role }.map(\.member))
+        items = items.compactMap { item in
+            let isOldLane = [.role, .fault].contains(item.kind) && !newMembers.contains(item.member)
+            if item.kind == .call || isOldLane { return item }
+            var clipped = item
+            clipped.end = min(item.end, start)
+            return item.start < start ? clipped : nil
         }
         items += next.items
     }

@@ -1,30 +1,18 @@
-// ClusterBoundary.swift: how each cluster of a run began, and what that cost.
+// ClusterBoundary.swift: how each cluster of a run began, and how it relates to the ones before it.
 //
-// A history only ever has the events of one cluster. This is the one place that looks at several, and compares what a
-// new cluster started with to what the old one had acknowledged:
+// A history only ever has the events of one cluster. This is the one place that looks at several. It works out which
+// old clusters a new one replaced, whether they ran at the same time, and whether the operator later gave up on it.
 //
-//     cluster 1, revisions    2 ... 12   13 ... 62
-//     cluster 2, restored     2 ... 12               the writes that created revisions 13 to 62 are lost
+// Clusters usually exchange no messages, so we have to compare their members' wall clocks. That only affects what we
+// say about them, and never which cluster an event belongs to.
 //
-// We only count what the traces show. If they may have missed some writes, the count is a lower bound.
-//
-// READ NEXT  TraceSources.swift
+// READ NEXT  LostWrites.swift
 
 package import Identifiers
 package import Trace
 
 /// One of the clusters in a run.
 package struct RunCluster: Hashable, Sendable {
-    /// The changes that the cluster's predecessor had made, and that it didn't inherit.
-    package struct Loss: Hashable, Sendable {
-        /// How many were writes that a client saw succeed.
-        package var acknowledgedWrites = 0
-        /// Whether there can't have been any more of those.
-        package var isExact = true
-        /// The highest revision among the changes.
-        package var lastRevision = Revision.zero
-    }
-
     /// Where `--force-new-cluster` left a member as the only voter.
     struct ForcedMember: Hashable, Sendable {
         let member: MemberID
@@ -32,36 +20,46 @@ package struct RunCluster: Hashable, Sendable {
         let index: LogIndex
     }
 
+    /// Times that are closer than this many nanoseconds tell us nothing. Clocks can differ by that much, and a killed
+    /// member can lose that much of its trace.
+    static let timeTolerance: Int64 = 100_000_000
+
     /// Its position in the run, counting from 1.
     package let number: Int
-    /// How its first member started. See `MemberLife.start`.
+    /// How it began. See `MemberLife.start`.
     package let start: TraceStart
     /// The members that have a trace, in alphabetical order.
     package let names: [String]
-    /// The member that started first.
+    /// The member that `start` is about.
     package let firstName: String
-    /// When it began, by its first member's wall clock.
-    package let startTime: Int64
+    /// When its first member started, by that member's wall clock.
+    let startTime: Int64
+    /// The boots that belong to it.
+    let boots: Set<TraceOrigin>
+
     /// For a restore, the revision of the backup. There are several if the members were restored from different ones.
     package fileprivate(set) var backupRevisions: [Revision] = []
     /// The revision that `--bump-revision` raised it to.
     package fileprivate(set) var bumpedRevision: Revision?
-    package fileprivate(set) var loss: Loss?
+    fileprivate(set) var forcedAt: ForcedMember?
+    /// Nil unless the traces show a change that it didn't inherit.
+    package fileprivate(set) var lostWrites: LostWrites?
+
     /// The numbers of the earlier clusters that were running at the same time.
     package fileprivate(set) var concurrentClusters: [Int] = []
     /// Whether it exchanged messages with one of them, which is possible if they have the same cluster ID.
     package fileprivate(set) var hadContact = false
-    fileprivate(set) var forcedAt: ForcedMember?
-    /// The boots that belong to it.
-    let boots: Set<TraceOrigin>
+    /// Whether it came to nothing, and an earlier cluster carried on instead.
+    package fileprivate(set) var isAbandoned = false
 }
 
-/// Describes the clusters that `ClusterGrouping` found.
-struct ClusterBoundaries {
-    /// Times that are closer than this many nanoseconds tell us nothing. Clocks can differ by that much, and a killed
-    /// member can lose that much of its trace.
-    private static let tolerance: Int64 = 100_000_000
+extension [RunCluster] {
+    /// The cluster that was in use at the end of the run.
+    package var latest: RunCluster? { last { !$0.isAbandoned } }
+}
 
+/// Describes the clusters that `ClusterGrouping` found. Here, a cluster is an index into `groups`.
+struct ClusterBoundaries {
     /// Has the boots of all clusters.
     private let history: CausalHistory
     private let grouping: ClusterGrouping
@@ -76,34 +74,47 @@ struct ClusterBoundaries {
 
     var clusters: [RunCluster] { groups.indices.map(describe) }
 
-    private func lives(of cluster: Int) -> [MemberLife] { groups[cluster].map { grouping.lives[$0] } }
-
-    private func lanes(of cluster: Int) -> [Int] { lives(of: cluster).flatMap(\.lanes) }
-
     private func describe(_ index: Int) -> RunCluster {
         let lives = lives(of: index)
+        let first = definingLife(of: index)
         var cluster = RunCluster(
-            number: index + 1, start: lives[0].start, names: Set(lives.map(\.name)).sorted(), firstName: lives[0].name,
-            startTime: history.wallTimes(ofLane: lives[0].lanes[0]).lowerBound,
-            boots: Set(lanes(of: index).map { history.lanes[$0].origin }))
+            number: index + 1, start: first.start, names: Set(lives.map(\.name)).sorted(), firstName: first.name,
+            startTime: period(of: index).lowerBound, boots: Set(lanes(of: index).map { history.lanes[$0].origin }))
 
-        let restoredLives = lives.filter { $0.start == .restored }
-        let stores = restoredLives.compactMap { history.firstPayload(StoreRestored.self, inLane: $0.lanes[0]) }
-        cluster.backupRevisions = Set(stores.map(\.inheritedRevision)).sorted()
-        cluster.bumpedRevision = stores.first { $0.bumpedFrom != .zero }?.revision
-
-        if cluster.start == .forced, let log = inheritance(of: index)?.log {
-            cluster.forcedAt = RunCluster.ForcedMember(member: lives[0].member, index: log.commit)
+        let backups = lives.filter { $0.start == .restored }.compactMap(history.inheritance)
+        cluster.backupRevisions = Set(backups.map(\.revision)).sorted()
+        cluster.bumpedRevision = backups.first { $0.revision != $0.store.revision }?.store.revision
+        if first.start == .forced, let log = history.inheritance(of: first)?.log {
+            cluster.forcedAt = RunCluster.ForcedMember(member: first.member, index: log.commit)
         }
+        if cluster.backupRevisions.count <= 1 { cluster.lostWrites = lostWrites(of: index) }
 
         let earlier = 0..<index
         cluster.concurrentClusters = earlier.filter { ranAtOnce($0, index) }.map { $0 + 1 }
         cluster.hadContact = earlier.contains { hadContact($0, index) }
-        if cluster.backupRevisions.count <= 1 { cluster.loss = loss(of: index) }
+        cluster.isAbandoned = earlier.contains { isAbandoned(index, for: $0) }
         return cluster
     }
 
-    // MARK: - Clusters that ran at once
+    private func lives(of cluster: Int) -> [MemberLife] { groups[cluster].map { grouping.lives[$0] } }
+
+    private func lanes(of cluster: Int) -> [Int] { lives(of: cluster).flatMap(\.lanes) }
+
+    /// The life whose start says what kind of cluster this is. An empty member may have started before the restored ones.
+    private func definingLife(of cluster: Int) -> MemberLife {
+        let lives = lives(of: cluster)
+        return lives.first { $0.start == .restored } ?? lives[0]
+    }
+
+    private func hadLeader(_ cluster: Int) -> Bool { lives(of: cluster).contains(where: history.hadLeader) }
+
+    /// The wall-clock times of a cluster's first and last events.
+    private func period(of cluster: Int) -> ClosedRange<Int64> {
+        let periods = lanes(of: cluster).map(history.wallTimes)
+        return (periods.map(\.lowerBound).min() ?? 0)...(periods.map(\.upperBound).max() ?? 0)
+    }
+
+    // MARK: - Clusters that overlap in time
 
     private func ranAtOnce(_ earlier: Int, _ later: Int) -> Bool {
         if hadContact(earlier, later) { return true }
@@ -111,7 +122,7 @@ struct ClusterBoundaries {
         return lanes(of: earlier).map(history.wallTimes).contains { period in
             laterPeriods.contains { other in
                 let overlap = min(period.upperBound, other.upperBound) &- max(period.lowerBound, other.lowerBound)
-                return overlap > Self.tolerance
+                return overlap > RunCluster.timeTolerance
             }
         }
     }
@@ -123,158 +134,62 @@ struct ClusterBoundaries {
         }
     }
 
+    /// Whether an earlier cluster outlived a later one, which either never got going or lost all its members to it.
+    private func isAbandoned(_ later: Int, for earlier: Int) -> Bool {
+        let end = period(of: later).upperBound
+        guard period(of: earlier).upperBound &- end > RunCluster.timeTolerance else { return false }
+        let hasStopped = lanes(of: later).allSatisfy { history.exitEvent(ofLane: $0) != nil }
+        if hasStopped, !hadLeader(later) { return true }
+
+        let returned = lives(of: earlier).filter {
+            $0.lanes.contains { history.wallTimes(ofLane: $0).lowerBound > end }
+        }
+        return Set(returned.map(\.name)).isSuperset(of: lives(of: later).map(\.name))
+    }
+
     // MARK: - Lost writes
 
-    /// The earlier clusters that this one took the place of.
-    private func predecessors(of index: Int) -> [Int] {
-        let first = lives(of: index)[0]
-        let served = (0..<index).filter { lives(of: $0).contains(where: history.hadLeader) }
-        switch first.start {
-        case .forced:
-            return served.filter { lives(of: $0).contains { $0.member == first.member } }.suffix(1)
-        case .founded:
-            return served.filter { lives(of: $0).contains { $0.name == first.name } }.suffix(1)
-        case .restored:
-            // Unrelated clusters can share a trace directory, so we prefer those that had a member with the same name.
-            let names = Set(lives(of: index).map(\.name))
-            let related = served.filter { lives(of: $0).contains { names.contains($0.name) } }
-            let candidates = related.isEmpty ? served : related
+    private func lostWrites(of index: Int) -> LostWrites? {
+        guard let inheritance = history.inheritance(of: definingLife(of: index)) else { return nil }
+        let isRestore = definingLife(of: index).start == .restored
 
-            // If the same backup was restored before, then it's older than those attempts too.
-            let source = candidates.lastIndex { !isSameRestore($0, index) }
-            return Array(candidates[(source ?? 0)...])
+        // Go back through the old clusters until we reach the one that the data came from.
+        var lost = LostWrites()
+        var remaining = predecessors(of: index)
+        while let old = remaining.popLast() {
+            history.addWrites(of: lives(of: old), missingFrom: inheritance, to: &lost)
+            let overlap = period(of: old).upperBound &- period(of: index).lowerBound
+            if overlap > RunCluster.timeTolerance { lost.mayRemainElsewhere = true }
+
+            // A backup is older than a cluster that began at its revision or later.
+            guard isRestore else { break }
+            let firstRevision = history.inheritance(of: definingLife(of: old))?.revision ?? .zero
+            if firstRevision >= inheritance.revision { continue }
+
+            // Otherwise, it may be from this cluster or from any earlier one that reached the same revision.
+            if remaining.contains(where: { hasReached(inheritance.revision, $0) }) { lost.isExact = false }
+            if hasReached(inheritance.revision, old) { break }
+        }
+        return lost.lastRevision == .zero ? nil : lost
+    }
+
+    private func hasReached(_ revision: Revision, _ cluster: Int) -> Bool {
+        history.highestRevision(of: lives(of: cluster)) ?? .zero >= revision
+    }
+
+    /// The earlier clusters that this one may have taken the place of, oldest first.
+    private func predecessors(of index: Int) -> [Int] {
+        let first = definingLife(of: index)
+        let earlier = (0..<index).filter(hadLeader)
+        let names = Set(lives(of: index).map(\.name))
+        let namesakes = earlier.filter { lives(of: $0).contains { names.contains($0.name) } }
+
+        switch first.start {
+        case .forced: return earlier.filter { lives(of: $0).contains { $0.member == first.member } }
+        case .founded: return namesakes
+        // Unrelated clusters can share a trace directory, so a restore under new names is only clear if there's one.
+        case .restored: return namesakes.isEmpty && earlier.count == 1 ? earlier : namesakes
         case .joined, .restarted, .unknown: return []
         }
     }
-
-    private func isSameRestore(_ first: Int, _ second: Int) -> Bool {
-        lives(of: first)[0].start == .restored && inheritance(of: first)?.revision == inheritance(of: second)?.revision
-    }
-
-    private func inheritance(of cluster: Int) -> Inheritance? {
-        let life = lives(of: cluster)[0]
-        guard let store = history.firstPayload(StoreRestored.self, inLane: life.lanes[0]),
-            let log = history.firstPayload(RaftStarted.self, inLane: life.lanes[0])
-        else { return nil }
-        return Inheritance(revision: store.inheritedRevision, log: log)
-    }
-
-    /// Returns nil unless the traces show a change that the cluster didn't inherit.
-    private func loss(of index: Int) -> RunCluster.Loss? {
-        guard let inheritance = inheritance(of: index) else { return nil }
-        let startTime = history.wallTimes(ofLane: lives(of: index)[0].lanes[0]).lowerBound
-
-        var loss = RunCluster.Loss()
-        for predecessor in predecessors(of: index) {
-            // If the old cluster kept running or came back later, it still has its writes.
-            let lanes = lanes(of: predecessor)
-            let endTime = lanes.map { history.wallTimes(ofLane: $0).upperBound }.max() ?? startTime
-            if endTime &- startTime > Self.tolerance { continue }
-
-            let changes = lanes.flatMap { lostChanges(inLane: $0, missingFrom: inheritance) }
-            for change in changes { loss.lastRevision = max(loss.lastRevision, change.revision) }
-
-            // A transaction can change several keys, but it's one write with one reply.
-            let writes = lanes.flatMap { history.acknowledgedWrites(in: history.lanes[$0]) }
-            loss.acknowledgedWrites += Set(writes.filter { !inheritance.includes($0.entry) }.map(\.reply)).count
-
-            let firstChangeTime = changes.map(\.wallTime).min() ?? endTime
-            if !isFullyTraced(predecessor, after: inheritance.revision, since: firstChangeTime) { loss.isExact = false }
-        }
-        return loss.lastRevision == .zero ? nil : loss
-    }
-
-    /// A revision that the new cluster lacks, and when a member of the old one created it.
-    private struct LostChange {
-        let revision: Revision
-        let wallTime: Int64
-    }
-
-    private func lostChanges(inLane lane: Int, missingFrom inheritance: Inheritance) -> [LostChange] {
-        // An entry's changes are traced just before the entry itself.
-        var lost: [LostChange] = []
-        var pending: LostChange?
-        let kinds = EventKinds(RevisionWritten.kind, EntryApplied.kind)
-        for event in history.events(of: kinds, in: history.lanes[lane].events) {
-            if let written = history.payload(RevisionWritten.self, at: event) {
-                pending = LostChange(revision: written.main, wallTime: history.time(of: event)?.wall ?? 0)
-            } else if let entry = history.payload(EntryApplied.self, at: event) {
-                if let pending, pending.revision == entry.revision, !inheritance.includes(entry) {
-                    lost.append(pending)
-                }
-                pending = nil
-            }
-        }
-
-        // An outline can have the last change without its entry. Then all we can go by is the revision.
-        if let pending, pending.revision > inheritance.revision, !inheritance.hasWrites { lost.append(pending) }
-        return lost
-    }
-
-    /// Whether the traces have every reply that a cluster sent for the changes after `revision`. The first of those was
-    /// made at `wallTime`.
-    private func isFullyTraced(_ cluster: Int, after revision: Revision, since wallTime: Int64) -> Bool {
-        if history.isExcerpt, !history.isComplete { return false }
-        let lives = lives(of: cluster)
-        let members = Set(lives.map(\.member))
-
-        for life in lives {
-            // The trace has to begin early enough.
-            let firstRevision = history.firstPayload(StoreRestored.self, inLane: life.lanes[0])?.revision
-            guard let firstRevision, firstRevision <= revision || life.start != .restarted else { return false }
-
-            for lane in life.lanes where history.wallTimes(ofLane: lane).upperBound &+ Self.tolerance >= wallTime {
-                let hasGap = history.eventsAfterGaps.contains(where: history.lanes[lane].events.contains)
-                if hasGap || mayHaveLostReplies(inLane: lane) { return false }
-                guard peers(inLane: lane).isSubset(of: members) else { return false }
-            }
-        }
-        return true
-    }
-
-    /// Whether a member was killed so soon after a write that its trace may lack the last replies.
-    private func mayHaveLostReplies(inLane lane: Int) -> Bool {
-        let events = history.lanes[lane].events
-        guard history.unfinishedLanes.contains(lane),
-            let lastChange = events.last(where: { history.kinds[$0] == RevisionWritten.kind.number })
-        else { return false }
-        return history.elapsed(from: lastChange, to: events.last) ?? 0 < Self.tolerance
-    }
-
-    /// The voters and learners that a boot knew of.
-    private func peers(inLane lane: Int) -> Set<MemberID> {
-        let kinds = EventKinds(RaftStarted.kind, ConfigurationChanged.kind)
-        let configurations = history.events(of: kinds, in: history.lanes[lane].events).compactMap { event in
-            history.payload(RaftStarted.self, at: event)?.configuration
-                ?? history.payload(ConfigurationChanged.self, at: event)?.configuration
-        }
-        return Set(configurations.flatMap { $0.voters + $0.learners })
-    }
-}
-
-/// The data that a new cluster starts with: a store, and a Raft log that may have further writes to apply to it.
-private struct Inheritance {
-    let revision: Revision
-    let log: RaftStarted
-
-    /// Only a forced cluster's log can have writes. The others begin with nothing but membership changes.
-    var hasWrites: Bool { log.entries.contains { $0.kind == .normal } }
-
-    /// Whether the new cluster has the changes that an entry made in the old one.
-    func includes(_ entry: EntryApplied) -> Bool {
-        if entry.revision <= revision { return true }
-        guard entry.index >= log.first, entry.index.rawValue - log.first.rawValue < log.entries.count else {
-            return false
-        }
-
-        // The same index and term mean the same entry (Raft paper, section 5.3). The exceptions are the removals that
-        // `--force-new-cluster` appends, which no leader wrote.
-        let inherited = log.entries[entry.index - log.first]
-        return inherited.term == entry.term && inherited.kind == .normal
-    }
-}
-
-extension StoreRestored {
-    /// The revision of the last change that the store has, ignoring a bump.
-    fileprivate var inheritedRevision: Revision { bumpedFrom == .zero ? revision : bumpedFrom }
 }

@@ -14,7 +14,7 @@
 //
 // So we start with one group per life, and merge them in two steps. First come the lives that exchanged messages. Then
 // a group that had no contact with an earlier one may still turn out to be part of it, like a founder that started
-// late. When in doubt we merge, so that a real safety violation stays visible.
+// late, unless their entries contradict each other. When in doubt we merge, so that a real safety violation stays visible.
 //
 // SHOWN BY   test_several_clusters.py
 // READ NEXT  ClusterBoundary.swift
@@ -44,11 +44,10 @@ struct ClusterGrouping {
         lives = history.findLives()
         firstLives = Array(lives.indices)
 
-        // Going through the messages takes time, and makes no difference unless some member got new data.
+        // Going through the messages takes time, and an ordinary run doesn't need it.
         let hasOneLifePerMember = Set(lives.map(\.member)).count == lives.count
-        if !hasOneLifePerMember || lives.contains(where: { $0.start == .restored }) {
-            contacts = findContacts(in: records)
-        }
+        let isOrdinary = hasOneLifePerMember && lives.allSatisfy { $0.start == .founded || $0.start == .restarted }
+        if !isOrdinary { contacts = findContacts(in: records) }
 
         for contact in contacts {
             let first = min(firstLives[contact.earlier], firstLives[contact.later])
@@ -58,7 +57,8 @@ struct ClusterGrouping {
 
         for life in lives.indices where firstLives[life] == life {
             let previous = (0..<life).last { firstLives[$0] == $0 && lives[$0].mayBelong(to: lives[life].clusterID) }
-            if let previous, belongsWithoutContact(life, to: previous) { merge(life, into: previous) }
+            guard let previous, belongsWithoutContact(life, to: previous) else { continue }
+            if isOrdinary || !contradicts(life, previous) { merge(life, into: previous) }
         }
     }
 
@@ -78,7 +78,8 @@ struct ClusterGrouping {
         switch lives[later].start {
         case .forced: false
         // An old member with the same IDs can talk to the restored ones, but its data is from another history.
-        case .restored: lives[earlier].start == .restored && !replacesMember(later, of: earlier)
+        case .restored:
+            (lives[earlier].start == .restored || isWaiting(earlier, for: later)) && !replacesMember(later, of: earlier)
         case .founded, .joined, .restarted, .unknown: true
         }
     }
@@ -106,6 +107,33 @@ struct ClusterGrouping {
         return group(of: earlier).contains { oldLife in
             let isReplaced = newLives.contains { $0 > oldLife && lives[$0].member == lives[oldLife].member }
             return isReplaced && history.hadLeader(lives[oldLife])
+        }
+    }
+
+    /// Whether a group consists of empty members that had no leader yet when a later life began.
+    private func isWaiting(_ earlier: Int, for later: Int) -> Bool {
+        let startTime = history.wallTimes(ofLane: lives[later].lanes[0]).lowerBound
+        let signsOfLeader = group(of: earlier).compactMap { history.firstSignOfLeader(in: lives[$0]) }
+        return lives[earlier].start == .founded
+            && signsOfLeader.allSatisfy { history.time(of: $0)?.wall ?? 0 > startTime }
+    }
+
+    /// Whether two groups applied different entries at the same index. That happens if a member without a trace was
+    /// restored or forced, and traced ones joined it.
+    private func contradicts(_ later: Int, _ earlier: Int) -> Bool {
+        func appliedEntries(of first: Int) -> [EntryApplied] {
+            let lanes = group(of: first).flatMap { lives[$0].lanes }
+            let events = lanes.flatMap {
+                history.events(of: EventKinds(EntryApplied.kind), in: history.lanes[$0].events)
+            }
+            return events.compactMap { history.payload(EntryApplied.self, at: $0) }
+        }
+
+        var oldEntries: [LogIndex: EntryApplied] = [:]
+        for entry in appliedEntries(of: earlier) { oldEntries[entry.index] = entry }
+        return appliedEntries(of: later).contains { entry in
+            guard let old = oldEntries[entry.index] else { return false }
+            return old.term != entry.term || old.revision != entry.revision
         }
     }
 

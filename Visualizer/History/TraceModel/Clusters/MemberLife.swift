@@ -7,6 +7,10 @@
 //     n1's boots    founded   restarted   restored   restarted   forced
 //     its lives     '-------- 1 ------'   '-------- 2 -------'   '- 3 -'
 //
+// A member can also get other data without knowing it: someone puts back a copy of its directory, or its first boot
+// after a restore isn't traced. Older traces don't record how a boot started at all. So we also check that a restarted
+// member's data fits what it had when it stopped.
+//
 // A life never spans two clusters, but a cluster can include several lives of one member, such as one that was wiped
 // and rejoined. ClusterGrouping.swift takes that next step.
 //
@@ -28,7 +32,7 @@ struct MemberLife {
 }
 
 extension CausalHistory {
-    private static let leadershipKinds = EventKinds(LeaderKnown.kind, RoleChanged.kind)
+    private static let leadershipKinds = EventKinds(LeaderKnown.kind, RoleChanged.kind, EntryApplied.kind)
 
     /// The lives of all members, in the order in which they began.
     func findLives() -> [MemberLife] {
@@ -36,10 +40,12 @@ extension CausalHistory {
         for (laneIndex, lane) in lanes.enumerated() {
             let started = payload(MemberStarted.self, at: lane.events.first) ?? MemberStarted()
             let candidates = lives.indices.filter { lives[$0].mayContinue(lane.member, started) }
-            let previous = lifeResumed(by: laneIndex, among: candidates, in: lives)
+            let previous = lifeResumed(by: laneIndex, started, among: candidates, in: lives)
 
-            let start = startKind(of: laneIndex, recordedAs: started.start, after: previous.map { lives[$0] })
-            if let previous, start == .restarted {
+            // A boot that ought to be a restart begins a new life if there's none that it can have resumed.
+            var start = started.start
+            if start == .restarted || start == .unknown { start = candidates.isEmpty ? .restarted : .unknown }
+            if let previous {
                 lives[previous].lanes.append(laneIndex)
             } else {
                 lives.append(
@@ -55,47 +61,59 @@ extension CausalHistory {
         (wallTimes(ofLane: life.lanes[0]).lowerBound, lanes[life.lanes[0]].epoch, life.member)
     }
 
-    /// Chooses the life that a boot continues if it's a restart. That's normally the member's latest one.
-    private func lifeResumed(by lane: Int, among candidates: [Int], in lives: [MemberLife]) -> Int? {
-        guard candidates.count > 1 else { return candidates.last }
+    // MARK: - Recognizing a restart
 
+    /// Returns the life that a boot continues, or nil if it isn't a restart. That's normally the member's latest life,
+    /// but an operator may also give up on a restore and go back to the old directory.
+    private func lifeResumed(by lane: Int, _ started: MemberStarted, among candidates: [Int], in lives: [MemberLife])
+        -> Int?
+    {
         // Servers that were restored with the default flags all have the same ID, so only their names tell them apart.
-        let name = payload(MemberStarted.self, at: lanes[lane].events.first)?.name
-        let namesakes = candidates.filter { lives[$0].name == name }
-        let latest = namesakes.last ?? candidates.last
+        let namesakes = candidates.filter { lives[$0].name == started.name }
+        let likeliest = namesakes.isEmpty ? candidates : namesakes
 
-        // An operator may also give up on a restore and go back to the old directory. We only believe that if the boot
-        // picks up exactly where an earlier life stopped.
-        let exactMatch = namesakes.last { life in
-            guard let applied = lastAppliedEntry(of: lives[life]) else { return false }
-            return firstPayload(RaftStarted.self, inLane: lane)?.commit == applied.index
-                && firstPayload(StoreRestored.self, inLane: lane)?.revision == applied.revision
-        }
-        return exactMatch ?? latest
-    }
-
-    /// Checks what a boot recorded against the member's previous life.
-    private func startKind(of lane: Int, recordedAs start: TraceStart, after previous: MemberLife?) -> TraceStart {
-        guard let previous else { return start == .unknown ? .restarted : start }
-        switch start {
-        case .unknown:
-            // Older traces don't record how a boot started, but we can see that it wasn't an ordinary restart.
-            let isSuspicious = hasLostEntries(lane, since: previous) || looksForced(lane, since: previous)
-            return isSuspicious ? .unknown : .restarted
+        switch started.start {
+        case .founded, .joined, .restored: return nil
         case .forced:
             // Leaving the flag on changes nothing for a member that's already alone.
-            let wasAlone = lastVoters(of: previous) == [previous.member]
-            return wasAlone && !hasLostEntries(lane, since: previous) ? .restarted : .forced
-        default: return start
+            guard let latest = namesakes.last, wasAlone(lives[latest]), fits(lane, after: lives[latest]) else {
+                return nil
+            }
+            return latest
+        case .restarted:
+            // A simulator records every start. If its members lose data, that's the very violation we're meant to show.
+            if isComplete || started.version.isEmpty { return likeliest.last }
+            return likeliest.last { fits(lane, after: lives[$0]) }
+        case .unknown:
+            return likeliest.last { fits(lane, after: lives[$0]) && !looksForced(lane, since: lives[$0]) }
         }
     }
 
-    /// Whether a boot's Raft log ends before an entry that the member had already applied.
-    private func hasLostEntries(_ lane: Int, since life: MemberLife) -> Bool {
+    /// Whether a boot's data can be what the member had at the end of a life. We assume so if the traces don't say.
+    private func fits(_ lane: Int, after life: MemberLife) -> Bool {
         guard let log = firstPayload(RaftStarted.self, inLane: lane), let applied = lastAppliedEntry(of: life) else {
-            return false
+            return true
         }
-        return applied.index >= log.first && applied.index.rawValue - log.first.rawValue >= log.entries.count
+
+        // The last entry that it applied must still be in its Raft log, unless a snapshot covers it.
+        if applied.index >= log.first, log.entry(at: applied.index)?.term != applied.term { return false }
+
+        // A restored log starts with a snapshot of term 1 (StartKinds.swift). No log gains such a snapshot later on, or
+        // loses it again.
+        let lastLane = life.lanes[life.lanes.count - 1]
+        if let oldLog = firstPayload(RaftStarted.self, inLane: lastLane) {
+            if oldLog.baseTerm.rawValue == 1, log.first < oldLog.first { return false }
+            if log.baseTerm.rawValue == 1, log.first > oldLog.first, applied.term > log.baseTerm { return false }
+        }
+
+        // After a crash the database may lag behind, but a graceful stop saves everything.
+        guard let exit = exitEvent(ofLane: lastLane), isGracefulStop(exit) else { return true }
+        return firstPayload(StoreRestored.self, inLane: lane)?.revision ?? applied.revision >= applied.revision
+    }
+
+    private func wasAlone(_ life: MemberLife) -> Bool {
+        let voters = lastVoters(of: life)
+        return voters.isEmpty ? life.start == .forced : voters == [life.member]
     }
 
     /// Whether a boot found an entry on its disk that makes it the only voter, although it had stopped among others.
@@ -113,12 +131,21 @@ extension CausalHistory {
     // MARK: - What happened during a life
 
     /// Whether the member ever knew a leader. Until then, its data is just as it was when the life began.
-    func hadLeader(_ life: MemberLife) -> Bool {
-        let changes = life.lanes.lazy.flatMap { events(of: Self.leadershipKinds, in: lanes[$0].events) }
-        return changes.contains { event in
-            let leader = payload(LeaderKnown.self, at: event)?.leader ?? payload(RoleChanged.self, at: event)?.leader
-            return leader != MemberID.none
+    func hadLeader(_ life: MemberLife) -> Bool { firstSignOfLeader(in: life) != nil }
+
+    /// The first event to show that the member knew a leader. If the oldest files are gone, that may be an entry.
+    func firstSignOfLeader(in life: MemberLife) -> Int? {
+        for lane in life.lanes {
+            for event in lanes[lane].events where isAny(of: Self.leadershipKinds, event) {
+                switch record(at: event).event {
+                case .leaderKnown(let known) where known.leader != .none: return event
+                case .roleChanged(let change) where change.leader != .none: return event
+                case .entryApplied(let entry) where entry.term.rawValue > 1: return event
+                default: break
+                }
+            }
         }
+        return nil
     }
 
     /// The times of a lane's first and last events by its own wall clock, or zero if there are no timestamps.
@@ -132,7 +159,7 @@ extension CausalHistory {
         payload(type, at: lanes[lane].events.first { kinds[$0] == Payload.kind.number })
     }
 
-    private func lastPayload<Payload: EventCase>(_ type: Payload.Type, inLane lane: Int) -> Payload? {
+    func lastPayload<Payload: EventCase>(_ type: Payload.Type, inLane lane: Int) -> Payload? {
         payload(type, at: lanes[lane].events.last { kinds[$0] == Payload.kind.number })
     }
 
@@ -143,10 +170,21 @@ extension CausalHistory {
         return nil
     }
 
+    func lastConfiguration(inLane lane: Int) -> TraceConfiguration? {
+        lastPayload(ConfigurationChanged.self, inLane: lane)?.configuration
+            ?? firstPayload(RaftStarted.self, inLane: lane)?.configuration
+    }
+
     private func lastVoters(of life: MemberLife) -> [MemberID] {
-        let lane = life.lanes[life.lanes.count - 1]
-        let changed = lastPayload(ConfigurationChanged.self, inLane: lane)?.configuration
-        return (changed ?? firstPayload(RaftStarted.self, inLane: lane)?.configuration)?.voters ?? []
+        lastConfiguration(inLane: life.lanes[life.lanes.count - 1])?.voters ?? []
+    }
+}
+
+extension RaftStarted {
+    /// The entry at an index of the log that the member started with, or nil if there's none.
+    func entry(at index: LogIndex) -> TraceEntry? {
+        guard index >= first, index.rawValue - first.rawValue < entries.count else { return nil }
+        return entries[index - first]
     }
 }
 

@@ -191,7 +191,7 @@ extension CausalHistory {
         guard let cluster else { return promptRequests }
         let recorded = Set(promptRequestsByArrival.values)
         return promptRequests.filter { command in
-            let newest = clusters.last { $0.startTime <= command.time.upperBound } ?? clusters[0]
+            let newest = clusters.last { $0.startTime <= command.time.upperBound && !$0.isAbandoned } ?? clusters[0]
             return recorded.contains(command) || newest.number == cluster.number
         }
     }

@@ -126,8 +126,8 @@ package struct HistoryLoader: ~Copyable {
 
     private func chooseCluster() -> RunCluster? {
         switch cluster {
-        case .latest: clusters.last
-        case .number(let number): clusters.first { $0.number == number } ?? clusters.last
+        case .latest: clusters.latest
+        case .number(let number): clusters.first { $0.number == number } ?? clusters.latest
         case .all: clusters.count > 1 ? nil : clusters.last
         }
     }
