@@ -2,7 +2,7 @@
 //
 // The store records what it does in a trace, which can later be drawn as a diagram. None of this affects its results.
 //
-//     range     range-evaluated                       the range, and how many keys were found
+//     range     range-evaluated                       the range, how many keys were found, and a single key's value
 //     write     txn-decided, revision-written         one event per change; see TxnTracing.swift for comparisons
 //     compact   compaction-scheduled -> -index-done -> -step ... -> -done, all with the first as their cause
 //     startup   store-restored
@@ -23,6 +23,9 @@ extension Store {
     /// and walking just 1,000 of them would double the cost of a put.
     private static let historyLimit = 8
 
+    /// How many bytes of a value we record.
+    static var tracedValueLimit: Int { 32 }
+
     /// Reports one put or delete. This is only `mutating` for speed: otherwise the call would copy the store to the
     /// stack, which costs as much as the rest of the function.
     @inline(never)
@@ -32,7 +35,8 @@ extension Store {
                 key: index.key(change.row), change: change.isDelete ? .delete : .put,
                 main: change.revision.main, sub: Int(change.revision.sub), create: Revision(rawValue: created),
                 version: Int(version), generation: generation(of: change.row),
-                lease: change.lease, value: value.prefix(min(value.count, 32)), valueBytes: value.count))
+                lease: change.lease, value: value.prefix(min(value.count, Self.tracedValueLimit)),
+                valueBytes: value.count))
     }
 
     /// Reports a put whose encoded key-value pair is still in `scratch`.
@@ -55,7 +59,7 @@ extension Store {
 
     /// Reports a range request, with the number of keys it found and returned.
     @inline(never)
-    func report(_ progress: RangeProgress, _ plan: RangePlan) {
+    func report(_ progress: RangeProgress, _ plan: RangePlan, _ reader: inout Reader) {
         let end: ByteView =
             switch plan.end {
             case .point: ByteView()
@@ -69,7 +73,19 @@ extension Store {
         trace.emit(
             RangeEvaluated(
                 key: TraceBytes(plan.key), rangeEnd: TraceBytes(rangeEnd), revision: Revision(rawValue: plan.at),
-                found: progress.count, returned: progress.returned, keysOnly: plan.keysOnly))
+                found: progress.count, returned: progress.returned, keysOnly: plan.keysOnly,
+                values: returnedValues(progress, plan, &reader)))
+    }
+
+    /// The value that a single-key read returned. We read it from the database again, because a corrupt member doesn't
+    /// return what was written.
+    private func returnedValues(_ progress: RangeProgress, _ plan: RangePlan, _ reader: inout Reader) -> [TraceValue] {
+        guard case .point = plan.end, progress.returned == 1, !plan.keysOnly else { return [] }
+        guard let found = index.find(plan.key, at: plan.at, before: plan.sub),
+            let stored = try? reader.uncountedKeyValue(found)
+        else { return [] }
+        let value = TraceBytes(stored.value, upTo: Self.tracedValueLimit)
+        return [TraceValue(value: value, valueBytes: stored.value.count, modified: stored.modRevision)]
     }
 
     /// Reports that a compaction was scheduled, and saves the event so its later steps can name it as their cause.

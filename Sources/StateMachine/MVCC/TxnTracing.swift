@@ -90,7 +90,9 @@ extension TraceOperand {
         }
     }
 
-    private init(_ value: ByteView) { self.init(number: value.count, value: TraceBytes(value, upTo: 32)) }
+    private init(_ value: ByteView) {
+        self.init(number: value.count, value: TraceBytes(value, upTo: Store.tracedValueLimit))
+    }
 }
 
 extension TraceProperty {

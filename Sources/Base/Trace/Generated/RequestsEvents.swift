@@ -225,7 +225,7 @@ package struct RequestCancelled: EventPayload {
 @frozen
 public struct RequestProposed: FrequentEvent {
     @inlinable public static var kind: EventKind { EventKind(205, "request-proposed") }
-    /// The request.
+    /// The request; 0 if the entry is the member's own, such as an alarm.
     public var request: EventSequence = .none
     /// The ID by which the member recognizes the entry when it is applied.
     public var id: UInt64 = 0

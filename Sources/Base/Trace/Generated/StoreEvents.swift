@@ -356,6 +356,8 @@ package struct RangeEvaluated: EventPayload {
     package var returned: Int = 0
     /// Whether the response leaves out the values.
     package var keysOnly: Bool = false
+    /// The value that a read of a single key returned, if any. The values of a longer range aren't recorded.
+    package var values: [TraceValue] = []
 
     package init() {}
     package init(
@@ -364,7 +366,8 @@ package struct RangeEvaluated: EventPayload {
         revision: Revision,
         found: Int,
         returned: Int,
-        keysOnly: Bool = false
+        keysOnly: Bool = false,
+        values: [TraceValue] = []
     ) {
         self.key = key
         self.rangeEnd = rangeEnd
@@ -372,6 +375,7 @@ package struct RangeEvaluated: EventPayload {
         self.found = found
         self.returned = returned
         self.keysOnly = keysOnly
+        self.values = values
     }
 
     package mutating func fields(_ visitor: inout some FieldVisitor) {
@@ -381,6 +385,34 @@ package struct RangeEvaluated: EventPayload {
         visitor.field("found", &found)
         visitor.field("returned", &returned)
         visitor.field("keys_only", &keysOnly)
+        visitor.field("values", &values)
+    }
+}
+
+/// The value of a key.
+package struct TraceValue: FieldGroup {
+    /// Its beginning, for display.
+    package var value: TraceBytes = TraceBytes()
+    /// Its whole size.
+    package var valueBytes: Int = 0
+    /// The revision that wrote it (`mod_revision`).
+    package var modified: Revision = .zero
+
+    package init() {}
+    package init(
+        value: TraceBytes,
+        valueBytes: Int,
+        modified: Revision
+    ) {
+        self.value = value
+        self.valueBytes = valueBytes
+        self.modified = modified
+    }
+
+    package mutating func fields(_ visitor: inout some FieldVisitor) {
+        visitor.field("value", &value)
+        visitor.field("value_bytes", &valueBytes)
+        visitor.field("modified", &modified)
     }
 }
 

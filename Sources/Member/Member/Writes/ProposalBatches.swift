@@ -344,11 +344,14 @@ struct Proposals {
         for (position, origin) in pending.origins.prefix(count).enumerated() {
             let request = origin.request.flatMap { shared.waiting[$0] }
             let arrival = request?.call.arrival ?? .none
-            let event = shared.trace.emit(
-                RequestProposed(
-                    request: arrival, id: origin.number, index: isOurs ? last + (position + 1) : .zero,
-                    term: isOurs ? raft.term : .zero, sizeBytes: pending.entries[position].data.count), because: arrival
-            )
+            var proposal = RequestProposed(
+                request: arrival, id: origin.number, index: isOurs ? last + (position + 1) : .zero,
+                term: isOurs ? raft.term : .zero, sizeBytes: pending.entries[position].data.count)
+
+            // The alarm that replaces a write isn't that write, which never enters the log.
+            if case .entry(let entry) = request?.work, case .outOfSpace = entry.purpose { proposal.request = .none }
+
+            let event = shared.trace.emit(proposal, because: arrival)
             if let request, case .entry(var entry) = request.work {
                 entry.event = event
                 shared.waiting.update(request.call.id, .entry(entry))

@@ -123,12 +123,11 @@ extension Store {
             var progress = RangeProgress(plan)
             var tally = Tally(within: budget)
             let completion = try Reader.runSlice(on: backend, &budget, &tally, into: &buffer) {
-                (reader) throws(StoreError) in try read(plan, &progress, &reader)
+                (reader) throws(StoreError) in
+                try read(plan, &progress, &reader)
+                if trace.isOn, reader.tally.isShort { report(progress, plan, &reader) }
             }
-            if completion == .finished, tally.isShort {
-                if trace.isOn { report(progress, plan) }
-                return .appended
-            }
+            if completion == .finished, tally.isShort { return .appended }
 
             // The value is too large or the budget ran out. Discard this attempt and start over in slices.
             buffer.truncate(to: start)

@@ -190,7 +190,7 @@ package final class Response {
         range.byteCount = byteCount
         range.count = done.count
         if done.hasMore { store.pageCounts.remember(done.count, of: range.plan) }
-        if store.trace.isOn, range.plan.purpose == .get { store.report(done, range.plan) }
+        if store.trace.isOn, range.plan.purpose == .get { store.report(done, range.plan, &reader) }
     }
 
     /// Queues up the ranges in `result`, and works out the oldest revision and the memory they need.

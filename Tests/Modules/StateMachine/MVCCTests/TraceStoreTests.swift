@@ -77,6 +77,27 @@ struct TraceStoreTests {
         #expect(memory.records.map(\.event).count { if case .rangeEvaluated = $0 { true } else { false } } == 6)
     }
 
+    @Test("a read of one key is traced once, with the value that it returned", arguments: [1, 3, 1000])
+    func tracesReturnedValue(budget: Int) throws {
+        let fixture = try Fixture()
+        try fixture.put("a", "old")
+        try fixture.put("a", String(repeating: "n", count: 200_000))
+        fixture.budget = budget
+        let memory = MemoryTraceSink()
+        fixture.store.trace = Tracer(
+            to: TraceRecorder(TraceOrigin(member: 8, epoch: BootEpoch(rawValue: 1)), sink: memory))
+        _ = try fixture.range(RangeRequest(key: "a", revision: 2))
+        _ = try fixture.range(RangeRequest(key: "a"))
+        _ = try fixture.range(RangeRequest(key: "a", keysOnly: true))
+        _ = try fixture.range(RangeRequest(key: "a", countOnly: true))
+        _ = try fixture.range(RangeRequest(key: "b"))
+
+        let old = TraceValue(value: "old", valueBytes: 3, modified: 2)
+        let long = TraceValue(value: bytes(String(repeating: "n", count: 32)), valueBytes: 200_000, modified: 3)
+        #expect(
+            memory.records.compactMap { RangeEvaluated.payload(of: $0.event)?.values } == [[old], [long], [], [], []])
+    }
+
     /// The changes of one key that are still in the history, oldest first.
     private struct KnownChanges {
         var all: [(main: Int64, isDelete: Bool)] = []
