@@ -56,6 +56,8 @@ struct ElectionFormatter {
             return "The members elected \(name) as leader."
         }
 
+        if episode.lateWitness != nil { return "\(name) was elected." }
+
         // If we only know a fault from its symptoms, its start time is an estimate.
         let isEstimate = cause.change?.isObserved == true
         let nanoseconds = history.moment(of: winningEvent) - cause.moment
@@ -93,6 +95,10 @@ struct ElectionFormatter {
         if let voters = episode.voters, voters.count > 1 {
             let majority = voters.count / 2 + 1
             sentences.append("Elections and writes need a majority: \(majority) of the \(voters.count) voters.")
+        }
+        if let witness = episode.lateWitness {
+            sentences.append(
+                "The election may have been earlier than shown: \(names[witness]) only heard of it once it ran again.")
         }
         if let staleLeader = episode.staleLeader {
             sentences.append(

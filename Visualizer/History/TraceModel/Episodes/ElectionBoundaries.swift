@@ -53,6 +53,9 @@ extension CausalHistory {
             // Once there's a winner, only campaigns for the same term are part of its story.
             guard let election else { return false }
             return election.kind != .elected(term)
+        case .elected:
+            // We may have seen nothing of this campaign, if the winner has no trace.
+            return election != nil && isInferred(member(at: stage.firstEvent))
         case .stepDown(let term):
             // It's a new story if the episode's own winner steps down, but not if the leader it replaced does.
             return election?.kind == .elected(term)
@@ -79,6 +82,9 @@ extension CausalHistory {
     /// If `stage` is a member's reaction to a symptom that no crash or injected fault explains, returns the moment at
     /// which the symptom began. Of several such symptoms, we take the latest.
     func unexplainedSymptomOnset(behind stage: ElectionStage) -> Int64? {
+        // What we only hear about after a member's stall happened at some time during that stall.
+        if let stall = stall(delayingNewsOf: stage.firstEvent) { return stall.start }
+
         let member = member(at: stage.firstEvent)
         let stageStart = moment(of: stage.firstEvent)
         let possibleTriggers: [TraceSymptom] =

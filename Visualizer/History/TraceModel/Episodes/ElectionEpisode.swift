@@ -28,6 +28,12 @@ package struct ElectionEpisode {
     /// The last stage in which a member was elected. Nil if nobody was.
     package var election: ElectionStage? { stages.last(where: \.isElection) }
     package var winner: MemberID? { election.map { history.member(at: $0.firstEvent) } }
+    /// If the winner has no trace and we only heard of its victory from a member that had been frozen, that member. The
+    /// election may then have been much earlier than its events suggest.
+    package var lateWitness: MemberID? {
+        guard let election else { return nil }
+        return history.stall(delayingNewsOf: election.firstEvent)?.value.observer
+    }
     /// The leader before the first stage, if there was one.
     package var oldLeader: Replica? { stages[0].before.values.leader }
     /// The moment of the first stage.
@@ -79,7 +85,8 @@ package struct ElectionEpisode {
         let shortlyAfter = history.moment(of: election.firstEvent) + CausalHistory.noticeableTime
         let stillLeads = history.phase(at: shortlyAfter).members[previous.member]?.leads == true
         let isStateKnown = previous.activity == .paused || history.isRecorded(previous.member, at: election.firstEvent)
-        return stillLeads && isStateKnown ? previous : nil
+        let isInGap = history.gaps[previous.member, default: []].contains { $0.contains(shortlyAfter) }
+        return stillLeads && isStateKnown && !isInGap ? previous : nil
     }
 
     /// Whether the next episode began while one of this episode's faults was still active.

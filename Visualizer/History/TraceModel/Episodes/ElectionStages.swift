@@ -121,7 +121,9 @@ struct ElectionStageFinder {
         case .elected: return .elected(new.term)
         case .campaign: return .campaign(new.term)
         case .preCampaign: return .preVote
-        case .stepDown: return old.map { .stepDown($0.term) }
+        case .stepDown:
+            // A leader without a trace may have crashed and restarted instead.
+            return history.isInferred(new.member) ? nil : old.map { .stepDown($0.term) }
         case .transfer: return .transfer
         case .vote:
             // A vote makes no difference once its term has a winner.

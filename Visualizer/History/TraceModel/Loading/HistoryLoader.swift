@@ -152,8 +152,8 @@ package struct HistoryLoader: ~Copyable {
         history.faults = history.findFaults()
         history.removals = history.findRemovals()
         history.roles = history.findRoles()
-        history.gaps = history.findGaps()
         history.symptoms = history.findSymptoms()
+        history.gaps = history.findGaps()
         markUnexplainedEnds(in: &history)
         history.unfinishedLanes = Set(history.lanes.indices.filter { mayHaveLostEnd(ofLane: $0, in: history) })
 

@@ -17,7 +17,8 @@
 // already read, so the new events can't create a cycle in the causal order.
 //
 // The new events form a lane (normally one boot of a member) with epoch 0, which diagrams mark as inferred. Its times
-// are estimates, and it has no details about requests, keys or disks.
+// are estimates, and it has no details about requests, keys or disks. It doesn't show restarts either, so when a leader
+// turns up in another role, we can't tell whether it stepped down or crashed, and we claim neither.
 //
 // SHOWN BY   InferredMemberTests, Tests/Processes/Visualizer/test_cluster_pictures.py
 // READ NEXT  TraceSources.swift
@@ -50,6 +51,7 @@ struct InferredMembers {
         var lastSequence: UInt64 = 0
         var lastMoment = Int64.min
         var pending: [PendingMessage] = []
+        var lastTermAsLeader: Term?
         /// The votes that it has counted in its latest campaign.
         var votesGranted = 0
         var votesRejected = 0
@@ -144,12 +146,10 @@ struct InferredMembers {
             emit(.configurationChanged(.init(index: .zero, configuration: configuration)), on: &sender, at: moment)
         }
         let receivedCommit = deliverPrerequisites(of: message, to: &sender, at: moment)
+        if isOutdated(message, from: sender) { return }
 
         switch message.type {
-        case .preVote:
-            // A pre-vote request carries the term that the sender would campaign in, which is one more than its own.
-            let term = Term(rawValue: max(1, message.term.rawValue) - 1)
-            changeRole(to: .preCandidate, in: term, on: &sender, at: moment)
+        case .preVote: changeRole(to: .preCandidate, in: Self.senderTerm(of: message), on: &sender, at: moment)
         case .vote: changeRole(to: .candidate, in: message.term, on: &sender, at: moment)
         case .app, .heartbeat, .snap, .timeoutNow:
             // Only a leader sends these. A traced append only counts its entries, so we copy them from the receiver.
@@ -160,18 +160,39 @@ struct InferredMembers {
             }
             advanceCommit(to: message.commit, on: &sender, at: moment)
         case .voteResp, .preVoteResp: castVote(message, on: &sender, at: moment)
-        case .appResp, .heartbeatResp, .prop, .readIndex:
-            // A follower sends these to its leader. Forwarded requests don't carry a term.
-            let term = message.term == .zero ? sender.replica.term : message.term
-            follow(message.to, in: term, on: &sender, at: moment)
+        case .appResp, .heartbeatResp:
+            // A follower sends these to its leader. But any member sends one to tell a deposed leader about a new term.
+            guard let leader = traced[message.to], leader.role == .leader, leader.term == message.term else { return }
+            follow(message.to, in: message.term, on: &sender, at: moment)
 
-            guard message.type == .appResp, !message.reject, let leader = traced[message.to] else { return }
+            guard message.type == .appResp, !message.reject else { return }
             copyLog(upTo: message.index, from: leader, to: &sender, at: moment)
             let durableIndex = min(message.index, sender.replica.last)
             emit(.writeDurable(.init(ticket: 0, index: durableIndex)), on: &sender, at: moment)
             advanceCommit(to: min(receivedCommit, message.index), on: &sender, at: moment)
         default: break
         }
+    }
+
+    /// Whether a member has moved on since it sent `message`. We can read its messages in the wrong order, because they
+    /// travel over several connections, and a frozen receiver only reads its share much later.
+    private func isOutdated(_ message: TraceMessage, from sender: UntracedMember) -> Bool {
+        // A member's term never decreases. Forwarded requests don't carry one, so they always count as outdated.
+        let term = Self.senderTerm(of: message)
+        guard term == sender.replica.term else { return term < sender.replica.term }
+
+        // Within a term, a member campaigns at most once. If it wins, it leads until it gives up for good.
+        let isLeader = sender.replica.role == .leader
+        return switch message.type {
+        case .vote: true
+        case .app, .heartbeat, .snap, .timeoutNow: sender.lastTermAsLeader == term && !isLeader
+        default: false
+        }
+    }
+
+    /// A pre-vote request carries the term that its sender would campaign in, which is one more than its own.
+    private static func senderTerm(of message: TraceMessage) -> Term {
+        message.type == .preVote ? Term(rawValue: max(1, message.term.rawValue) - 1) : message.term
     }
 
     // MARK: - Receive events
@@ -247,7 +268,9 @@ struct InferredMembers {
         to role: TraceRole, in term: Term, on member: inout UntracedMember, at moment: Int64
     ) {
         guard member.replica.role != role || member.replica.term != term else { return }
-        if role != .leader {
+        if role == .leader {
+            member.lastTermAsLeader = term
+        } else {
             member.votesGranted = 0
             member.votesRejected = 0
         }

@@ -233,7 +233,8 @@ extension MemberState {
         // We only know that a new leader has just won if we also saw it in the previous phase.
         let isNewLeader = leads && (!previous.leads || previous.term != term)
         if isNewLeader { changes.append(previous.isUp ? .won(term) : .leads(term)) }
-        if previous.leads, !leads { changes.append(.steppedDown) }
+        // A leader without a trace may have crashed and restarted instead.
+        if previous.leads, !leads, !isInferred { changes.append(.steppedDown) }
         if previous.isLearner, !isLearner { changes.append(.promoted) }
 
         if delay != previous.delay { changes.append(.delayed(milliseconds: delay)) }

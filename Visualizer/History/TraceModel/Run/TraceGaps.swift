@@ -25,6 +25,8 @@ private struct UnknownPeriod {
 extension CausalHistory {
     /// How long we trust an untraced member's last known role when it sends nothing that confirms it.
     private static let inferredRoleLifetime: Int64 = 2_000_000_000
+    /// The same after its last message as a leader, when the missing heartbeats show that something has happened.
+    private static let inferredLeaderLifetime: Int64 = 200_000_000
     /// Messages that arrive within this time of a lane's last event, or of the end of their receiver's stall, may have
     /// been sent just before a crash.
     private static let lateMessageAllowance: Int64 = 2_000_000_000
@@ -112,22 +114,45 @@ extension CausalHistory {
         return UnknownPeriod(member: member, start: start, end: nextReport.map(moment) ?? .max)
     }
 
-    /// The periods in which an untraced member sent no messages that reveal its role.
+    /// The periods in which no messages reveal an untraced member's role.
     private func unknownPeriods(inInferredLane lane: Lane) -> [UnknownPeriod] {
-        let revealingTypes: [TraceMessageType] = [.app, .appResp, .heartbeat, .heartbeatResp, .preVote, .vote]
-        var sendTimes: [Int64] = []
+        var confirmations: [Interval<RoleChanged>] = []
+        var current = RoleChanged()
         for event in lane.events {
-            guard let sent = payload(RaftMessageSent.self, at: event) else { continue }
-            if revealingTypes.contains(sent.message.type) { sendTimes.append(moments[event]) }
+            if let change = payload(RoleChanged.self, at: event) { current = change }
+            guard payload(RaftMessageSent.self, at: event)?.message.confirms(current) == true else { continue }
+            if !confirmations.isEmpty { confirmations[confirmations.count - 1].end = moments[event] }
+            confirmations.append(Interval(moments[event], .max, current))
         }
 
-        var periods = [UnknownPeriod(member: lane.member, start: .min, end: sendTimes.first ?? .max)]
-        let nextTimes = sendTimes.dropFirst() + [span.upperBound]
-        for (sentAt, nextAt) in zip(sendTimes, nextTimes) where nextAt - sentAt > Self.inferredRoleLifetime {
-            let isFinalMessage = sentAt == sendTimes.last
-            periods.append(UnknownPeriod(member: lane.member, start: sentAt, end: isFinalMessage ? .max : nextAt))
+        // Each confirmation lasts until the next, unless that takes too long to come.
+        var periods = [UnknownPeriod(member: lane.member, start: .min, end: confirmations.first?.start ?? .max)]
+        for (index, confirmation) in confirmations.enumerated() {
+            let keepsRole = index + 1 < confirmations.count && confirmations[index + 1].value == confirmation.value
+            let isLastAsLeader = confirmation.value.role == .leader && !keepsRole
+            let lifetime = isLastAsLeader ? Self.inferredLeaderLifetime : Self.inferredRoleLifetime
+            guard min(confirmation.end, span.upperBound) - confirmation.start > lifetime else { continue }
+            periods.append(UnknownPeriod(member: lane.member, start: confirmation.start, end: confirmation.end))
+        }
+
+        // If we only hear of a new role when a frozen member runs again, it may date from any time during the freeze.
+        for change in events(of: EventKinds(RoleChanged.kind), in: lane.events) {
+            guard let stall = stall(delayingNewsOf: change) else { continue }
+            periods.append(UnknownPeriod(member: lane.member, start: stall.start, end: moments[change]))
         }
         return periods
+    }
+
+    /// The stall during which an untraced member's event may really have happened, because we inferred it from a
+    /// message that its receiver read right afterward. Nil for any other event.
+    func stall(delayingNewsOf event: Int) -> Interval<Symptom>? {
+        guard lanes[lane(of: event)].isInferred else { return nil }
+        let evidence = events(after: event, limit: .max).first { kinds[$0] == RaftMessageSent.kind.number }
+        guard let receiver = payload(RaftMessageSent.self, at: evidence)?.message.to else { return nil }
+        return symptoms.first { stall in
+            guard stall.value.kind == .processStalled, stall.value.observer == receiver else { return false }
+            return stall.start < moments[event] && moments[event] - Self.onsetTolerance < stall.end
+        }
     }
 
     /// Deduces a member's role after a gap from its next messages, such as heartbeats. Nil if they don't reveal it.
@@ -213,5 +238,17 @@ extension CausalHistory {
 
     private func endsStall(_ event: Int) -> Bool {
         payload(SymptomObserved.self, at: event)?.symptom == .processStalled
+    }
+}
+
+extension TraceMessage {
+    /// Whether this message shows that its sender still has a role. One that was delayed may show an earlier role.
+    fileprivate func confirms(_ state: RoleChanged) -> Bool {
+        switch state.role {
+        case .leader: (type == .app || type == .heartbeat) && term == state.term
+        case .follower: (type == .appResp || type == .heartbeatResp) && term == state.term
+        case .candidate: type == .vote && term == state.term
+        case .preCandidate: type == .preVote && term > state.term
+        }
     }
 }

@@ -118,6 +118,9 @@ extension ElectionEpisode {
             return causes + [last]
         }
 
+        // If we can't date the victory, we can't say that it came after a recovery.
+        if lateWitness != nil { return causes }
+
         let supporters = winningVotes(at: election.firstEvent, in: election).members
         let helpful = recoveries.filter { step in
             let involvesSupporter = step.change?.members.contains(where: supporters.contains) == true
@@ -233,7 +236,7 @@ extension ElectionEpisode {
 
     /// Works out what the time between `cause` and the victory was spent on (CriticalPath.swift).
     private func measureDelay(in list: inout StepList, since cause: EpisodeStep?) {
-        guard let victory = election?.firstEvent else { return }
+        guard let victory = election?.firstEvent, lateWitness == nil else { return }
         let winner = history.member(at: victory)
         let campaign = history.roleChange(before: victory) ?? victory
         let attemptStart = preVoteEvent(before: campaign) ?? campaign
