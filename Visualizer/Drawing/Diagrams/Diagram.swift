@@ -27,6 +27,8 @@ package struct DiagramRequest: Sendable {
     package internal(set) var episode: Episode?
     /// The members that the user asked about. Empty means any member.
     var subjects: [MemberID] = []
+    /// Whether the user named a key, which we only treat as a prefix if no request uses that very key.
+    var prefersWholeKey = false
     /// Whether the user typed `draw`, rather than running `visualizer`.
     package var isAtPrompt = false
     /// Whether to leave out the title and captions, for use in someone else's slides.

@@ -36,7 +36,7 @@ extension DiagramRequest {
         return matchingKind
     }
 
-    /// Narrows the choice to a member or a key prefix. If `subject` could be either, it's taken as a member.
+    /// Narrows the choice to a member, a key or a prefix. If `subject` could be either, it's taken as a member.
     package mutating func choose(subject: String, for kind: DiagramKind) throws(DiagramError) {
         let isMember =
             switch kind {
@@ -50,8 +50,8 @@ extension DiagramRequest {
             subjects = try memberFilter.chosenMembers(names)
             if kind == .timeline { filter.members = [subject] }
         } else {
-            // Keys always match by prefix, so a trailing wildcard adds nothing.
-            filter.keys = [subject.hasSuffix("*") ? String(subject.dropLast()) : subject]
+            prefersWholeKey = !subject.hasSuffix("*")
+            filter.keys = [prefersWholeKey ? subject : String(subject.dropLast())]
         }
     }
 
@@ -101,6 +101,18 @@ extension DiagramRequest {
     func chosenRequest(_ kind: DiagramKind) -> (arrival: Int?, typed: PromptRequest?) {
         if let episode { return (episode.firstEvent(in: history), nil) }
 
+        // `read a` means `get a`, even if `get ab` came later.
+        if prefersWholeKey {
+            var narrowed = self
+            narrowed.filter.hasWholeKeys = true
+            let match = narrowed.latestRequest(kind)
+            if match.arrival != nil || match.typed != nil { return match }
+        }
+        return latestRequest(kind)
+    }
+
+    /// Finds the latest read or write that matches the filter. See `chosenRequest` for the result.
+    private func latestRequest(_ kind: DiagramKind) -> (arrival: Int?, typed: PromptRequest?) {
         // We prefer requests that involve a key. Routine lease renewals are traced with the same method as lease
         // grants, so a request without a key only counts if the user entered it, or as a last resort.
         let keyMethods: Set<TraceMethod> = kind == .read ? ReadEpisode.methods : [.put, .deleteRange, .txn]
@@ -125,8 +137,8 @@ extension DiagramRequest {
     private func lastPromptRequest(_ methods: Set<TraceMethod>) -> PromptRequest? {
         history.promptRequests.last { request in
             guard methods.contains(history.method(of: request)) else { return false }
-            let key = request.arguments.dropFirst().first
-            return filter.keys.allSatisfy { prefix in key?.hasPrefix(prefix) == true }
+            guard !filter.keys.isEmpty else { return true }
+            return request.arguments.dropFirst().first.map(filter.selects(key:)) == true
         }
     }
 

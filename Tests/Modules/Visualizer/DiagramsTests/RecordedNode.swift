@@ -38,6 +38,8 @@ final class RecordedNode {
     private var keys: [String: (version: Int, generation: Int, create: Int64, exists: Bool)] = [:]
     /// The records in the store's file.
     private var records: [(key: String, main: Int64, sub: Int, isDelete: Bool)] = []
+    /// Every change so far, in which reads look up their values.
+    private var writes: [RevisionWritten] = []
 
     /// The true time, which a test's members share and advance.
     final class Clock {
@@ -223,6 +225,7 @@ final class RecordedNode {
         event.generation = state.generation
         keys[change.key] = state
         records.append((change.key, revision, sub, change.value == nil))
+        writes.append(event)
         tracer.emit(event)
     }
 
@@ -297,11 +300,12 @@ final class RecordedNode {
         }
         if !serializable { waitForReadIndex(request, behind: behind) }
         let target = requested == 0 ? revision : requested
+        let written = writes.last { keyExists && $0.key == key(keyName) && $0.main.rawValue <= target }
         wait(3)
         tracer.emit(
             RangeEvaluated(
                 key: key(keyName), rangeEnd: TraceBytes(), revision: .init(rawValue: target), found: keyExists ? 1 : 0,
-                returned: keyExists ? 1 : 0))
+                returned: keyExists ? 1 : 0, values: written.map { [$0.storedValue] } ?? []))
         tracer.emit(RequestCompleted(request: request, revision: .init(rawValue: revision), code: 0, sizeBytes: 44))
         tracer.cause = .none
         wait(6)

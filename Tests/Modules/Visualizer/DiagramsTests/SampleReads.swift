@@ -54,13 +54,13 @@ extension SampleHistories {
         }
 
         /// The key is looked up and the response is sent.
-        func reply(_ node: Int, _ request: EventSequence, at revision: Revision) {
+        func reply(_ node: Int, _ request: EventSequence, with value: TraceBytes, at revision: Revision) {
             let tracer = nodes[node].tracer
             nodes[node].wait(60)
             tracer.emit(
                 RangeEvaluated(
                     key: TraceBytes(ByteSlice(utf8: "x")), rangeEnd: TraceBytes(), revision: revision, found: 1,
-                    returned: 1))
+                    returned: 1, values: [TraceValue(value: value, valueBytes: 1, modified: revision)]))
             tracer.emit(RequestCompleted(request: request, revision: revision, code: 0, sizeBytes: 44))
             nodes[node].wait(40)
             tracer.emit(ResponsesSent(responses: 1, sizeBytes: 44))
@@ -84,7 +84,7 @@ extension SampleHistories {
     static func followerRead() -> CausalHistory {
         var cluster = Cluster()
         cluster.write(1, "2", 11, index: 6)
-        cluster.reply(1, cluster.read(1, serializable: true), at: 11)
+        cluster.reply(1, cluster.read(1, serializable: true), with: "2", at: 11)
 
         // The serializable read above returned the old value. A linearizable one asks the leader for a read index.
         let request = cluster.read(1)
@@ -131,7 +131,7 @@ extension SampleHistories {
         cluster.write(1, "3", 12, index: 7)
         follower.cause = indexKnown
         follower.emit(EntriesApplied(applied: 7))
-        cluster.reply(1, request, at: 12)
+        cluster.reply(1, request, with: "3", at: 12)
         return CausalHistory.of(cluster.nodes)
     }
 

@@ -397,6 +397,7 @@ extension CaptionFormatter {
             case .fsync(let members) where members.count > 1: "waiting for slow disks (fsync on \(list(members)))"
             case .fsync(let members): "waiting for \(list(members))'s disk (fsync)"
             case .messages(let members): "waiting for messages between \(list(Array(members)))"
+            case .lostMessage(let receiver): "waiting for a reply to a lost message to \(names[receiver])"
             case .electionTimer(let member): "waiting for \(names[member])'s election timer"
             case .frozen(let member): "waiting for \(names[member]), which wasn't running"
             case .voters(let running, let all): "with only \(running) of \(all) voters running"

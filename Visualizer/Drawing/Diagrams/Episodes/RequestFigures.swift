@@ -123,6 +123,11 @@ extension EpisodeFigure {
         headline += effect(of: write)
         if let missingMajority = missingMajority(of: write) {
             summary.append(missingMajority)
+            if let commit = laterCommit(of: write) { summary.append(commit) }
+            stepList.unexplainedDelay = nil
+        } else if write.isReplacedByAlarm {
+            let name = formatter.names[write.members.contacted]
+            summary.append("It changed nothing. \(name) had no space for it, and raised the NOSPACE alarm instead.")
             stepList.unexplainedDelay = nil
         } else if let explanation = explanation(of: write) {
             summary.append(explanation)
@@ -153,6 +158,8 @@ extension EpisodeFigure {
     private func effect(of write: WriteEpisode) -> String {
         if write.client.reply == .success { return write.isLost ? " Another entry replaced it anyway." : "" }
         return switch write.effect {
+        case .applied where write.changes.isEmpty && [.txn, .deleteRange].contains(write.path.request.method):
+            " It was applied, with no key change on record."
         case .applied: write.client.isReplyUnknown ? " It took effect." : " It took effect anyway."
         case .discarded: write.truncation == nil ? " It will never take effect." : " It was discarded."
         case .undecided where formatter.history.mayContinue: " The loaded traces show no effect."
@@ -174,9 +181,18 @@ extension EpisodeFigure {
             + "\(leader) only heard of a copy on \(fraction) disks, and needed \(write.members.majority)."
     }
 
+    /// Completes `missingMajority` for an entry that was committed after all. Nil if it wasn't.
+    private func laterCommit(of write: WriteEpisode) -> String? {
+        guard write.effect == .applied || write.effect == .refused else { return nil }
+        let refusal = write.effect == .refused ? ", but it was refused when applied and changed nothing" : ""
+        guard let commit = write.lateCommit else { return "It was committed later\(refusal)." }
+        return "\(formatter.names[commit.leader]) committed it later, as leader of term \(commit.term)\(refusal)."
+    }
+
     /// Explains how any other write ended, or returns nil if the steps say it all.
     private func explanation(of write: WriteEpisode) -> String? {
         if write.effect == .refused {
+            guard write.wasRefusalReported else { return "It was refused when applied, so it changed nothing." }
             return "The error came only when the members applied the entry, so it changed nothing."
         }
         if write.client.reply == .success {
@@ -213,6 +229,7 @@ extension EpisodeFigure {
         self.init(read.stepList, read.client, read.members, Client(command: command, result: "result"), formatter)
         claims = read.claims
         if formatter.level == .details { waterfall = Waterfall(read.path, in: formatter.history) }
+        if let attempt = read.earlierAttempt { describeRetry(of: attempt, isSameClient: read.isFromPrompt) }
 
         if read.client.reply == .success {
             if let range = read.range { describeResult(range, of: read, command: "`\(command)`") }
@@ -221,6 +238,17 @@ extension EpisodeFigure {
         } else if !read.client.isReplyUnknown, endedWithoutReadIndex(read) {
             let name = formatter.names[read.members.contacted]
             summary.append("\(name) had not confirmed that its data was up to date, so it returned none.")
+        }
+    }
+
+    /// Tells how long a failed attempt kept the client waiting before this read.
+    private mutating func describeRetry(of attempt: ReadEpisode, isSameClient: Bool) {
+        let name = formatter.names[attempt.members.contacted]
+        let wait = formatter.durationPhrase(" after ", attempt.client.end.moment - attempt.client.start.moment)
+        if isSameClient {
+            summary.append("\(name) rejected the first attempt\(wait), and the client retried automatically.")
+        } else {
+            summary.append("This may be a retry: \(name) had just rejected the same read\(wait).")
         }
     }
 
@@ -244,8 +272,8 @@ extension EpisodeFigure {
         } else if range.returned == 0 {
             headline = "\(command) counted \(foundKeys)\(latency), and returned only that count."
             client?.result = foundKeys
-        } else if let written = read.value {
-            let value = CaptionFormatter.value(written)
+        } else if let returned = range.values.first {
+            let value = CaptionFormatter.value(returned)
             headline = "\(command) returned `\(value)`\(latency)."
             client?.result = "\"\(value)\""
         } else {
@@ -261,6 +289,9 @@ extension EpisodeFigure {
     private func freshness(of read: ReadEpisode) -> [String] {
         let name = formatter.names[read.members.contacted]
         let request = read.path.request
+        if let written = read.contradictedWrite {
+            return ["That isn't what revision \(written.main) wrote, so \(name)'s data is probably corrupt."]
+        }
         if let missed = read.missedWrite {
             let write = "`\(CaptionFormatter.command(missed.change))` (revision \(missed.change.main))"
             return [
@@ -322,6 +353,10 @@ extension CaptionFormatter {
         if let measured = history.elapsed(from: request.arrival, to: request.end.event), !wasReplyPaused(request) {
             nanoseconds = measured
         }
+
+        // If the steps include an earlier attempt, the client has been waiting since then.
+        let firstRequest = steps.steps.first { if case .request = $0.kind { true } else { false } }
+        if let firstRequest { nanoseconds += request.start.moment - firstRequest.moment }
         return durationPhrase(request.reply.isFailure ? " after " : " in ", nanoseconds)
     }
 

@@ -301,8 +301,9 @@ struct SequenceLayout {
             while words.count > 1, words.joined(separator: " ").count > Self.labelLimit { words.removeLast() }
             let label = CaptionFormatter.truncated(of: words.joined(separator: " "), limit: Self.labelLimit)
             return MessageGroup(label: label, hub: Self.clientColumn, statuses: [column: .received])
-        case .reply:
-            let label = CaptionFormatter.truncated(of: client.result, limit: Self.labelLimit)
+        case .reply(let reply):
+            let label = CaptionFormatter.truncated(
+                of: reply.isFailure ? "error" : client.result, limit: Self.labelLimit)
             return MessageGroup(
                 label: label, hub: column, statuses: [Self.clientColumn: .received], style: Palette.message.reply)
         default: return nil

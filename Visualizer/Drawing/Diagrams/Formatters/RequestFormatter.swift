@@ -62,7 +62,7 @@ enum RequestFormatter {
     }
 
     /// Formats a value of `fullSize` bytes that starts with `recorded`.
-    private static func value(_ recorded: TraceBytes, fullSize: Int, limit: Int) -> String {
+    static func value(_ recorded: TraceBytes, fullSize: Int, limit: Int) -> String {
         if let label = KubernetesFormatter.value(recorded.slice) { return Typography.shortened(label, limit: limit) }
         guard fullSize > recorded.count else { return Typography.printable(recorded, limit: limit) }
 

@@ -74,17 +74,23 @@ extension SpaceTimeLanes {
         page.canvas.write(
             RichText(command, size: Self.fontSize, color: color, isBold: true), at: Point(start + indent, firstLaneY))
 
-        // The request and the response only get an arrow if a member recorded them.
+        // Requests and responses only get an arrow if a member recorded them. A retry adds a second pair.
+        for step in steps { drawClientArrow(of: step) }
+        if lastStep.isReply { drawResult(client.result, color: color, barEnd: end) }
+    }
+
+    private mutating func drawClientArrow(of step: EpisodeStep) {
+        let memberEnd = Point(axis.x(step.instant), laneY(of: step.member) - Self.laneHeight / 2)
         let clientEdge = firstLaneY + Self.laneHeight / 2
-        let memberEdge = laneY(of: firstStep.member) - Self.laneHeight / 2
-        if !firstStep.isAtClient {
+        switch step.kind {
+        case .request:
             let style = ArrowStyle(color: Palette.text, width: LineWidth.normal)
-            drawLine(from: Point(start, clientEdge), to: Point(start + ClientLayout.arrowWidth, memberEdge), style)
-        }
-        if lastStep.isReply {
+            drawLine(from: Point(memberEnd.x - ClientLayout.arrowWidth, clientEdge), to: memberEnd, style)
+        case .reply(let reply):
+            let color = reply.isFailure ? Palette.fault : Palette.successText
             let style = ArrowStyle(color: color, width: LineWidth.normal)
-            drawLine(from: Point(end - ClientLayout.arrowWidth, memberEdge), to: Point(end, clientEdge), style)
-            drawResult(client.result, color: color, barEnd: end)
+            drawLine(from: memberEnd, to: Point(memberEnd.x + ClientLayout.arrowWidth, clientEdge), style)
+        default: break
         }
     }
 

@@ -89,8 +89,15 @@ struct CaptionFormatter {
 
     /// Formats a written value, truncated to `limit` characters.
     static func value(_ written: RevisionWritten, limit: Int = 24) -> String {
-        if written.valueBytes == 0 { return "(empty)" }
-        return truncated(of: RequestFormatter.value(written, limit: MaxLength.valueBeforeTruncation), limit: limit)
+        value(written.storedValue, limit: limit)
+    }
+
+    /// Formats a value that was written or read, truncated to `limit` characters.
+    static func value(_ stored: TraceValue, limit: Int = 24) -> String {
+        if stored.valueBytes == 0 { return "(empty)" }
+        let text = RequestFormatter.value(
+            stored.value, fullSize: stored.valueBytes, limit: MaxLength.valueBeforeTruncation)
+        return truncated(of: text, limit: limit)
     }
 
     /// Cuts text down to `limit` characters, including the ellipsis.

@@ -287,7 +287,7 @@ struct MVCCFigure {
     /// Describes a client's read at an old revision. If there was none, suggests one that would work.
     private mutating func explainHistoricalRead(_ read: KeyspaceHistory.Lookup?, exampleKey: ByteSlice) {
         if let read {
-            diagram.addStep("\(quotedCommand(read)) saw the values in the marked column.")
+            diagram.addStep("\(quotedCommand(read)) read from the marked column.")
             return
         }
         for revision in readableOldRevisions.reversed() {

@@ -65,7 +65,7 @@ extension Timeline {
             interval: interval,
             episodeNumber: episodeNumber,
             command: request.command,
-            result: request.result(run.storeActivity, at: interval.end),
+            result: request.result,
             endpoint: contactedMember ?? request.promptRequest?.endpoints)
 
         requests.append(Interval(interval.start, interval.end, Self.bar(for: described)))
@@ -146,7 +146,7 @@ extension Timeline {
         }
         guard request.outcome != .success, request.isProposed else { return nil }
         guard let entry = request.entry else { return request.isDiscarded ? "never committed" : "no commit on record" }
-        guard entry.applied.code == 0 else { return nil }
+        guard !entry.applied.refusesWrite else { return nil }
         return request.outcome == .notRecorded ? "took effect" : "committed anyway at \(timestamp(entry.moment))"
     }
 
@@ -305,10 +305,10 @@ extension RunRequest {
         return CaptionFormatter.truncated(of: reason, limit: RequestTextLimit.failureReason)
     }
 
-    /// Describes the outcome as the client saw it. `moment` is when the request ended.
-    fileprivate func result(_ store: StoreActivity, at moment: Int64) -> String {
+    /// Describes the outcome as the client saw it.
+    fileprivate var result: String {
         switch outcome {
-        case .success: response(store, at: moment)
+        case .success: response
         case .failure: failureReason.map { "failed (\($0))" } ?? "failed"
         case .cancelled: "client gave up"
         case .memberEnded: "no reply before the member went down"
@@ -318,10 +318,9 @@ extension RunRequest {
     }
 
     /// Summarizes a successful response.
-    private func response(_ store: StoreActivity, at moment: Int64) -> String {
-        // Traces don't record the value that a read returned, but we can often look up the write that it saw.
+    private var response: String {
         if let range, received?.method == .range {
-            if let written = store.value(of: range, at: moment) { return CaptionFormatter.value(written) }
+            if let value = range.values.first { return CaptionFormatter.value(value) }
             if range.found == 0 { return "not found" }
             let keys = Typography.pluralized(range.found, "key")
             return range.returned < range.found ? "counted " + keys : keys

@@ -5,7 +5,7 @@
 // that check, and may return stale data.
 //
 // `ReadPath` has found the read's events in the traces. This file draws the conclusions that a diagram states: whether
-// the leader was confirmed, what value the read returned, and whether that value was stale.
+// the leader was confirmed, whether the result was stale or corrupt, and whether the client had to retry.
 //
 // READ NEXT  ElectionStages.swift
 
@@ -22,6 +22,10 @@ package struct ReadEpisode {
 
     /// The request methods that we treat as reads.
     package static let methods: Set<TraceMethod> = [.range, .readOnlyTxn]
+    /// The gRPC status code that invites a client to retry.
+    private static let unavailable: UInt64 = 14
+    /// We expect an automatic retry to follow its error within this many nanoseconds (500 ms).
+    private static let longestRetryPause: Int64 = 500_000_000
 
     package init(_ path: ReadPath, in history: CausalHistory) {
         self.history = history
@@ -82,29 +86,45 @@ package struct ReadEpisode {
         path.request.method == .range ? history.payload(RangeEvaluated.self, at: path.evaluated) : nil
     }
 
-    /// The write whose value a single-key read returned. Nil for any other read, or if we can't be sure.
-    package var value: RevisionWritten? {
-        guard let event = path.evaluated, let range else { return nil }
-        let returnedOneValue = range.returned > 0 && !range.keysOnly && range.rangeEnd.isEmpty
-        guard returnedOneValue else { return nil }
-
-        // Reads don't record their values in the trace, so we look up the key's last write.
-        guard let keyspace = history.state(at: history.cut(through: event)).keyspaces[members.contacted],
-            let lastWrite = keyspace.record(of: range.key.slice, at: range.revision)?.written
-        else { return nil }
-
-        // A revision that we haven't seen could have overwritten it. That's no concern if we only missed revisions by
-        // reading the start of a long trace as an outline. An outline only skips generated load, which always writes
-        // the same value.
-        let startsWithOutline = history.detailedRange.lowerBound > .min
-        if startsWithOutline, history.eventsAfterGaps.isEmpty, keyspace.untraced.isEmpty { return lastWrite }
-
-        // Otherwise we must have seen every revision between the write and the read.
-        let revisions = keyspace.records.map(\.written.main)
-        let seenCount = Set(revisions.filter { $0 > lastWrite.main && $0 <= range.revision }).count
-        let expectedCount = range.revision.rawValue &- lastWrite.main.rawValue
-        return Int64(seenCount) == expectedCount ? lastWrite : nil
+    /// The write that the returned value claims to come from, if it wrote something else. Raft can't prevent that: it
+    /// keeps the members' logs identical, but doesn't notice when a database file is corrupted afterward.
+    package var contradictedWrite: RevisionWritten? {
+        guard let range, let returned = range.values.first else { return nil }
+        let writes = history.events(of: EventKinds(RevisionWritten.kind), in: 0..<history.count)
+            .compactMap { history.payload(RevisionWritten.self, at: $0) }
+            .filter { $0.key == range.key && $0.main == returned.modified && $0.change == .put }
+        return writes.contains { $0.storedValue == returned } ? nil : writes.last
     }
+
+    // MARK: - Retries
+
+    /// The failed request that this one repeats. A member rejects a waiting read when its leader changes, and clients
+    /// such as etcdctl then send it again without telling their user.
+    ///
+    /// If we have the prompt's record, this is the command's first attempt. Otherwise it's an identical request that
+    /// had just failed, which may have come from another client.
+    package var earlierAttempt: ReadEpisode? {
+        let prompt = history.promptRequest(at: path.received)
+        var failures: [Int] = []
+        for rejection in history.events(of: EventKinds(RequestRejected.kind), in: 0..<history.count) {
+            guard history.payload(RequestRejected.self, at: rejection)?.code == Self.unavailable else { continue }
+            guard let arrival = history.request(endingAt: rejection), history.promptRequest(at: arrival) == nil,
+                let request = history.request(at: arrival), request.asksForSame(as: path.request)
+            else { continue }
+
+            let pause = client.start.moment - history.moment(of: rejection)
+            let wallTime = history.time(of: arrival)?.wall ?? 0
+            let isRelated = prompt?.matches(request, at: wallTime) ?? (pause < Self.longestRetryPause)
+            if history.isDisplayed(rejection, before: path.received), isRelated { failures.append(arrival) }
+        }
+        guard let first = failures.min(by: history.isDisplayed), let attempt = history.readPath(from: first) else {
+            return nil
+        }
+        return ReadEpisode(attempt, in: history)
+    }
+
+    /// Whether a prompt recorded the client's side, so we know that `earlierAttempt` belongs to the same command.
+    package var isFromPrompt: Bool { history.promptRequest(at: path.received) != nil }
 
     /// What a diagram of this read asserts, for tests to check against the simulator (Claims.swift).
     package var claims: [Claim] {
@@ -116,8 +136,20 @@ package struct ReadEpisode {
     }
 }
 
+extension RevisionWritten {
+    /// The value as a read should return it.
+    package var storedValue: TraceValue { TraceValue(value: value, valueBytes: valueBytes, modified: main) }
+}
+
 extension RequestReceived {
     package var isRead: Bool { ReadEpisode.methods.contains(method) }
+
+    /// Whether two requests are the same, apart from the number that the server gave each call.
+    fileprivate func asksForSame(as other: RequestReceived) -> Bool {
+        var renumbered = self
+        renumbered.call = other.call
+        return renumbered == other
+    }
 
     /// Whether it looks like the read behind `/health` (of a zero byte) or `etcdctl endpoint health` (of "health").
     var looksLikeHealthCheck: Bool {

@@ -30,8 +30,9 @@ package struct WriteEpisode {
     /// A commit by a later leader, which commits inherited entries along with one of its own (Raft paper, 5.4.2).
     package struct LateCommit {
         let event: Int
-        /// The later leader's term.
-        let term: Term
+        /// The later leader and its term.
+        package let leader: MemberID
+        package let term: Term
         /// The voters known to have had the entry on disk by then.
         let holders: [MemberID]
     }
@@ -55,6 +56,8 @@ package struct WriteEpisode {
     package static let methods: Set<TraceMethod> = [
         .put, .deleteRange, .txn, .compact, .lease, .auth, .memberChange, .other,
     ]
+    /// The gRPC status code for a full database.
+    private static let resourceExhausted: UInt64 = 8
 
     package init(_ path: WritePath, in history: CausalHistory) {
         self.history = history
@@ -76,7 +79,7 @@ package struct WriteEpisode {
 
         applied = history.applyEvent(of: path)
         if let entry = history.payload(EntryApplied.self, at: applied) {
-            effect = entry.code == 0 ? .applied : .refused
+            effect = entry.refusesWrite ? .refused : .applied
         } else if path.proposed == nil {
             effect = .notProposed
         } else if hasEntry, history.applyEvent(rulingOut: leaderPath.index, leaderPath.term) != nil {
@@ -104,7 +107,9 @@ package struct WriteEpisode {
 
         let logs = history.state(at: history.cut(through: commit)).replicas.values
         let holders = logs.filter { $0.term(at: index) == leaderPath.term && $0.durable >= index }.map(\.member)
-        return LateCommit(event: commit, term: committer.term, holders: members.voters.filter(holders.contains))
+        return LateCommit(
+            event: commit, leader: committer.member, term: committer.term,
+            holders: members.voters.filter(holders.contains))
     }
 
     /// The event in which the original leader deleted the entry from its log, perhaps after a restart. Nil if it
@@ -140,6 +145,20 @@ package struct WriteEpisode {
         return !wasKilled && !client.isReplyUnknown && leaderEnd >= client.end.moment
     }
 
+    /// Whether the client's error is the one from applying the entry, rather than an earlier one such as a timeout.
+    package var wasRefusalReported: Bool {
+        guard let applied = path.applied, let reply = client.end.event else { return false }
+        return client.reply.isFailure && reply > applied
+    }
+
+    /// Whether the write didn't fit into the quota, so that the member proposed the NOSPACE alarm in its place.
+    package var isReplacedByAlarm: Bool {
+        guard path.proposed == nil, let rejected = path.rejected else { return false }
+        guard history.payload(RequestRejected.self, at: rejected)?.code == Self.resourceExhausted else { return false }
+        let proposals = history.events(of: EventKinds(RequestProposed.kind), in: path.received..<rejected)
+        return proposals.contains { history.record(at: $0).causes.contains(EventSequence(rawValue: client.number)) }
+    }
+
     /// The changes that the write made to keys.
     package var changes: [RevisionWritten] { applied.map(history.changes) ?? [] }
 
@@ -158,4 +177,10 @@ package struct WriteEpisode {
         if effect == .discarded { claims.append(.overwritten(leaderPath.index, leaderPath.term)) }
         return claims
     }
+}
+
+extension EntryApplied {
+    /// Whether the write that's waiting for this entry fails and changes nothing. That includes the NOSPACE alarm,
+    /// which older traces record as the proposal of the write that didn't fit.
+    package var refusesWrite: Bool { code != 0 || method == .alarm }
 }

@@ -25,6 +25,8 @@ package struct Filter: Hashable, Sendable {
     package var indexes: ClosedRange<UInt64>?
     /// Only keys that begin with one of these prefixes.
     package var keys: [String] = []
+    /// Whether `keys` are whole keys rather than prefixes.
+    package var hasWholeKeys = false
     /// Keys that begin with one of these prefixes are left out, unless `keys` selects them.
     package var hiddenKeys: [String] = []
     /// Only the request with this number, which is the sequence number of its `request-received`.
@@ -75,12 +77,15 @@ extension Filter {
         let slice = key.slice
         let text = slice.view.lossyText
         if keys.isEmpty { return !hiddenKeys.contains { text.hasPrefix($0) } }
-        return keys.contains { text.hasPrefix($0) }
+        return selects(key: text)
     }
+
+    /// Whether the filter explicitly asks for a key.
+    package func selects(key: String) -> Bool { keys.contains { hasWholeKeys ? key == $0 : key.hasPrefix($0) } }
 
     /// Whether a key range overlaps one of the prefixes in `keys`. If there are none, only its first key is checked.
     package func allows(_ key: TraceBytes, upTo rangeEnd: TraceBytes) -> Bool {
-        if keys.isEmpty { return allows(key: key) }
+        if keys.isEmpty || hasWholeKeys { return allows(key: key) }
         return keys.contains { KeyRange(key, rangeEnd).overlaps(prefix: ByteSlice(utf8: $0)) }
     }
 

@@ -308,17 +308,6 @@ package struct StoreActivity {
         guard let closestEntry = entries[..<firstLater].last else { return false }
         return closestEntry.applied.term > proposal.term
     }
-
-    /// The put whose value a single-key read returned at `moment`, since the read's own trace doesn't include the
-    /// value. Nil for other reads, or if a later write could be missing from the traces.
-    package func value(of range: RangeEvaluated, at moment: Int64) -> RevisionWritten? {
-        guard range.rangeEnd.isEmpty, range.returned == 1, !range.keysOnly else { return nil }
-        let version = keys[range.key.slice]?.last { $0.value.main <= range.revision }
-        guard let version, version.value.change == .put else { return nil }
-
-        let mayHaveMissedWrite = traceCutoffs.contains { version.start <= $0 && $0 < moment }
-        return mayHaveMissedWrite ? nil : version.value
-    }
 }
 
 extension TraceMethod {

@@ -8,15 +8,16 @@
 //     n2                  ===== fsync ====
 //
 // Each link in that chain is a leg. We only count a leg if the traces record both of its ends, and we never guess at
-// the time between legs. A slow network delays several messages in a row, so we add up legs of the same kind if each
-// took a noticeable time. In a healthy cluster none does.
+// the time between legs. A slow network delays several messages in a row, so we add up legs of the same kind.
 //
-// A wait is only worth pointing out if it took more than half of the episode. The code for each kind of episode lists
-// its legs with `add`, and then asks for `longestWait`.
+// A wait is only worth pointing out if each of its legs took a noticeable time, which none does in a healthy cluster,
+// and together they took more than half of the episode. The code for each kind of episode lists its legs with `add`,
+// and then asks for `longestWait`.
 //
 // READ NEXT  WriteSteps.swift
 
 package import Identifiers
+import Trace
 
 /// Time that an episode spent waiting for one thing.
 package struct Wait {
@@ -26,6 +27,8 @@ package struct Wait {
         case fsync([MemberID])
         /// Messages in flight between these members.
         case messages(Set<MemberID>)
+        /// A message to this member was lost, so no reply could come.
+        case lostMessage(to: MemberID)
         case electionTimer(MemberID)
         /// The member's process was paused or stalled.
         case frozen(MemberID)
@@ -78,6 +81,22 @@ struct CriticalPath {
         legs.append(leg)
     }
 
+    /// Adds the wait for the reply to a message that didn't arrive, provided that we know why it didn't. The wait ends
+    /// when the sender tries again in `retry`, or else with the period.
+    mutating func addUndelivered(_ sendEvent: Int, until retry: Int?) {
+        guard let message = history.stepMessage(at: sendEvent), message.received == nil else { return }
+        let receiver = message.content.to
+        let end = min(retry.map(history.moment) ?? .max, period.end)
+        var leg = Interval(max(message.sent.moment, period.start), end, Wait.Reason.lostMessage(to: receiver))
+        guard leg.length > 0 else { return }
+
+        if message.delivery != .lost {
+            guard isMostlyFrozen(receiver, during: leg) else { return }
+            leg.value = .frozen(receiver)
+        }
+        legs.append(leg)
+    }
+
     /// Looks for a time in which `member` couldn't have reached a majority of `voters`. We stop at the event in which
     /// it did, if there is one.
     mutating func addBlockage(of member: MemberID, voters: [MemberID], until majorityReached: Int?) {
@@ -99,15 +118,14 @@ struct CriticalPath {
         return frozenTime > leg.length / 2
     }
 
-    /// The wait that took more than half of the period. Nil if none did, or the traces have no timestamps.
+    /// The noticeable wait that took more than half of the period. Nil if none did, or the traces have no timestamps.
     var longestWait: Wait? {
         guard history.hasTimes else { return nil }
 
         // Group the slow legs by reason, treating all messages alike.
         let slowLegs = legs.filter { $0.length > CausalHistory.noticeableTime }
-        var waits = legs.map { leg in
-            let similarLegs = slowLegs.filter { $0.value == leg.value || ($0.value.isMessage && leg.value.isMessage) }
-            return Wait(legs: similarLegs.isEmpty ? [leg] : similarLegs)
+        var waits = slowLegs.map { leg in
+            Wait(legs: slowLegs.filter { $0.value == leg.value || ($0.value.isMessage && leg.value.isMessage) })
         }
 
         // A blockage comes first, because a faster disk or timer wouldn't have helped while it lasted.
@@ -155,7 +173,7 @@ extension Wait.Reason {
         case .fsync(let members): Array(members.prefix(1))
         case .electionTimer(let member): [member]
         case .messages(let members): members.sorted()
-        case .frozen, .voters, .minority: []
+        case .lostMessage, .frozen, .voters, .minority: []
         }
     }
 }

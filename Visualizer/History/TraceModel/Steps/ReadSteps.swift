@@ -22,15 +22,34 @@ extension ReadEpisode {
     private static let replySearchLimit = 5
 
     package var stepList: StepList {
-        let end = client.end.instant
-        let steps = (readIndexRequestSteps + confirmationSteps + resultSteps).filter { $0.instant <= end }
-        var list = history.stepList(from: client.start, to: client.end, with: steps)
-        list.markLateMessages(after: end)
+        // If the client retried, its wait began with the first attempt. What the members did for that one matters less.
+        let firstAttempt = isFromPrompt ? earlierAttempt : nil
+        var steps = memberSteps
+        if let firstAttempt {
+            for var step in firstAttempt.memberSteps {
+                step.importance = min(step.importance, .decisive)
+                step.markLateMessages(after: firstAttempt.client.end.instant)
+                steps.append(step)
+            }
+            steps += [firstAttempt.client.end, client.start]
+        }
+        var list = history.stepList(from: (firstAttempt ?? self).client.start, to: client.end, with: steps)
+        list.markLateMessages(after: client.end.instant)
 
-        let criticalPath = criticalPath(of: list)
+        // We follow the critical path of the slower attempt. A failed one ends with an error that explains its delay.
+        var slowest = self
+        if let firstAttempt, firstAttempt.latency > latency { slowest = firstAttempt }
+        let criticalPath = slowest.criticalPath(of: list)
         list.longestWait = criticalPath.longestWait
-        list.unexplainedDelay = criticalPath.unexplainedDelay()
+        if firstAttempt == nil { list.unexplainedDelay = criticalPath.unexplainedDelay() }
         return list
+    }
+
+    private var latency: Int64 { client.end.moment - client.start.moment }
+
+    /// What the members did while the client was waiting.
+    private var memberSteps: [EpisodeStep] {
+        (readIndexRequestSteps + confirmationSteps + resultSteps).filter { $0.instant <= client.end.instant }
     }
 
     /// This read's messages of one type.
@@ -174,7 +193,7 @@ extension ReadEpisode {
 
     /// Finds the measurable parts of the read's latency (CriticalPath.swift).
     private func criticalPath(of list: StepList) -> CriticalPath {
-        var chain = CriticalPath(from: list.origin, to: client.end.moment, history, list.phases)
+        var chain = CriticalPath(from: client.start.moment, to: client.end.moment, history, list.phases)
         let waitedForReadIndex = path.queued != nil
         guard waitedForReadIndex else { return chain }
         chain.addBlockage(
@@ -183,6 +202,9 @@ extension ReadEpisode {
         // The read index takes a request to the leader, the heartbeat whose reply completes the majority, and a
         // response. A leader only needs the heartbeat.
         let linkToLeader = Wait.Reason.messages([members.contacted, members.leader])
+        if let firstRequest = messages(.readIndex).first {
+            chain.addUndelivered(firstRequest, until: firstRequest == successfulRequest ? nil : successfulRequest)
+        }
         chain.add(linkToLeader, from: successfulRequest, to: successfulRequest.flatMap(history.partner))
         if let follower = path.confirming.last {
             let heartbeat = relevantHeartbeats.first { recipient(of: $0) == follower }

@@ -282,6 +282,9 @@ extension WriteEpisode {
         // First the write has to reach the leader.
         if let forwardEvent, let receiver = history.content(forwardEvent)?.to {
             chain.add(.messages([contacted, receiver]), from: forwardEvent, to: history.partner(of: forwardEvent))
+
+            // A follower never forwards a write twice, because it could then be applied twice.
+            chain.addUndelivered(forwardEvent, until: nil)
         }
 
         // Then it waits for the copy that completes the majority. That can be a follower's or the leader's own.
