@@ -123,7 +123,7 @@ extension Session {
             try callLeader(MemberAddRequest(peerURLs: [member.peerURL], isLearner: true), retryingOn: .unhealthy)
         }
 
-        try member.create(among: cluster.members + [member], state: .existing)
+        try member.create(among: listedMembers(except: member) + [member], state: .existing)
         try member.start(endsWithCaller: ownsMembers)
         printLine("\(member.name) has joined as a learner: it receives the log, but does not vote.")
 
@@ -169,11 +169,13 @@ extension Session {
                 return newMember.peerURL
             }
         }
+
+        // Get the list first, because adding a voter can cost the cluster its quorum until that member has started.
+        let peers = subcommand == "add" ? try listedMembers(except: newMember) : []
         try perform(call, for: command)
 
         // The cluster has accepted the change, so update our own files to match.
         if subcommand == "add" {
-            let peers = members.filter { $0.name != target }
             try newMember.create(among: peers + [newMember], state: .existing)
         } else if subcommand == "remove" {
             let removed = members.first { $0.name == target || idsByName[$0.name]?.description == target }
@@ -191,11 +193,21 @@ extension Session {
         try member.remove()
     }
 
-    /// Looks a member up in the leader's member list, which can differ from our directories. Nil if it isn't listed.
-    private func memberListEntry(of member: MemberProcess) throws(PlaygroundError) -> ClusterMember? {
+    /// The leader's member list. It can differ from our directories, for example after `--force-new-cluster`.
+    private func memberList() throws(PlaygroundError) -> [ClusterMember] {
         let response = try callLeader(MemberListRequest(linearizable: true))
-        guard let list = try? MemberListResponse(decoding: response) else { return nil }
-        return list.members.first { $0.peerURLs.contains(member.peerURL) }
+        return (try? MemberListResponse(decoding: response))?.members ?? []
+    }
+
+    /// Looks a member up in the leader's member list. Nil if it isn't listed.
+    private func memberListEntry(of member: MemberProcess) throws(PlaygroundError) -> ClusterMember? {
+        try memberList().first { $0.peerURLs.contains(member.peerURL) }
+    }
+
+    /// The peers that `newMember` must name in its --initial-cluster. It won't start unless they match the member list.
+    private func listedMembers(except newMember: MemberProcess) throws(PlaygroundError) -> [MemberProcess] {
+        let peerURLs = try memberList().flatMap(\.peerURLs)
+        return cluster.members.filter { $0.name != newMember.name && peerURLs.contains($0.peerURL) }
     }
 
     /// Transfers leadership to the named member, or by default to any follower.
