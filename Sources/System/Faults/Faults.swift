@@ -51,6 +51,8 @@ package struct Fault: Hashable, Sendable {
     package var amount = 0
     /// For messages: the members at the other end.
     package var peers: [MemberID] = []
+    /// Whether the fault affects every other member instead, even one that's added later.
+    package var coversAllPeers = false
     package var direction = Direction.both
 
     package init(_ kind: Kind, amount: Int = 0, peers: [MemberID] = [], direction: Direction = .both) {
@@ -61,7 +63,8 @@ package struct Fault: Hashable, Sendable {
     }
 
     fileprivate func affects(_ direction: Direction, _ peer: MemberID) -> Bool {
-        (self.direction == .both || self.direction == direction) && peers.contains(peer)
+        let coversPeer = coversAllPeers || peers.contains(peer)
+        return coversPeer && (self.direction == .both || self.direction == direction)
     }
 }
 

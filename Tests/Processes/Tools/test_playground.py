@@ -148,6 +148,34 @@ def test_members_are_added_removed_and_started_by_hand(cli):
     cli.run("clean")
 
 
+def test_members_can_be_added_to_a_forced_cluster(cli):
+    """The playground still has the directories of the members that were dropped."""
+    banner = cli.run("start --tag forced")
+    cli.run("stop")
+    cli.run("start n1 --force-new-cluster")
+    assert "n4 has caught up" in cli.run("add")
+
+    wait_for(lambda: "added to" in cli.run("member add n5", status=None), "the addition")
+    cli.run("start n5")
+    members = json.loads(cli.etcdctl(banner, "member list -w json"))["members"]
+    assert len(members) == 3 and cli.processes("n5"), f"n5 should have joined, and there are {members}"
+    cli.run("clean")
+
+
+def test_a_delay_applies_to_a_member_that_is_added_later(cli):
+    banner = cli.run("start --tag far --members 1")
+    cli.run("delay n1 150")
+    cli.run("add")
+
+    # A put now needs both members, so it takes a round trip between them.
+    for _ in range(5):
+        begin = time.monotonic()
+        assert "OK" in cli.etcdctl(banner, "put a b")
+        assert time.monotonic() - begin > 0.3, "the link to the new member should be delayed in both directions"
+    assert "n1: messages to and from all other members take 150 ms longer" in cli.run("status")
+    cli.run("clean")
+
+
 def test_etcdctl_and_etcdutl_get_the_addresses_and_directories_of_the_members(cli):
     backup = f"{cli.directory}.db"
     script = f"""put color blue

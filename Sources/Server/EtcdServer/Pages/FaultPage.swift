@@ -17,8 +17,9 @@
 //     {"fault":"fail-disk"}                                   the next fsync fails, and this member stops
 //     {"fault":"pause"}                                       this member does nothing, as if it were suspended
 //
-// `peers` lists other members by name or ID, and defaults to all of them. Network faults only affect Raft messages, so
-// connections stay open and members can still query each other's versions.
+// `peers` lists other members by name or ID, and defaults to all of them. For a drop or a delay, that includes any that
+// are added later. Network faults only affect Raft messages, so connections stay open and members can still query each
+// other's versions.
 //
 // Without `--enable-fault-injection`, the endpoint returns 404. DebugAccess.swift decides who may use it.
 //
@@ -120,6 +121,8 @@ final class FaultPage: HTTPService {
             if !fault.peers.isEmpty {
                 json.key("peers")
                 json.array { json in for peer in fault.peers { json.string(server.name(of: peer)) } }
+            }
+            if Self.fields(of: fault.kind).contains("direction") {
                 json.key("direction")
                 json.string(fault.direction.rawValue)
             }
@@ -180,14 +183,21 @@ final class FaultPage: HTTPService {
             }
             fault.direction = known
         }
-        fault.peers = try parsePeers(request["peers"])
+        if let peers = request["peers"] {
+            fault.peers = try parsePeers(peers)
+        } else if kind == .cut {
+            // The trace names each link that's cut, so a cut needs a fixed list.
+            fault.peers = others.map(\.id)
+        } else {
+            fault.coversAllPeers = true
+        }
         return fault
     }
 
-    /// Resolves a list of member names or IDs. A missing list means all other members.
-    private func parsePeers(_ value: JSONValue?) throws(InvalidFaultRequest) -> [MemberID] {
-        let others = server.member.membership.peers.filter { $0.id != server.member.id }
-        guard let value else { return others.map(\.id) }
+    private var others: [ClusterPeer] { server.member.membership.peers.filter { $0.id != server.member.id } }
+
+    /// Resolves a list of member names or IDs.
+    private func parsePeers(_ value: JSONValue) throws(InvalidFaultRequest) -> [MemberID] {
         let names = value.elements?.compactMap(\.string) ?? []
         guard !names.isEmpty, names.count == value.elements?.count else {
             throw InvalidFaultRequest("\"peers\" must be a list of names or IDs, such as [\"m2\",\"m3\"]")
@@ -272,7 +282,8 @@ final class FaultPage: HTTPService {
             case .from: "from"
             case .both: "to and from"
             }
-        let messages = "messages \(direction) \(Self.list(fault.peers.map(server.name)))"
+        let peers = fault.coversAllPeers ? "all other members" : Self.list(fault.peers.map(server.name))
+        let messages = "messages \(direction) \(peers)"
         return switch fault.kind {
         case .cut: "\(messages) are lost"
         case .drop: "\(fault.amount)% of \(messages) are lost"
@@ -286,10 +297,10 @@ final class FaultPage: HTTPService {
 
     /// The total delay, in milliseconds, of the faults that affect all of this member's links in both directions.
     private var commonDelay: Int {
-        let others = server.member.membership.peers.map(\.id).filter { $0 != server.member.id }
         var milliseconds = 0
         for fault in faults.active.values where fault.kind == .delay && fault.direction == .both {
-            if others.allSatisfy(fault.peers.contains) { milliseconds += fault.amount }
+            let coversAllLinks = fault.coversAllPeers || others.map(\.id).allSatisfy(fault.peers.contains)
+            if coversAllLinks { milliseconds += fault.amount }
         }
         return milliseconds
     }
