@@ -126,7 +126,16 @@ struct ConsensusHalf {
 
     mutating func receive(_ message: Message, as name: MessageName?, into output: inout Output) {
         raft.receive(message, as: name, into: &raftOutput)
+        if message.type == .timeoutNow, raft.role == .candidate {
+            output.effects.append(.transfer(from: message.from, to: raft.id, message.term))
+        }
         routeEffects(&output)
+    }
+
+    /// On a leader: starts handing leadership to `target` (Raft/Transfer.swift).
+    mutating func transferLeadership(to target: MemberID, into output: inout Output) {
+        step(.transferLeadership(to: target), into: &output)
+        if isTransferringLeadership { output.effects.append(.transfer(from: raft.id, to: target, raft.term)) }
     }
 
     /// Advances Raft's clock, normally by one tick.

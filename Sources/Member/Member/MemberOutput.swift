@@ -89,6 +89,8 @@ extension Member {
             case membership
             /// The role, the leader or the term has changed.
             case leadership(Raft.Leadership)
+            /// Log that the leader of this term is handing over its leadership. This member is one of the two.
+            indirect case transfer(from: MemberID, to: MemberID, Term)
             /// Request /version from all other members, then call `versionsReported`.
             case requestVersions
             /// Request the hash at the same revision from all other members (GET /members/hashkv), then call

@@ -238,6 +238,7 @@ struct MemberLoader {
 
         // Every check has passed. Create or repair the WAL, and leave further writes to the storage threads.
         let writer = try storage.beginWriting(report: log.reportRepair)
+        log.announce(start, at: member.revision)
         let faults = listeners.peers.faults
         let logThread = LogThread(writer, faults: faults) { [reports] in reports.post($0) }
         let pageThread = PageThread(database, in: directory, faults: faults) { [reports] in reports.post($0) }

@@ -22,6 +22,7 @@ package import EventLoop
 internal import Files
 internal import HTTP
 internal import HTTP2Session
+internal import Identifiers
 internal import Member
 internal import MemberStorage
 internal import Peers
@@ -129,6 +130,7 @@ package final class Shutdown {
         log.info("closed etcd server") {
             $0.text("name", settings.name)
             $0.text("data-dir", settings.directory)
+            $0.number("current-rev", server.member.revision.rawValue)
         }
         server.trace.close()
         log.flush()

@@ -7,10 +7,12 @@
 
 internal import Disk
 internal import Files
+internal import Identifiers
 internal import MemberStorage
 internal import Membership
 internal import ProjectVersion
 internal import ServerSettings
+internal import Trace
 
 extension ServerLog {
     /// Logs a repair to the data directory, such as removing a write-ahead log (WAL) record that a crash cut short.
@@ -66,6 +68,23 @@ extension ServerLog {
             $0.texts("listen-client-urls", settings.listenClients.map(\.description))
             $0.number("quota-backend-bytes", settings.quotaBytes)
             $0.texts("feature-gates", FeatureGate.allCases.filter(settings.isOn).map(\.rawValue))
+        }
+    }
+
+    /// Logs where the member's data comes from. A new cluster can have the same IDs, terms and revisions as an old one,
+    /// so this may be the only sign that it's new. `revision` is the database's, before the WAL is replayed.
+    func announce(_ start: TraceStart, at revision: Revision) {
+        let summary =
+            switch start {
+            case .restarted, .unknown: "it continues from where it stopped"
+            case .founded: "it has no data, and is a founder of a new cluster"
+            case .joined: "it has no data, and joins an existing cluster"
+            case .restored: "it was restored from a snapshot, and is a founder of a new cluster"
+            case .forced: "it was forced to become the only member of a new cluster"
+            }
+        info("loaded local member: \(summary)") {
+            $0.text("start", "\(start)")
+            $0.number("current-rev", revision.rawValue)
         }
     }
 }

@@ -126,6 +126,7 @@ extension EtcdServer: TurnParticipant {
         case .leadership(let leadership):
             peers.discardReplication(before: leadership.term)
             report(leadership)
+        case .transfer(let leader, let target, let term): reportTransfer(from: leader, to: target, in: term)
         case .ready: becomeReady()
         case .stop(let reason): shutdown.stopNow(because: reason)
         case .restore(let snapshot): disks.pageThread.submit(.restore(snapshot))
@@ -176,6 +177,15 @@ extension EtcdServer: TurnParticipant {
         // Keep etcd's wording here, because scripts wait for this line.
         if leadership.role == .leader {
             log.info("\(leadership.leader) became leader at term \(leadership.term.rawValue)")
+        }
+    }
+
+    /// Without these lines, a transfer would look like a failover. They use etcd's wording, so tools can read both logs.
+    private func reportTransfer(from leader: MemberID, to target: MemberID, in term: Term) {
+        if leader == member.id {
+            log.info("\(leader) [term \(term.rawValue)] starts to transfer leadership to \(target)")
+        } else {
+            log.info("\(target) [term \(term.rawValue)] received MsgTimeoutNow from \(leader), and campaigns at once")
         }
     }
 

@@ -123,7 +123,7 @@ extension Cluster {
             fail(.correctMembersKeepRunning, "member \(member.id) stopped: \(reason)")
         case .malformedWatch, .rejectWatch, .streamMessage, .password, .signToken, .identified:
             fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
-        case .leadership, .membership, .ready, .compacted, .warn: break
+        case .leadership, .transfer, .membership, .ready, .compacted, .warn: break
         }
     }
 

@@ -111,7 +111,7 @@ struct LeaderCalls {
             isStopRequested = false
             guard shared.isLeader, let target = transferee(shared, consensus) else { return true }
             stoppingSince = shared.now
-            consensus.step(.transferLeadership(to: target), into: &output)
+            consensus.transferLeadership(to: target, into: &output)
         }
         guard let since = stoppingSince else { return false }
 
@@ -167,7 +167,7 @@ struct LeaderCalls {
                 // become leader. If it never does, the request times out.
                 if !hasBegun, shared.isLeader {
                     shared.waiting.update(id, .leader(.move(to: target, hasBegun: true)))
-                    consensus.step(.transferLeadership(to: target), into: &output)
+                    consensus.transferLeadership(to: target, into: &output)
                 }
                 guard shared.raft.leader == target else { break }
                 shared.waiting.take(id)

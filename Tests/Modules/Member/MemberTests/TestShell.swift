@@ -171,7 +171,7 @@ final class TestShell {
         case .releaseLog(let index): collected.append("release log up to \(index)")
         case .pinned(let id, let version): pinned.append((id, version))
         case .sendSnapshot(let offer): offers.append(offer)
-        case .persist, .pages, .saveSnapshot, .restore, .job, .leadership, .membership, .compacted: break
+        case .persist, .pages, .saveSnapshot, .restore, .job, .leadership, .transfer, .membership, .compacted: break
         case .requestVersions: wantsVersions = true
         case .compareHash(let own): comparisons.append(own)
         case .forwardPromotion(let id, let learner): forwards.append((id, learner))
