@@ -88,7 +88,8 @@ extension ProcessRun {
     /// etcd's peer health check repeats its last error once after a reconnect. We ignore it for this many seconds.
     private static let staleProbeSeconds = 5.0
 
-    fileprivate var isRunning: Bool { exitError == nil && facts(of: [.stopping, .wasRemoved]).isEmpty }
+    /// Whether its log ends without a shutdown or a fatal error. It may still have been killed.
+    var isRunning: Bool { exitError == nil && facts(of: [.stopping, .wasRemoved]).isEmpty }
 
     /// Whether the process is running and has a leader at the end of its log.
     fileprivate var hasLeader: Bool {

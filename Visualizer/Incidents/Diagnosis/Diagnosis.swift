@@ -7,6 +7,7 @@
 //     one member has data that the others have lost              they must not be allowed to outvote it
 //     a log line or a file states the cause                      `Catalogue` says what it means
 //     members disagree about IDs, certificates, data or time     the checks find the odd one out
+//     the cluster was restored, forced or wiped                  the later checks skip the old cluster
 //     a process was killed, or quorum was lost
 //     the traces show a stall, a slow disk or silence            we report the timeline's intervals
 //     a disk, a request or a CPU is slow                         etcd's warnings often blame the wrong one
@@ -44,6 +45,8 @@ package final class Diagnosis {
     let elections: [Election]
     /// The Unix timestamps, in whole seconds, that the findings so far account for.
     private var explainedSeconds: Set<Int> = []
+    /// The facts from clusters with a lower number than this are accounted for, because a finding says they've ended.
+    private var firstCurrentCluster = 0
     /// The names of the catalogue entries that a finding is about or cites.
     private var reportedEntries: Set<String> = []
     private lazy var connectionFailuresByPeer = Dictionary(grouping: evidence[.peerFailed]) { self.peer(of: $0) }
@@ -71,7 +74,7 @@ package final class Diagnosis {
         findFailedStarts()
         findClusterIDMismatch()
         findSeveralClusters()
-        findRestore()
+        findNewClusters()
         findFullDatabase()
         findRejectedMemberAdd()
         findLaggingLearner()
@@ -164,25 +167,31 @@ package final class Diagnosis {
         }
     }
 
+    func markExplained(clustersBefore number: Int) { firstCurrentCluster = max(firstCurrentCluster, number) }
+
     // MARK: - What's already accounted for
 
-    /// Whether this fact happened around the time of something that's already been reported.
-    func isExplained(_ fact: Fact) -> Bool { explainedSeconds.contains(Int(fact.time)) }
+    /// Whether this fact happened around the time of something that's already been reported, or in an old cluster.
+    func isExplained(_ fact: Fact) -> Bool { explainedSeconds.contains(Int(fact.time)) || isFromOldCluster(fact) }
+    func isFromOldCluster(_ fact: Fact) -> Bool { (fact.cluster ?? .max) < firstCurrentCluster }
     func isReported(_ entry: KnownMessage) -> Bool { reportedEntries.contains(entry.name) }
     func isBlamed(_ member: String) -> Bool { findings.contains { $0.members.contains(member) } }
     func unexplained(_ facts: [Fact]) -> [Fact] { facts.filter { !isExplained($0) } }
 
     /// Whether an operator stopped, started or removed a member, or transferred leadership, around this time.
-    func isPlanned(_ time: Double) -> Bool {
-        // Looking back five seconds covers a failed transfer and the election after it.
-        func nearbyFacts(_ kind: Fact.Kind) -> [Fact] { evidence[kind].between(time - 5, time + 1) }
+    func isPlanned(_ time: Double) -> Bool { isPlannedDisconnect(time) || !facts(.transfer, near: time).isEmpty }
 
-        let operations: [Fact.Kind] = [.stopping, .launched, .raftStarted, .transfer, .memberRemoved]
-        if operations.contains(where: { !nearbyFacts($0).isEmpty }) { return true }
+    /// Whether an operator did something around this time that closes connections. A transfer doesn't.
+    func isPlannedDisconnect(_ time: Double) -> Bool {
+        let operations: [Fact.Kind] = [.stopping, .launched, .raftStarted, .memberRemoved]
+        if operations.contains(where: { !facts($0, near: time).isEmpty }) { return true }
 
         // A member that is shutting down no longer knows its peers, and rejects them with this error.
-        return !nearbyFacts(.peerFailed).mentioning("failed to find local node").isEmpty
+        return !facts(.peerFailed, near: time).mentioning("failed to find local node").isEmpty
     }
+
+    /// Looking back five seconds covers a failed transfer and the election after it.
+    private func facts(_ kind: Fact.Kind, near time: Double) -> [Fact] { evidence[kind].between(time - 5, time + 1) }
 
     // MARK: - Looking up evidence
 

@@ -74,8 +74,9 @@ extension Diagnosis {
         if let store {
             addRevisions(ofKey: key, in: store, tracedChanges: tracedChanges, to: &report)
         } else {
-            // Every member traces the same change, so keep one per revision.
-            let distinctChanges = tracedChanges.grouped { $0["revision"] }.map { $0.facts[0] }
+            // Every member traces the same change, so keep one for each revision of each cluster.
+            let groups = tracedChanges.grouped { "\($0.cluster ?? 0) \($0["revision"] ?? "")" }
+            let distinctChanges = groups.map { $0.facts[0] }
             timedChanges = distinctChanges + timedChanges
             if timedChanges.isEmpty { report.paragraph("No source shows a change to this key.") }
         }
@@ -119,9 +120,10 @@ extension Diagnosis {
 
         for (previous, change) in zip([nil] + changes, changes) {
             var line = "revision \(change.revision): \(verb(for: change, after: previous, in: store))"
-            if let traced = tracedChanges.first(where: { $0.number("revision") == change.revision }) {
-                line += " at \(traced.timeOfDay)"
-            }
+
+            // If several clusters used this revision, we can't tell which of them the database belongs to.
+            let traced = tracedChanges.filter { $0.number("revision") == change.revision }
+            if Set(traced.map(\.cluster)).count == 1 { line += " at \(traced[0].timeOfDay)" }
             if change.value != nil { line += ", \((change.bytes - key.utf8.count).asSize)" }
             if let lease = change.lease { line += ", with lease \(lease)" }
             report.item(line, details: requests[change.revision].map(describe) ?? "")

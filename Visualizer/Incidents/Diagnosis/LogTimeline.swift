@@ -67,6 +67,12 @@ extension Evidence {
             }
         }
 
+        for (number, cluster) in clusters.enumerated() {
+            guard var note = cluster.startNote, let time = cluster.founders.first?.start, time > 0 else { continue }
+            if !rivals(ofCluster: number).isEmpty { note += ", while another cluster is still running" }
+            timeline.addFlag(note, at: moment(time))
+        }
+
         timeline.footnotes = [
             hasTimestamps
                 ? "Times are in UTC if the logs have a time zone, starting on \(Timestamp(seconds: start).day)."
@@ -94,7 +100,8 @@ extension Evidence {
 
     /// Whether every member that saw a leader logged some election at about the same time as its first witness.
     private var doClocksAgree: Bool {
-        let reportsByTerm = self[.leaderSeen].grouped { $0["term"] }.map(\.facts)
+        let reportsByTerm = self[.leaderSeen].grouped { fact in fact["term"].map { "\(fact.cluster ?? 0) \($0)" } }
+            .map(\.facts)
         let sharedElections = reportsByTerm.filter { $0.members.count > 1 }
         let timelyReports = sharedElections.flatMap { reports in
             reports.between(reports[0].time, reports[0].time + Self.maxClockSkew)
@@ -185,10 +192,28 @@ extension Evidence {
         let missedElections = self[.leaderSeen].between(run.end, limit).filter {
             ($0.number("term") ?? 0) > lastTerm.rawValue
         }
-        if let earliest = (peerReports + missedElections).map(\.time).min() { return earliest }
+
+        // Another cluster's terms and peers say nothing about this process. But a new one has probably replaced it.
+        let doubts = (peerReports + missedElections).filter { $0.cluster == run.cluster }.map(\.time)
+        let laterStarts = clusters.dropFirst(run.cluster + 1).compactMap(\.founders.first?.start)
+        let replacements = laterStarts.filter { run.end < $0 && $0 < limit }
+        if let earliest = (doubts + replacements).min() { return earliest }
 
         // A member that restarted must have gone down, and that could have been right after its last line.
         return restartTime == nil ? nil : run.end
+    }
+}
+
+extension LoggedCluster {
+    /// The timeline's note about how the cluster began. Nil if it isn't known to be a new one.
+    fileprivate var startNote: String? {
+        let names = Set(founders.map(\.member)).sorted().joined(separator: ", ")
+        return switch origin {
+        case .kept: nil
+        case .empty: "new cluster: \(names) started over without data"
+        case .restored: "new cluster: \(names) restored from a snapshot"
+        case .forced: "new cluster: forced from \(names)"
+        }
     }
 }
 

@@ -70,24 +70,45 @@ struct LeaderlessInterval {
 struct Election {
     /// The earliest line in which any member reported the result.
     let fact: Fact
-    /// The previous election's winner, which may be the same member. Nil for the first election in the logs.
+    /// The leader that the voters gave up on, which may have won again. Nil for a cluster's first election in the logs,
+    /// and for a transfer.
     let oldLeader: String?
     let newLeader: String
+    /// Whether the previous leader asked for this election, to hand over its leadership.
+    let isTransfer: Bool
 
     var time: Double { fact.time }
+
+    /// A transfer is canceled if it takes an election timeout. We allow more than that for the election itself.
+    private static let maxTransferSeconds = 5.0
 
     /// Returns the elections in time order.
     static func all(in evidence: Evidence) -> [Election] {
         var elections: [Election] = []
         var seenResults: Set<String> = []
         for fact in evidence[.leaderSeen] {
-            // Every member logs the same result, so skip the repeats.
-            let leaderAndTerm = "\(fact.peer) \(fact["term"] ?? "")"
-            guard seenResults.insert(leaderAndTerm).inserted else { continue }
+            // Every member logs the same result, so skip the repeats. A new cluster can reuse the old one's terms.
+            let result = "\(fact.cluster ?? 0) \(fact.peer) \(fact["term"] ?? "")"
+            guard seenResults.insert(result).inserted else { continue }
+
+            let previous = elections.last { $0.fact.cluster == fact.cluster }
+            let isTransfer = wasTransferred(fact, in: evidence)
             elections.append(
-                Election(fact: fact, oldLeader: elections.last?.newLeader, newLeader: evidence.name(of: fact.peer)))
+                Election(
+                    fact: fact, oldLeader: isTransfer ? nil : previous?.newLeader,
+                    newLeader: evidence.name(of: fact.peer), isTransfer: isTransfer))
         }
         return elections
+    }
+
+    /// Whether the leader of the previous term had asked this winner to take over. Either of the two may have logged it.
+    private static func wasTransferred(_ result: Fact, in evidence: Evidence) -> Bool {
+        guard let term = result.number("term"), term > 0 else { return false }
+        let transfers = evidence[.transfer].between(result.time - maxTransferSeconds, result.time + maxTransferSeconds)
+        return transfers.contains { transfer in
+            let target = transfer["target"] ?? transfer["id"]
+            return transfer.cluster == result.cluster && transfer.number("term") == term - 1 && target == result.peer
+        }
     }
 }
 

@@ -16,12 +16,13 @@
 // READ NEXT  Fact.swift
 
 import Catalogue
-import Trace
 
 /// Everything that the sources tell us about an incident.
 package struct Evidence {
     /// The facts grouped by the server process that reported them, sorted by start time.
     package internal(set) var runs: [ProcessRun] = []
+    /// The same runs grouped by the history that they share, oldest first. The first cluster may have no runs.
+    package internal(set) var clusters = [LoggedCluster(origin: .kept)]
     /// Each member's scrapes are in the order in which they were taken.
     package internal(set) var metrics: [MetricsScrape] = []
     package internal(set) var stores: [StoredData] = []
@@ -45,7 +46,7 @@ package struct Evidence {
     package internal(set) var areTracesComplete: Bool?
     var traceFiles: [String] = []
     /// One process can write many trace files, which all add to the same run.
-    var tracedRuns: [TraceOrigin: ProcessRun] = [:]
+    var tracedRuns: [TracedProcess: ProcessRun] = [:]
     /// Where archives were unpacked. They're removed once everything has been read.
     var temporaryDirectories: [String] = []
     /// What clients and kernels reported. It belongs to no run.
@@ -83,6 +84,7 @@ package struct Evidence {
         for index in stores.indices { stores[index].member = name(of: stores[index].member) }
         nameStatuses()
         nameScrapes()
+        assignClusters()
 
         groupStatusesIntoRounds()
         keepLatestStatuses()

@@ -74,6 +74,8 @@ package final class Fact {
     package internal(set) var time: Double
     /// The member that wrote the line. For a terminal transcript, the host in the shell prompt.
     package internal(set) var member = ""
+    /// The index of that member's cluster in `Evidence.clusters`. Nil if the fact doesn't come from a server process.
+    package internal(set) var cluster: Int?
     /// How long the reported operation took, or by how much it was late. It ended at `time`.
     package internal(set) var seconds = 0.0
     /// The catalogue entry that explains the line, if there is one.
@@ -132,7 +134,7 @@ package final class Fact {
     package var isPreVote: Bool {
         // A fact from a trace has a field for this, while etcd's log only says it in words.
         if let flag = self["is-pre-vote"] { return flag == "true" }
-        return mentions(["pre-candidate"])
+        return mentions(["pre-candidate", "preCandidate"])
     }
 
     // MARK: - Message and fields

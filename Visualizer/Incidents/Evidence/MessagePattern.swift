@@ -27,10 +27,11 @@ struct MessagePattern: Sendable {
         ],
         .identified: [
             "starting local member", "restarting local member", "starting member {id} in cluster {cluster-id}",
-            "restarting member {id} in cluster {cluster-id} at",
+            "restarting member {id} in cluster {cluster-id} at", "forcing restart member",
+            "forcing restart of member {id} in cluster {cluster-id} at",
         ],
         .raftStarted: ["newRaft {id} [peers: [{}], term: {term}, commit: {}, applied: {applied}, lastindex: {index},"],
-        .storeOpened: ["kvstore restored"],
+        .storeOpened: ["kvstore restored", "loaded local member"],
         .ready: ["ready to serve client requests"],
         .stopping: ["received signal; shutting down", "received {} signal, shutting down"],
 
@@ -48,7 +49,9 @@ struct MessagePattern: Sendable {
         .voteIgnored: ["[logterm: {}] ignored Msg{}Vote from {peer} "],
         .higherTerm: ["[term: {}] received a Msg{}Resp message with higher term from {peer} "],
         .steppedDown: ["stepped down to follower since quorum is not active"],
-        .transfer: ["[term {}] starts to transfer leadership", "[term {}] received MsgTimeoutNow"],
+        .transfer: [
+            "[term {term}] starts to transfer leadership to {target}", "[term {term}] received MsgTimeoutNow",
+        ],
 
         .peerActive: ["peer became active", "peer {peer} became active"],
         .peerFailed: [
@@ -109,7 +112,7 @@ struct MessagePattern: Sendable {
         .defragStarted: ["starting defragment", "starting to defragment"],
         .defragFinished: ["finished defragment", "defragmented"],
         .snapshotSent: ["sending database snapshot to client"],
-        .revisionSeen: ["trace["],
+        .revisionSeen: ["trace[", "closed etcd server"],
         .injected: ["a client has injected a fault"],
     ]
 

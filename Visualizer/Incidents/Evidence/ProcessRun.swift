@@ -3,7 +3,7 @@
 // A member's log can span many restarts, each with its own flags, version and reason for exiting. So we group its facts
 // (the relevant log lines, see Fact.swift) into one run per process. Traces and live members produce runs too.
 //
-// READ NEXT  MessagePattern.swift
+// READ NEXT  ClusterAssignment.swift
 
 /// One process of one member.
 package final class ProcessRun {
@@ -20,6 +20,9 @@ package final class ProcessRun {
     package internal(set) var member = ""
     /// The member's ID in hex. Empty if the process exited before it knew its ID, or that part of the log is missing.
     package internal(set) var id = ""
+    package internal(set) var origin = DataOrigin.kept
+    /// The index of its cluster in `Evidence.clusters`.
+    package internal(set) var cluster = 0
     package internal(set) var facts: [Fact] = []
     /// The process's warnings and errors. Some of them are also in `facts`.
     var warnings: [Fact] = []

@@ -141,7 +141,7 @@ struct ServerLogParser {
         let shouldUpdateID = run.id.isEmpty || fact.kind == .identified
         if shouldUpdateID, let id = fact["id"] ?? fact["local-member-id"] { run.id = id }
 
-        // etcd's request traces are never treated as warnings.
+        // Lines that we only want for their revision, such as etcd's request traces, are never treated as warnings.
         guard fact.kind != .revisionSeen else { return }
         Self.classify(fact, from: line)
         if Self.isWarning(fact, from: line) { run.warnings.append(fact) }

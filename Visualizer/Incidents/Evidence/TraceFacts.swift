@@ -18,6 +18,12 @@ import Identifiers
 import Trace
 import TraceModel
 
+/// Identifies a process across its trace files. A new cluster can repeat both the member's ID and its epoch.
+struct TracedProcess: Hashable {
+    let origin: TraceOrigin
+    let startTime: Int64?
+}
+
 extension Evidence {
     /// etcd logs a warning for an fsync slower than a second, so we use the same threshold.
     private static let slowFsyncNanoseconds = 1_000_000_000
@@ -28,8 +34,10 @@ extension Evidence {
         // which are only known from other members' traces.
         for lane in history.lanes where !lane.isInferred {
             let origin = TraceOrigin(member: lane.member, epoch: lane.epoch)
-            let run = tracedRuns[origin] ?? ProcessRun()
-            let isNew = tracedRuns.updateValue(run, forKey: origin) == nil
+            let startTime = lane.events.first.flatMap { history.record(at: $0).time?.wall }
+            let process = TracedProcess(origin: origin, startTime: startTime)
+            let run = tracedRuns[process] ?? ProcessRun()
+            let isNew = tracedRuns.updateValue(run, forKey: process) == nil
             if isNew { runs.append(run) }
             run.id = "\(lane.member)"
             run.member = run.id
@@ -86,8 +94,11 @@ extension Evidence {
         switch payload {
         // Startup, shutdown and membership.
         case let event as MemberStarted:
-            add(.launched, "started", ["name": event.name, "cluster-id": "\(event.cluster)"])
+            let text = event.start == .unknown ? "started" : "started (\(event.start))"
+            add(.launched, text, ["name": event.name, "cluster-id": "\(event.cluster)", "start": "\(event.start)"])
             add(.ready, "started", [:])
+        case let event as StoreRestored:
+            add(.storeOpened, "the database is at revision \(event.revision)", ["current-rev": "\(event.revision)"])
         case is MemberStopped: add(.stopping, "stopped", [:])
         case let event as MemberNamed:
             add(.memberAdded, "knows \(event.name)", ["peer": "\(event.peer)", "name": event.name])
@@ -102,7 +113,8 @@ extension Evidence {
         case let event as LeaderKnown where event.leader != .none:
             addLeader(event.leader, term: event.term)
         case is QuorumLost: add(.steppedDown, "stepped down after losing quorum", [:])
-        case is TransferChanged: add(.transfer, "is transferring leadership", [:])
+        case let event as TransferChanged where event.target != .none:
+            add(.transfer, "is transferring leadership", ["target": "\(event.target)", "term": "\(event.term)"])
 
         // Alarms. One that was raised before the trace began only shows up as a symptom.
         case let event as AlarmChanged where event.active:

@@ -63,16 +63,27 @@ extension Diagnosis {
         let restart = firstUncleanRestart(in: runs)
         let startupLines = restart?.newRun[.launched] ?? []
 
-        // `isPlanned` also looks a second ahead. Cancel that out, or a quick restart would excuse the crash.
-        let brokenConnections = connectionFailures(toReach: member)
-            .mentioning("unexpected EOF")
-            .filter { !isPlanned($0.time - 1) }
+        // `isPlannedDisconnect` also looks a second ahead. Cancel that out, or a quick restart would excuse the crash.
+        let brokenConnections = connectionFailures(toReach: member).filter { failure in
+            suggestsDeath(failure, of: runs) && !isPlannedDisconnect(failure.time - 1) && !isFromOldCluster(failure)
+        }
         guard let firstSign = brokenConnections.first ?? startupLines.first,
             let time = brokenConnections.first?.time ?? restart?.oldRun.end
         else { return nil }
         return ProcessDeath(
             member: member, time: time, firstSign: firstSign, brokenConnections: brokenConnections,
             startupLines: startupLines)
+    }
+
+    /// Whether a peer's connection failure looks like the sudden end of one of these processes.
+    private func suggestsDeath(_ failure: Fact, of runs: [ProcessRun]) -> Bool {
+        // Go etcd ends its responses properly when it shuts down, so a truncated one is enough.
+        if failure.mentions(["unexpected EOF"]) { return true }
+
+        // Our server always just closes them. So we need the process's own log, and it must end without a shutdown.
+        guard failure.mentions(["closed the connection before its response was complete"]) else { return false }
+        guard let run = runs.last(where: { $0.start < failure.time }), !run[.ready].isEmpty else { return false }
+        return run.end <= failure.time && run.facts(of: [.stopping, .wasRemoved]).isEmpty
     }
 
     /// The member that a line about an out-of-memory kill refers to, or nil if we can't tell.
@@ -91,7 +102,7 @@ extension Diagnosis {
 
     /// Finds a process that came up and was later succeeded by another, without having logged a reason to exit.
     private func firstUncleanRestart(in runs: [ProcessRun]) -> (oldRun: ProcessRun, newRun: ProcessRun)? {
-        for (oldRun, newRun) in zip(runs, runs.dropFirst()) {
+        for (oldRun, newRun) in zip(runs, runs.dropFirst()) where !isFromOldCluster(oldRun.facts[0]) {
             let endedSilently = oldRun[.stopping].isEmpty && oldRun[.wasRemoved].isEmpty && oldRun.exitError == nil
             guard endedSilently, !oldRun[.ready].isEmpty else { continue }
             if !newRun[.launched].isEmpty, newRun.start >= oldRun.end { return (oldRun, newRun) }

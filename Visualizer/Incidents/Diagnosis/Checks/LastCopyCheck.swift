@@ -11,7 +11,7 @@
 // before any that trust the majority. Its finding names every member, which keeps later checks from singling one out
 // and makes Remedy.swift veto a replacement.
 //
-// READ NEXT  RestoreCheck.swift
+// READ NEXT  NewClusterChecks.swift
 
 import Catalogue
 import Evidence
@@ -45,7 +45,7 @@ extension Diagnosis {
     /// It takes two other members to outvote the one with the data.
     private static let minOtherMembers = 2
     /// A Raft log starts out with one entry per member, so we assume that a longer one than this has had a leader.
-    private static let maxBootstrapEntries = 10
+    static let maxBootstrapEntries = 10
 
     /// Looks for a last copy in three ways, leaving the least reliable for last.
     func findLastCopy() {
@@ -143,13 +143,18 @@ extension Diagnosis {
     /// Finds a member that kept its data while all the others started empty and elected one of themselves.
     private func lastCopyByStartup() -> LastCopy? {
         var lastEmptyRuns: [String: ProcessRun] = [:]
-        for run in evidence.runs where run.startedEmpty { lastEmptyRuns[run.member] = run }
+        for run in evidence.runs where run.origin == .empty { lastEmptyRuns[run.member] = run }
 
         for member in evidence.members {
             let others = Set(evidence.runs.map(\.member)).subtracting([member]).sorted()
             let emptyRuns = others.compactMap { lastEmptyRuns[$0] }
             guard others.count >= Self.minOtherMembers, emptyRuns.count == others.count else { continue }
             guard electedLeaderAmongThemselves(emptyRuns) else { continue }
+
+            // If the member went on to a later cluster, it's the others that were left behind.
+            guard let cluster = evidence.lastRunByMember[member]?.cluster, cluster <= emptyRuns[0].cluster else {
+                continue
+            }
             guard let proof = proofOfOlderData(on: member, than: emptyRuns) else { continue }
             return LastCopy(
                 holder: member,
@@ -171,7 +176,7 @@ extension Diagnosis {
     /// Finds a log line showing that the member's data can't have come from the cluster that `emptyRuns` formed.
     private func proofOfOlderData(on member: String, than emptyRuns: [ProcessRun]) -> Fact? {
         let runs = evidence.runs.filter { $0.member == member }
-        let runsWithCurrentData = runs[(runs.lastIndex(where: \.startedEmpty) ?? 0)...]
+        let runsWithCurrentData = runs[(runs.lastIndex { $0.origin == .empty } ?? 0)...]
         let newClusterStart = emptyRuns.map(\.start).min() ?? 0
 
         // Either the member had a leader before the new cluster existed...
@@ -215,16 +220,5 @@ extension Diagnosis {
                 + "without their data.",
             citations: ([newest] + others).map { [$0.fact] },
             missingEvidence: ["evidence that the statuses are from the same cluster and time"])
-    }
-}
-
-extension ProcessRun {
-    /// Whether the process started with an empty data directory.
-    fileprivate var startedEmpty: Bool {
-        guard let identity = self[.identified].first else { return false }
-        if let initialized = setting("member-initialized") { return initialized == "false" }
-
-        // etcd logs "starting" for a new member and "restarting" for one that has data.
-        return identity.message.hasPrefix("starting")
     }
 }

@@ -59,7 +59,7 @@ private struct Isolation {
     /// Whether the member campaigned without pre-vote and thereby unseated another leader.
     var forcedElection: Bool {
         if signs.contains(where: \.isPreVote) { return false }
-        return !disruptions.isEmpty || elections.contains { $0.oldLeader != member }
+        return !disruptions.isEmpty || elections.contains { !$0.isTransfer && $0.oldLeader != member }
     }
 
     var fault: Finding.Fault {
@@ -166,9 +166,8 @@ extension Diagnosis {
     private var leaderDisruptions: [Fact] {
         let electionResults = elections.map(\.fact)
         return evidence[.higherTerm].filter { fact in
-            guard let lastResult = electionResults.last(before: fact.time), peer(of: lastResult) == fact.member else {
-                return false
-            }
+            let lastResult = electionResults.last { $0.time < fact.time && $0.cluster == fact.cluster }
+            guard let lastResult, peer(of: lastResult) == fact.member else { return false }
 
             // If the leader had already stepped down, it was the partitioned one.
             return evidence[.steppedDown].between(lastResult.time, fact.time).of(fact.member).isEmpty
@@ -262,6 +261,12 @@ extension Diagnosis {
         let failures = connectionFailures(toReach: oldLeader)
             .between(time - Timing.electionWindow, time + Timing.connectionWindow)
 
+        // Only the old and the new leader log a transfer. To the others, it looks like any other election.
+        let hasLogs = [oldLeader, first.newLeader].contains { leadershipHistory[$0] != nil }
+        let hasCampaign = !evidence[.campaign].between(time - Timing.electionWindow, time).isEmpty
+        let lostLeaderFirst = failures.contains { $0.time < time }
+        guard hasLogs || hasCampaign || lostLeaderFirst else { return reportUnclearChange(first, from: oldLeader) }
+
         let likelyReason =
             if !lateHeartbeats.isEmpty {
                 "Its heartbeats went out late, so its CPU or disk was busy."
@@ -280,11 +285,22 @@ extension Diagnosis {
                     + "election timeout, and elected \(first.newLeader). \(likelyReason)",
                 notAtFault: "The member that started the election.",
                 citations: [elections.map(\.fact), lateHeartbeats, failures],
-                basis: .inferred("Only missed heartbeats trigger an election."),
+                basis: .inferred("Apart from a transfer, only missed heartbeats trigger an election."),
                 missingEvidence: ["what \(oldLeader) was doing"],
                 steps: [
                     .text("Add \(oldLeader)'s logs and metrics to the sources, and check its machine:"),
                     .command("journalctl -k; cat /proc/pressure/*"),
                 ]))
+    }
+
+    private func reportUnclearChange(_ election: Election, from oldLeader: String) {
+        report(
+            Finding(
+                "The leader changed from \(oldLeader) to \(election.newLeader)",
+                explanation: "At \(election.fact.timeOfDay), \(election.newLeader) was elected. Either \(oldLeader) "
+                    + "transferred its leadership, or it failed.",
+                citations: [[election.fact]],
+                basis: .symptom("Only the old and the new leader log a transfer."),
+                steps: [.text("Add the logs from one of those two to the sources.")]))
     }
 }

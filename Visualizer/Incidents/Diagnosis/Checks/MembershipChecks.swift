@@ -27,6 +27,10 @@ extension Diagnosis {
             // messages addressed to one.
             let hasSecondID = !run[.memberIDMismatch].isEmpty || evidence.id(of: member) != run.id
             guard hasSecondID else { continue }
+
+            // Members that were restored separately can get the same ID too, each in a cluster of its own.
+            let cluster = evidence.clusters[run.cluster]
+            if cluster.origin == .restored, !cluster.runs.contains(where: { $0.member == owner }) { continue }
             report(
                 Finding(
                     "\(member) is running with a copy of the data directory from \(owner)",
@@ -91,11 +95,15 @@ extension Diagnosis {
         guard let member = outlier(in: mismatches), evidence.members.contains(member) else { return }
         guard clusterOverview.healthyRuns[member] == nil, !isBlamed(member) else { return }
 
-        var explanation =
-            "\(member) has a different cluster ID than the others, so they reject each other's messages. It "
-            + "was either bootstrapped with a different --initial-cluster or --initial-cluster-token, or "
-            + "restored on its own."
         let runs = evidence.runs.filter { $0.member == member }
+        let wasRestored = runs.last.map { evidence.clusters[$0.cluster].origin == .restored } ?? false
+        let reason =
+            wasRestored
+            ? "It was restored from a snapshot on its own, which made it a second cluster alongside theirs."
+            : "It was either bootstrapped with a different --initial-cluster or --initial-cluster-token, or restored "
+                + "on its own."
+        var explanation =
+            "\(member) has a different cluster ID than the others, so they reject each other's messages. \(reason)"
         let tokens = runs.compactMap { $0.setting("initial-cluster-token") }.filter { !$0.isEmpty }
         if Set(tokens).count > 1 {
             explanation += " Its token changed from \(tokens[0]) to \(tokens[tokens.count - 1])."
