@@ -174,6 +174,7 @@ extension Evidence {
         // A JSON log can have the same extension as a trace, so carry on below if the file has no trace events.
         if path.hasSuffix(".ndjson") {
             var loader = HistoryLoader()
+            loader.cluster = .all
             try loader.load(path, on: Self.disk)
             if loader.count > 0 {
                 traceFiles.append(path)

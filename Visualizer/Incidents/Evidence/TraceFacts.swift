@@ -4,7 +4,7 @@
 // and every change to a key. Converting it to facts lets the same diagnostic checks run on both. There are two passes:
 //
 //     addTrace      converts the events in one file. Each fact cites its event's sequence number (`seq` in the file).
-//     addTimeline   reads all members' traces together, which reveals outages, crashes and unresponsive members.
+//     addTimeline   reads the latest cluster's traces together, which reveals outages, crashes and silent members.
 //
 // The second pass uses the same intervals that the visualizer's timeline draws, so the two can't disagree.
 //
