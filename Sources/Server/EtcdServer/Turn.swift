@@ -180,7 +180,7 @@ extension EtcdServer: TurnParticipant {
         }
     }
 
-    /// Without these lines, a transfer would look like a failover. They use etcd's wording, so tools can read both logs.
+    /// Without these lines, a transfer would look like a failover. They use etcd's wording, for tools that read logs.
     private func reportTransfer(from leader: MemberID, to target: MemberID, in term: Term) {
         if leader == member.id {
             log.info("\(leader) [term \(term.rawValue)] starts to transfer leadership to \(target)")

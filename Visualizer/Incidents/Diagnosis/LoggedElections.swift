@@ -101,7 +101,7 @@ struct Election {
         return elections
     }
 
-    /// Whether the leader of the previous term had asked this winner to take over. Either of the two may have logged it.
+    /// Whether the leader of the previous term had asked this winner to take over. Either one may have logged it.
     private static func wasTransferred(_ result: Fact, in evidence: Evidence) -> Bool {
         guard let term = result.number("term"), term > 0 else { return false }
         let transfers = evidence[.transfer].between(result.time - maxTransferSeconds, result.time + maxTransferSeconds)

@@ -151,7 +151,7 @@ extension ProcessRun {
 
     fileprivate var isOwnFirstLeader: Bool { facts.first { $0.kind == .leaderSeen }?.peer == id }
 
-    /// When the process found its first leader. If that was itself, we use its start, which comes before any follower's.
+    /// When the process found its first leader. For the leader itself we use its start, so that it sorts first.
     fileprivate var assignmentTime: Double {
         if isOwnFirstLeader { return start }
         return facts.first { $0.kind == .leaderSeen }?.time ?? end

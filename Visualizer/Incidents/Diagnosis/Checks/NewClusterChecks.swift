@@ -236,7 +236,7 @@ extension Diagnosis {
         // Failing that, the Raft log index in a vote request gives a rough estimate of the revision. It's too high,
         // because the entries that set up a cluster aren't writes.
         let indexes = evidence[.voteRequested].filter(start.follows).compactMap { $0.number("index") }
-        guard let highestIndex = indexes.max(), highestIndex > baseline + Self.maxBootstrapEntries else { return nil }
+        guard let highestIndex = indexes.max(), highestIndex - Self.maxBootstrapEntries > baseline else { return nil }
         return highestIndex
     }
 
