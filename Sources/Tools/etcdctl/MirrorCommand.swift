@@ -123,7 +123,7 @@ private final class Mirror {
         let (start, end) = prefixRange(prefix)
         var request = RangeRequest(key: start, rangeEnd: end, limit: Self.keysPerPage)
         while true {
-            let reply = try source.call(request)
+            let reply = try readPage(&request)
 
             // Pin the later pages to the first page's revision, so the copy is consistent despite concurrent writes.
             if request.revision == .zero { request.revision = reply.header?.revision ?? .zero }
@@ -132,6 +132,20 @@ private final class Mirror {
             guard reply.more, let last = reply.kvs.last else { return request.revision }
             // Appending a zero byte gives the smallest key after the last one we read.
             request.key = ByteSlice(last.key.array + [0])
+        }
+    }
+
+    /// Reads a page from the source. A thousand large values can be too much for one response or for the timeout, so if
+    /// that may be why it failed, we lower the request's limit and try again.
+    private func readPage(_ request: inout RangeRequest) throws(CommandFailure) -> RangeResponse {
+        while true {
+            do throws(GRPCStatus) {
+                return try source.client.call(request)
+            } catch {
+                let mayBeTooLarge = error.code == .resourceExhausted || error.code == .deadlineExceeded
+                guard mayBeTooLarge, request.limit >= 10 else { throw CommandFailure(error) }
+                request.limit /= 10
+            }
         }
     }
 

@@ -40,9 +40,9 @@ def read(member, prefix):
 class Mirror:
     """Mirrors the keys under `a/` to another prefix."""
 
-    def __init__(self, source, destination, prefix="b/"):
+    def __init__(self, source, destination, prefix="b/", flags=()):
         self.source, self.destination, self.prefix = source, destination, prefix.encode()
-        flags = [f"--endpoints={source.address}", f"--command-timeout={PATIENCE}s", f"--dest-prefix={prefix}"]
+        flags = [*flags, f"--endpoints={source.address}", f"--command-timeout={PATIENCE}s", f"--dest-prefix={prefix}"]
         command = [program("etcdctl"), "make-mirror", "--prefix=a/", *flags, destination.address]
         self.process = subprocess.Popen(KILLED_WITH_SCRIPT + command, stderr=subprocess.PIPE, text=True)
         at_end(self.process.communicate)
@@ -104,6 +104,12 @@ def test_a_value_that_only_just_fits_in_a_put_is_mirrored(kind):
     mirror.catch_up()
     source.ask("Put", pb.PutRequest(key=b"a/new", value=b"y" * size), PATIENCE)
     mirror.catch_up()
+
+
+def test_keys_that_are_too_large_for_one_response_are_read_in_smaller_pages():
+    source = start("ours")
+    commit(source, *(put(b"a/%d" % number, bytes([number]) * 20_000) for number in range(30)))
+    Mirror(source, start("ours"), flags=[f"--max-recv-bytes={LIMIT}", f"--max-request-bytes={LIMIT // 2}"]).catch_up()
 
 
 def test_a_value_that_cannot_fit_stops_the_mirror_and_is_named():
