@@ -119,13 +119,15 @@ struct ConfigFile {
 
     /// Applies a line such as `--name=m1` or `--name "m1" \`, ignoring shell quotes and line continuations.
     private func apply(flagLine line: Substring, to settings: inout Settings) throws(SettingsError) {
-        let parts = line.drop { $0 == "-" }.split(maxSplits: 1) { $0 == "=" || $0 == " " }
+        // Trim the end before removing the quotes. Otherwise `" "` would become an empty value, which turns a flag off.
+        var text = line.drop { $0 == "-" }
+        while text.last == " " || text.last == "\\" { text.removeLast() }
+        let parts = text.split(maxSplits: 1, omittingEmptySubsequences: false) { $0 == "=" || $0 == " " }
         guard let name = parts.first, let flag = FlagTable.all[String(name)] else {
             throw SettingsError("\(path): flag provided but not defined: \(line)")
         }
         let shellCharacters = "\"'\\"
-        var value: String = parts.count == 2 ? parts[1].filter { !shellCharacters.contains($0) } : "true"
-        while value.last == " " { value.removeLast() }
+        let value: String = parts.count == 2 ? parts[1].filter { !shellCharacters.contains($0) } : "true"
         try set(flag, to: value, in: path, of: &settings)
     }
 

@@ -80,6 +80,13 @@ final class RevocationList: @unchecked Sendable {
         let lines = bytes.split(separator: UInt8(ascii: "\n")).filter { !$0.allSatisfy(whitespace.contains) }
         guard lines.count(where: isBoundary) == 2 * blocks.count, lines.last.map(isBoundary) == true else { return nil }
 
+        // A list that has lost both its BEGIN and its END line leaves base64 between the blocks.
+        var isInBlock = false
+        for line in lines {
+            if isBoundary(line) { isInBlock.toggle() }
+            if !isInBlock, isBase64(line) { return nil }
+        }
+
         let parsed = blocks.compactMap(parse(der:))
         return parsed.count == blocks.count ? parsed.flatMap { $0 } : nil
     }
@@ -87,6 +94,12 @@ final class RevocationList: @unchecked Sendable {
     /// Whether this is a BEGIN or END line, or what's left of one. A comment may have dashes too.
     private static func isBoundary(_ line: ArraySlice<UInt8>) -> Bool {
         line.first != UInt8(ascii: "#") && line.contains(UInt8(ascii: "-")) && line.firstRange(of: "-----".utf8) != nil
+    }
+
+    /// Whether this looks like a full line from inside a block, which has at least 64 characters.
+    private static func isBase64(_ line: ArraySlice<UInt8>) -> Bool {
+        let start = String(decoding: line.prefix(64), as: UTF8.self)
+        return start.count(where: { $0.isASCII && ($0.isLetter || $0.isNumber || "+/".contains($0)) }) == 64
     }
 
     /// The bytes that each PEM block encodes, up to the first block that's corrupt.

@@ -113,6 +113,8 @@ def test_corrupt_or_extra_data_next_to_a_whole_revocation_list_refuses_everyone(
         "PEM, the middle list zeroed": as_pem(first) + bytes(300) + b"\n" + as_pem(first),
         "PEM, extra data in a block": as_pem(first + second[:-10]),
         "PEM, the second list without its boundaries": as_pem(first) + base64.encodebytes(second),
+        "PEM, the first list without its boundaries": base64.encodebytes(second) + as_pem(first),
+        "PEM, the middle list without its boundaries": as_pem(first) + base64.encodebytes(second) + as_pem(first),
     }
     accepted = []
     for name, content in broken.items():

@@ -36,6 +36,15 @@ def test_an_allow_list_of_blank_names_is_refused_in_a_file(run, section, key):
         assert (BLANK if value in blank else "unknown logger") in run("etcd", f"--config-file={path}").stdout
 
 
+@pytest.mark.parametrize("end", ["", " \\"], ids=["last", "continued"])
+def test_an_allow_list_of_blank_names_is_refused_in_a_file_of_flags(run, end):
+    path = Path(work_directory(), "etcd.conf")
+    blank = ['=" "', "=' '", ' " "', '=", "']
+    for value in [*blank, "=", '=""', '="a"']:
+        path.write_text(f"--{INVALID_LOGGER}\n--peer-cert-allowed-cn{value}{end}\n")
+        assert (BLANK if value in blank else "unknown logger") in run("etcd", f"--config-file={path}").stdout
+
+
 def test_other_lists_may_be_blank_and_an_empty_allow_list_allows_every_name():
     authority = root()
     client = leaf(authority)
@@ -52,6 +61,23 @@ def test_a_stream_limit_that_means_unlimited_serves_calls(streams):
     flags = [f"--max-concurrent-streams={streams}"]
     server = Server("ours", flags=flags).start(PATIENCE)
     with Proxy([server], flags).start().channel() as channel:
+        channel.unary_unary(RANGE)(pb.RangeRequest(key=b"k").SerializeToString(), timeout=PATIENCE)
+
+
+@pytest.mark.parametrize("line", ["{}: {}\n", "--{}={}\n"], ids=["YAML", "flags"])
+def test_a_stream_limit_of_zero_in_a_file_serves_calls(line):
+    server = Server("ours")
+    settings = {
+        "data-dir": server.directory,
+        "listen-client-urls": f"http://{server.address}",
+        "advertise-client-urls": f"http://{server.address}",
+        "listen-peer-urls": f"http://127.0.0.1:{server.peer_port}",
+        "max-concurrent-streams": 0,
+    }
+    path = Path(work_directory(), "etcd.conf")
+    path.write_text("".join(line.format(*setting) for setting in settings.items()))
+    server.flags.append(f"--config-file={path}")
+    with server.start(PATIENCE).channel() as channel:
         channel.unary_unary(RANGE)(pb.RangeRequest(key=b"k").SerializeToString(), timeout=PATIENCE)
 
 
