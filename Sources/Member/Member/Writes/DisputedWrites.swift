@@ -1,7 +1,8 @@
 // DisputedWrites.swift: transactions whose outcome depends on the etcd version.
 //
-// This is a compatibility corner case that you can skip on a first read. Consider a transaction that writes one key and
-// reads another at a revision that no longer exists:
+// This file covers two compatibility corner cases that you can skip on a first read. Both are write transactions that
+// also read. In one, the range being read ends before it starts. Members disagree about who has permission for such a
+// range, so `denial` keeps it out of the Raft log. In the other, the read is at a revision that no longer exists:
 //
 //     txn  then  put a 1,  get b at revision 5         the store has been compacted at revision 9
 //
@@ -14,8 +15,6 @@
 //     3  `rejection` does a dry run. If that fails, the client gets the error. Otherwise we propose the transaction.
 //
 // This isn't airtight. For example, a compaction can still enter the log between the check and the transaction.
-//
-// Members also disagree about permissions on a range that ends before it starts, which `denial` keeps out of the log.
 //
 // READ NEXT  ProposalBatches.swift
 // SHOWN BY   VersionTests, Tests/Processes/Cluster/mixed_verdicts.py

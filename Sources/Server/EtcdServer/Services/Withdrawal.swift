@@ -10,7 +10,8 @@
 // So we only delete a key while an older one is still ahead of it, when nobody can have been told that it owns the lock
 // (EtcdAPI-Q2). A key that's already at the front stays. So may one whose call ended while it was joining, or whose
 // cleanup keeps failing. To the client, that's like a successful call whose reply was lost: it has to retry, or revoke
-// its lease.
+// its lease. The exception is a client that gave no lease, so that we granted one. It can't have retried with that
+// lease, so we revoke it, which deletes the key wherever it is in the queue.
 //
 // READ NEXT  LockService.swift
 // SHOWN BY  Tests/Processes/Cluster/test_lock_handover.py
