@@ -27,12 +27,12 @@ extension V2Call {
         switch (resource, names) {
         case ("machines", []):
             return V2Response(200, text: peers.flatMap(\.clientURLs).sortedExactly().joined(separator: ", "))
-        case ("members", []): return V2Response(members: peers.map(\.message))
+        case ("members", []): return V2Response(members: peers.map(\.forJSON))
         case ("members", ["leader"]):
             guard let peer = server.member.membership[leader] else {
                 return V2Response(503, message: "During election")
             }
-            return V2Response(200, member: peer.message)
+            return V2Response(200, member: peer.forJSON)
         case ("members", _): return V2Response(404, message: "Not found")
         case ("stats", ["store"]): return service.counts.response(watchers: service.watchers.count)
         case ("stats", ["self"]):
@@ -87,5 +87,12 @@ extension V2Call {
         let urls = try peerURLs(in: body, ofType: exchange.head["content-type"]?.lossyText ?? "")
         do { _ = try MemberURL.list(urls) } catch { throw V2Response(400, message: error.description) }
         return urls
+    }
+}
+
+extension ClusterPeer {
+    /// Like `message`, but with the text as it is, since it won't be encoded as protobuf.
+    fileprivate var forJSON: ClusterMember {
+        ClusterMember(id: id, name: name, peerURLs: peerURLs, clientURLs: clientURLs)
     }
 }

@@ -39,7 +39,6 @@ extension Settings {
     mutating func validate(warnings: inout [String]) throws(SettingsError) {
         for url in listenPeers + listenClients + listenHTTP + listenMetrics { try Self.checkBinding(url) }
         try validateDiscovery()
-        try validateAnnouncedText()
         if invocationFlags.contains("listen-client-urls"), !invocationFlags.contains("advertise-client-urls") {
             throw SettingsError("--advertise-client-urls is required when --listen-client-urls is set explicitly")
         }
@@ -65,15 +64,6 @@ extension Settings {
             bcryptCost = Bcrypt.defaultCost
         }
         try validateSizes(warnings: &warnings)
-    }
-
-    /// A member's name and client URLs go into the Raft log, where etcd 3.7 only accepts UTF-8. We would encode the
-    /// last 128 code points as invalid bytes (Protobuf/Text.swift). They're reserved, so no real name has them.
-    private func validateAnnouncedText() throws(SettingsError) {
-        for text in [name] + advertiseClients.map(\.description)
-        where text.unicodeScalars.contains(where: { $0.value >= 0x10_FF80 }) {
-            throw SettingsError("\(text) has a character from U+10FF80 or above. Choose another name or URL")
-        }
     }
 
     private func validateTiming() throws(SettingsError) {

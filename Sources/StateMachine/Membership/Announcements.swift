@@ -32,7 +32,7 @@ extension Membership {
             let attributes = ClusterPeer(id: ownID, name: name, clientURLs: clientURLs).attributesText
             return Self.put("/0/members/\(ownID)/attributes", attributes, requestID)
         case .v3:
-            let attributes = MemberAttributes(name: name, clientURLs: clientURLs)
+            let attributes = MemberAttributes(name: name.escapedForWire, clientURLs: clientURLs.map(\.escapedForWire))
             let request = ClusterMemberAttrSetRequest(memberID: ownID, memberAttributes: attributes)
             return Self.encode(.clusterMemberAttrSet(request), requestID)
         }
@@ -94,7 +94,7 @@ extension Membership {
         request.id = requestID
         request.method = "PUT"
         request.path = path
-        request.val = value
+        request.val = value.escapedForWire
         return request.encoded()
     }
 }

@@ -19,6 +19,7 @@ package import Bytes
 package import EtcdAPI
 package import Identifiers
 internal import JSON
+internal import Protobuf
 
 /// A member as the rest of the cluster sees it.
 package struct ClusterPeer: Hashable, Sendable {
@@ -48,7 +49,9 @@ package struct ClusterPeer: Hashable, Sendable {
 
     /// The member in the form that the `Cluster` gRPC service returns.
     package var message: ClusterMember {
-        ClusterMember(id: id, name: name, peerURLs: peerURLs, clientURLs: clientURLs, isLearner: isLearner)
+        ClusterMember(
+            id: id, name: name.escapedForWire, peerURLs: peerURLs.map(\.escapedForWire),
+            clientURLs: clientURLs.map(\.escapedForWire), isLearner: isLearner)
     }
 
     /// The JSON that etcd stores in the `members` bucket and in configuration changes.

@@ -174,7 +174,7 @@ extension Membership {
                 what: "a log entry",
                 why: "\(request.method) \(request.path) is not a request that etcd writes")
         }
-        let text = ByteSlice(utf8: request.val)
+        let text = ByteSlice(utf8: request.val.unescapedFromWire)
         let value = try JSONValue(parsing: text.view, as: "the attributes of member \(parts[3])")
         var published = ClusterPeer(id: MemberID(rawValue: id))
         try published.read(value)
@@ -195,7 +195,8 @@ extension Membership {
     /// Sets a member's attributes from the v3 form, which etcd has written since 3.6.
     package mutating func apply(_ request: ClusterMemberAttrSetRequest) throws(MembershipError) {
         let published = request.memberAttributes ?? MemberAttributes()
-        try setAttributes(of: request.memberID, name: published.name, clientURLs: published.clientURLs)
+        let clientURLs = published.clientURLs.map(\.unescapedFromWire)
+        try setAttributes(of: request.memberID, name: published.name.unescapedFromWire, clientURLs: clientURLs)
     }
 
     /// Sets the cluster version from the v3 form, which etcd has written since 3.6.

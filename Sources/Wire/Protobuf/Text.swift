@@ -14,8 +14,8 @@
 // (Python does the same with other characters and calls it surrogateescape.)
 //
 // Every byte sequence can be converted to a String and back without a change. (If the input contains one of the 128
-// characters itself, its four bytes are treated as invalid, so this works too. A String from anywhere else mustn't
-// have one.)
+// characters itself, its four bytes are treated as invalid, so this works too. A String from anywhere else that might
+// have one needs `escapedForWire`.)
 //
 // COST     For ordinary text only a search for the byte F4, with which the UTF-8 of all these characters begins.
 //          Otherwise about 30 ns per byte. This runs on the event loop, and a request can have megabytes of such text.
@@ -37,6 +37,15 @@ extension String {
             self = escapingInvalidBytes(bytes)
         }
     }
+
+    /// Prepares ordinary text, such as a flag's value, for a message, so that it's encoded as its UTF-8.
+    public var escapedForWire: String {
+        let bytes = ByteSlice(utf8: self)
+        return withExtendedLifetime(bytes) { String(wire: bytes.view) }
+    }
+
+    /// Turns a string from a message into ordinary text, with U+FFFD for invalid bytes.
+    public var unescapedFromWire: String { String(decoding: wireBytes, as: UTF8.self) }
 
     /// Whether the text contains escape characters that represent invalid bytes.
     var hasEscapedBytes: Bool {
