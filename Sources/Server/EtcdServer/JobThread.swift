@@ -37,7 +37,7 @@ final class JobThread {
                 server.member.takeBack(job, into: &server.output)
             }
         }
-        thread = WorkerThread(named: "etcd-job") { [slot] in
+        thread = WorkerThread(named: "etcd-job", stackBytes: ThisProcess.largeStackBytes) { [slot] in
             while true {
                 slot.semaphore.wait()
                 guard let job = slot.job.withLock({ $0.take() })?.take() else { return }

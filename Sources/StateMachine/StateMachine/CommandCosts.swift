@@ -9,6 +9,7 @@
 //     lease revoke                        the keys attached to the lease
 //     put or transaction with a lease     the same, if their permissions have to be checked (AuthRules.swift)
 //     most auth commands                  the total number of users and roles
+//     oddly encoded write from Go etcd    its size
 //
 // READ NEXT  StateRestore.swift
 
@@ -28,6 +29,11 @@ extension StateMachine {
     package func estimate(_ command: Command, _ budget: inout Budget) throws(StopReason) {
         // An entry that's already in the database is skipped, or at most replays a cheap membership change.
         guard command.index > backend.applied.index else { return }
+
+        // A Go member can log a write with half a million fields that we have to skip every time we look at it. Don't
+        // decode that here, but assume the worst, which is a field in every two bytes.
+        if command.isLargeAndUnusual { return budget.spend(command.body.count / 2) }
+
         switch command.kind {
         // The common case. Without auth there are no lease keys to check, so we don't even decode the put.
         case .put where !auth.isEnabled: budget.spend(Store.costOfChange)
@@ -56,6 +62,22 @@ extension StateMachine {
     private func estimateChecks(of ids: [LeaseID], for caller: Caller, _ budget: inout Budget) {
         guard auth.rejectionUnlessRoot(caller) != nil else { return }
         for id in Set(ids) { budget.spend(leases[id]?.keyCount ?? 0) }
+    }
+}
+
+extension Command {
+    /// Whether this is a large write that isn't plainly encoded. The check stops at the first unusual field.
+    fileprivate var isLargeAndUnusual: Bool {
+        func isUnusual<Request: WireView>(_: Request.Type) -> Bool {
+            (try? Request(decoding: body, options: .requiresPlainEncoding)) == nil
+        }
+        guard body.count > 32 << 10 else { return false }
+        switch kind {
+        case .put: return isUnusual(PutRequest.View.self)
+        case .deleteRange: return isUnusual(DeleteRangeRequest.View.self)
+        case .txn: return isUnusual(TxnRequest.View.self)
+        default: return false
+        }
     }
 }
 

@@ -103,9 +103,11 @@ package enum ThisProcess {
     /// Other parents close the standard streams. This opens `/dev/null` for each missing stream, because the next files
     /// would otherwise get their numbers, and the log would be written to one of these files.
     ///
-    /// This also makes sure that a crash ends the process without waiting for a key (crash.c).
+    /// This also makes sure that a crash ends the process without waiting for a key (crash.c), and lets the main
+    /// thread's stack grow to `largeStackBytes`.
     package static func prepare() {
         files_skip_crash_prompt()
+        raiseStackLimit()
 
         // `open` returns the lowest free descriptor, so this fills any gaps among the standard streams.
         var descriptor: Int32
@@ -120,6 +122,19 @@ package enum ThisProcess {
         // SAFETY: both calls use only this local set and keep no pointer.
         unsafe sigemptyset(&emptySet)
         unsafe pthread_sigmask(SIG_SETMASK, &emptySet, nil)
+    }
+
+    /// The stack size for a thread that reads log entries. It's enough for a debug build to decode and apply the most
+    /// deeply nested one (Protobuf/WireReader.swift). Only the pages that a thread touches use memory.
+    package static let largeStackBytes = 64 << 20
+
+    /// The main thread's stack grows on demand, up to a limit that's usually 8 MB. We can raise it to the hard limit.
+    private static func raiseStackLimit() {
+        var limit = rlimit()
+        // SAFETY: both calls use the structure only until they return.
+        guard unsafe getrlimit(stackResource, &limit) == 0, limit.rlim_cur < largeStackBytes else { return }
+        limit.rlim_cur = min(rlim_t(largeStackBytes), limit.rlim_max)
+        unsafe setrlimit(stackResource, &limit)
     }
 
     /// Keeps all memory of the process in RAM, including the parts of mapped files that were read once. Returns false

@@ -35,9 +35,11 @@ package final class WorkerThread: Sendable {
     }
 
     /// Linux shows the first 15 bytes of the name in `top -H` and in debuggers.
-    package init(named name: String, _ body: @escaping @Sendable () -> Void) {
+    package init(
+        named name: String, stackBytes: Int = WorkerThread.stackBytes, _ body: @escaping @Sendable () -> Void
+    ) {
         // A member cannot work without its threads, so stop with a message for the operator.
-        guard let thread = Self.start(name, body) else {
+        guard let thread = Self.start(name, stackBytes, body) else {
             preconditionFailure(
                 "the system could not create the thread \(name). Raise the limit on threads (ulimit -u)")
         }
@@ -46,13 +48,15 @@ package final class WorkerThread: Sendable {
 
     /// Starts a nonessential thread that's never joined. Returns false if it couldn't be created.
     package static func detach(named name: String, _ body: @escaping @Sendable () -> Void) -> Bool {
-        guard let thread = start(name, body) else { return false }
+        guard let thread = start(name, stackBytes, body) else { return false }
         files_detach_thread(thread)
         return true
     }
 
     /// Creates and names a thread, or returns nil on failure. Linux limits thread names to 15 bytes.
-    private static func start(_ name: String, _ body: @escaping @Sendable () -> Void) -> files_thread? {
+    private static func start(
+        _ name: String, _ stackBytes: Int, _ body: @escaping @Sendable () -> Void
+    ) -> files_thread? {
         var created = files_thread()
         let work = unsafe Unmanaged.passRetained(Work(body))
         // SAFETY: `work` was retained once, and the new thread releases it once.

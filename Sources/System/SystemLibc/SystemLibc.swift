@@ -10,6 +10,7 @@
     package let streamSocketType = SOCK_STREAM
     package let datagramSocketType = SOCK_DGRAM
     package let openFilesResource = RLIMIT_NOFILE
+    package let stackResource = RLIMIT_STACK
 
     extension stat {
         package var changeTime: timespec { st_ctimespec }
@@ -20,6 +21,7 @@
     package let streamSocketType = Int32(SOCK_STREAM.rawValue)
     package let datagramSocketType = Int32(SOCK_DGRAM.rawValue)
     package let openFilesResource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+    package let stackResource = __rlimit_resource_t(RLIMIT_STACK.rawValue)
 
     extension stat {
         package var changeTime: timespec { st_ctim }

@@ -23,7 +23,7 @@ public struct WireError: Error, Hashable, Sendable, CustomStringConvertible {
         case wrongWireType(UInt8, expected: UInt8)
         /// The end of a group without its start.
         case strayGroupEnd
-        /// More levels of nested messages than allowed (`WireReader.depthLimit`).
+        /// More levels of nested messages than allowed (`WireReader.depthLimit` or `storedDepthLimit`).
         case tooDeep
         /// A list whose elements are in several parts of a split message, which a view cannot represent
         /// (WireView.swift).
@@ -59,7 +59,9 @@ public struct WireError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     public var description: String {
-        let location = path.isEmpty ? "" : ", in field " + path.map { String($0) }.joined(separator: ".")
+        // A path can have thousands of numbers, which would push the reason out of a log line.
+        let numbers = path.prefix(20).map { String($0) }.joined(separator: ".") + (path.count > 20 ? "..." : "")
+        let location = path.isEmpty ? "" : ", in field \(numbers)"
         return "at byte \(offset)\(location): \(reason)"
     }
 

@@ -14,9 +14,8 @@
 // Nesting is limited, because each level is a recursive call, and a malicious message could overflow the stack. The
 // deepest valid messages are transactions inside transactions. A transaction may contain 128 operations
 // (`--max-txn-ops`), which allows 128 levels with two messages each, inside an internal request: hence the limit of
-// 300. (Many protobuf libraries stop at 100, and would reject requests that etcd accepts.) An accepted request is later
-// stored inside other messages, so reading the log or messages from other members allows a few levels more. Otherwise a
-// request could be accepted and logged but never read again.
+// 300. (Many protobuf libraries stop at 100, and would reject requests that etcd accepts.) The log gets a much higher
+// limit, because a Go member with a raised `--max-txn-ops` accepts deeper requests, and we have to apply them too.
 //
 // RULES    Protobuf-R1  Never read past the end of the message, whatever a length in it says.
 //          Protobuf-R2  The reader allocates nothing. The caller decides what to copy.
@@ -62,8 +61,8 @@ public struct WireReader: Sendable {
     /// Decoding is recursive, and in a debug build this many levels can take over 1 MB of stack. Our own threads have
     /// 8 MB. If you decode untrusted messages on a smaller stack, such as a task's on macOS, pass fewer `levels`.
     @inlinable public static var depthLimit: Int { 300 }
-    /// The maximum nesting in our log and in messages from other members, which contain accepted requests.
-    @inlinable public static var storedDepthLimit: Int { 310 }
+    /// The maximum nesting in a log entry, the same as in etcd 3.7. It takes a stack of `ThisProcess.largeStackBytes`.
+    @inlinable public static var storedDepthLimit: Int { 10_000 }
 
     /// The whole input, even if this reader is limited to a nested message, so positions in errors always refer to the
     /// whole input.
@@ -119,8 +118,7 @@ public struct WireReader: Sendable {
     mutating func nextTag() throws(WireError) -> WireField? {
         guard position < end else { return nil }
         let offset = position
-        let tag = try varint(field: 0, from: offset)
-        if position - offset > WireReader.longestPlainVarint { try checkUnusual(at: offset) }
+        let tag = try tagOrLength(field: 0)
 
         // The low three bits of a tag are the wire type, and the rest is the field number.
         return WireField(number: UInt32(truncatingIfNeeded: tag >> 3), wireType: UInt8(tag & 7), offset: offset)
@@ -136,7 +134,7 @@ public struct WireReader: Sendable {
     }
 
     /// The value of a field with bytes or text, as a view into the input.
-    @inlinable
+    @inlinable @inline(__always)
     public mutating func view(_ field: WireField) throws(WireError) -> ByteView {
         let length = try self.length(field)
         if length == 0 { try checkUnusual(at: field.offset) }
@@ -146,6 +144,7 @@ public struct WireReader: Sendable {
     }
 
     /// A reader for the nested message in this field. This reader continues after it.
+    @inlinable @inline(__always)
     public mutating func nested(_ field: WireField) throws(WireError) -> WireReader {
         let length = try self.length(field)
         guard levels > 1 else { throw WireError(.tooDeep, at: field.offset, field: field.number) }
@@ -157,14 +156,13 @@ public struct WireReader: Sendable {
 
     /// The length of a value with wire type 2. Throws if the value would extend past the end of the message
     /// (Protobuf-R1).
-    @inlinable
+    @inlinable @inline(__always)
     mutating func length(_ field: WireField) throws(WireError) -> Int {
         guard field.wireType == WireType.lengthDelimited else {
             throw mismatch(field, expected: WireType.lengthDelimited)
         }
         let start = position
-        let length = try varint(field: field.number, from: start)
-        if position - start > WireReader.longestPlainVarint { try checkUnusual(at: start) }
+        let length = try tagOrLength(field: field.number)
         guard length <= UInt64(end - position) else {
             throw WireError(.truncated, at: start, field: field.number)
         }
@@ -211,20 +209,35 @@ public struct WireReader: Sendable {
     /// Reads a varint. `start` is the position to report in errors.
     @inlinable
     mutating func varint(field: UInt32, from start: Int) throws(WireError) -> UInt64 {
-        // A byte below 0x80 has no continuation bit, so it ends the number. Most tags and lengths take just one.
-        if position < end {
-            let first = input[position]
-            if first < 0x80 {
-                position += 1
-                return UInt64(first)
-            }
-            // Two bytes are common too: they encode the length of values with 128 to 16,383 bytes.
-            if position + 1 < end, case let second = input[position + 1], second < 0x80 {
-                position += 2
-                return UInt64(first & 0x7F) | UInt64(second) << 7
-            }
-        }
+        if let number = shortVarint() { return number }
         return try longVarint(field: field, from: start)
+    }
+
+    /// Like `varint`, for the two numbers that are never large in a plain encoding.
+    @inlinable @inline(__always)
+    mutating func tagOrLength(field: UInt32) throws(WireError) -> UInt64 {
+        if let number = shortVarint() { return number }
+        let start = position
+        let number = try longVarint(field: field, from: start)
+        if position - start > WireReader.longestPlainVarint { try checkUnusual(at: start) }
+        return number
+    }
+
+    /// Reads a varint of one or two bytes. Returns nil and stays where it is if there isn't one.
+    @inlinable @inline(__always)
+    mutating func shortVarint() -> UInt64? {
+        // A byte below 0x80 has no continuation bit, so it ends the number. Most tags and lengths take just one.
+        guard position < end else { return nil }
+        let first = input[position]
+        if first < 0x80 {
+            position += 1
+            return UInt64(first)
+        }
+
+        // Two bytes are common too: they encode the length of values with 128 to 16,383 bytes.
+        guard position + 1 < end, case let second = input[position + 1], second < 0x80 else { return nil }
+        position += 2
+        return UInt64(first & 0x7F) | UInt64(second) << 7
     }
 
     /// The general case of `varint`.

@@ -12,7 +12,6 @@ import ipaddress
 import json
 import os
 import random
-import subprocess
 
 import grpc
 import pytest
@@ -21,7 +20,7 @@ from mixed_verdicts import NAMES, get, put, txn
 
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
-from harness.servers import RELEASES, at_end, program, wanted_seeds
+from harness.servers import RELEASES, at_end, wanted_seeds
 from harness.storage import wal
 from harness.workloads.auth_workload import AuthWorkload, permit, token
 from harness.workloads.odd_requests import CALLS, OddRequests, field
@@ -60,10 +59,10 @@ class Sender:
         return None
 
 
-def start(kinds=("ours",), has_users=False):
+def start(kinds=("ours",), has_users=False, flags=()):
     """Starts a cluster and returns its members. Alice may read and write the keys from "a" up to "b", among others."""
     users = AuthWorkload(0)
-    cluster = Cluster(kinds, flags=FLAGS + users.flags + (STEADY if len(kinds) > 1 else []))
+    cluster = Cluster(kinds, flags=[*FLAGS, *flags, *users.flags, *(STEADY if len(kinds) > 1 else [])])
     for member in cluster.members:
         member.version = {"ours": "3.7", "newest": "3.5"}.get(kinds[-1], kinds[-1])
     cluster.start()
@@ -284,10 +283,62 @@ def test_a_peer_url_is_only_logged_if_go_can_parse_it():
     assert [host for host in hosts if is_logged(f"http://[{host}]:1") != is_ipv6(host)] == []
 
 
-def test_a_member_name_that_we_would_log_as_invalid_text_is_refused(tmp_path):
-    command = [program("etcd"), "--name=m\U0010ffff", f"--data-dir={tmp_path}", "--listen-peer-urls=http://192.0.2.1:1"]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
-    assert "Choose another name" in done.stdout + done.stderr
+@each_release
+def test_names_and_urls_with_the_characters_that_we_use_as_escapes_are_kept(release):
+    """Sources/Wire/Protobuf/Text.swift represents invalid bytes by the last 128 code points."""
+    cluster = Cluster(["ours", release], flags=FLAGS + STEADY)
+    for member in cluster.members:
+        member.name += "\U0010ffff"
+        member.version = {"newest": "3.5"}.get(release, release)
+    for member in cluster.members:
+        cluster.introduce(member, cluster.members, "new")
+    ours, theirs = cluster.start().members
+    url = "unix://\U0010ff80:1"
+    retry(lambda: theirs.ask("MemberAdd", pb.MemberAddRequest(peerURLs=[url], isLearner=True)), "a new member")
+
+    def listed(member):
+        return member.ask("MemberList", pb.MemberListRequest(linearizable=True), PATIENCE).members
+
+    wait_for(lambda: sum(bool(one.clientURLs) for one in listed(theirs)) == 2, "both members to announce themselves")
+    assert listed(ours) == listed(theirs)
+    assert {one.name for one in listed(ours)} == {ours.name, theirs.name, ""}
+    assert ours.known_members() == theirs.known_members()
+
+
+@each_release
+def test_we_apply_and_replay_the_deepest_transaction_that_go_can_decode(release):
+    members = ours, theirs, _ = start(["ours", release, release], has_users=True, flags=["--max-txn-ops=5000"])
+
+    # Each transaction and its operation are two levels. With the put and the entry itself, 4,999 of them make 10,000.
+    # That one is applied in a job, whereas the other is just small enough for the main thread.
+    for depth in 4_999, 4_500:
+        request = operation(PUT, field(1, b"a"))
+        for _ in range(depth - 1):
+            request = operation(TXN, request)
+        assert "nested too deeply" in Sender(ours).send("Txn", request, ALICE)
+        assert Sender(theirs).send("Txn", request, ALICE) is None
+    check_agreement(members)
+
+    ours.stop()
+    os.remove(f"{ours.directory}/member/snap/db")
+    ours.start()
+    check_agreement(members)
+
+
+@each_release
+def test_a_write_with_very_many_fields_to_skip_does_not_hold_up_raft(release):
+    members = ours, theirs, _ = start(["ours", release, release])
+    ours.stop()
+    ours.flags.append("--experimental-warning-apply-duration=1us")
+    ours.start()
+
+    # Only 3.7 logs a field with the wrong wire type.
+    junk = field(2 if release == "3.7" else 9, 1) * 50_000
+    assert Sender(theirs).send("Txn", operation(PUT, field(1, b"a") + junk)) is None
+    check_agreement(members)
+    ours.stop()
+    reports = [json.loads(line) for line in ours.tail(10_000).splitlines() if '"raft-waited"' in line]
+    assert any(report["commands"] == ["txn"] and not report["raft-waited"] for report in reports), "there was no job"
 
 
 # ---- What stays possible

@@ -117,7 +117,7 @@ struct Quota {
         proposals.queueOwnCommand(AlarmCalls.command(.deactivate, .nospace, of: alarm.memberID), &shared)
     }
 
-    /// Call this after a put, transaction or lease grant has been applied.
+    /// Call this after applying an entry. It may decode a transaction again, so a job does it on its own thread.
     mutating func note(_ command: Command, _ outcome: StateMachine.Outcome) throws(StopReason) {
         // A rejected write takes no space, and counting it would let a client without write permission raise the alarm.
         guard !hasNewData, case .applied = outcome else { return }

@@ -112,6 +112,7 @@ extension ServingHalf {
             let start = output.bytes.count
             let header = shared.header
             let outcome = try shared.state.apply(command, header: header, into: &output.bytes)
+            try quota.note(command, outcome)
             try didApply(of: command, entry, outcome, &consensus, into: &output)
             reply(to: command, outcome, since: start, into: &output)
         } catch { shared.fail(error.description, into: &output) }
@@ -128,14 +129,11 @@ extension ServingHalf {
         snapshots.noteApplied(bytes: entry.data.count)
         output.note(command.kind, outcome)
         switch command.kind {
-        case .put, .txn: try quota.note(command, outcome)
-        case .deleteRange, .compaction, .leaseCheckpoint: break
+        case .put, .txn, .deleteRange, .compaction, .leaseCheckpoint: break
         case .alarm: AlarmCalls.reportChange(in: shared.state.alarms, into: &output)
         case .authRoleGrantPermission: if case .applied = outcome { try warnOfOldPermission(command, into: &output) }
         case let kind where kind.isAuth: break
-        case .leaseGrant, .leaseRevoke:
-            try quota.note(command, outcome)
-            try noteLease(in: command, outcome)
+        case .leaseGrant, .leaseRevoke: try noteLease(in: command, outcome)
         case .memberChange:
             // As in etcd, a membership change takes effect when it's applied. The state machine may have rejected it,
             // so Raft needs to hear the outcome before it changes who counts toward a quorum.
@@ -254,8 +252,11 @@ extension ServingHalf {
         guard let (entry, cause) = expensiveEntry.take() else { return nil }
         let header = shared.header
         var response = ByteBuffer()
-        let outcome = Result { () throws(StopReason) in
-            try shared.state.apply(Command(entry), header: header, into: &response)
+        let outcome = Result { () throws(StopReason) -> StateMachine.Outcome in
+            let command = try Command(entry)
+            let outcome = try shared.state.apply(command, header: header, into: &response)
+            try quota.note(command, outcome)
+            return outcome
         }
         return AppliedEntry(entry: entry, cause: cause, outcome: outcome, response: ReplyParts(copying: response.view))
     }
