@@ -45,7 +45,7 @@ struct Footnotes: Sendable {
             hint("The trace of \(names[member]) ends early: \(reason).")
         }
         for lane in history.lanes where lane.isInferred {
-            let reason = history.isExcerpt ? "has no trace for this period" : "recorded no trace"
+            let reason = history.isExcerpt ? "has no trace for this period" : history.missingTrace
             hint("\(names[lane.member]) \(reason). Its activity is inferred from the other members' messages.")
         }
     }

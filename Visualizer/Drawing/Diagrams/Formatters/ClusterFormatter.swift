@@ -101,6 +101,9 @@ extension CausalHistory {
         return "This is cluster \(cluster.number) of \(clusters.count). \(draw) \(options.joined(separator: " or "))."
     }
 
-    /// All of the above, for a diagram's footnotes.
+    /// What we say about a member whose events are inferred. It may have a trace that belongs to another cluster.
+    var missingTrace: String { clusters.count > 1 ? "recorded no trace in this cluster" : "recorded no trace" }
+
+    /// The boundaries and the other clusters, for a diagram's footnotes.
     var clusterNotes: [String] { boundaries + [otherClusters].compactMap(\.self) }
 }

@@ -267,7 +267,7 @@ extension DiagramRequest {
             notes.append("The traces are incomplete; --details says how.")
         }
         let untraced = CaptionFormatter(self).list(history.lanes.filter(\.isInferred).map(\.member))
-        if !untraced.isEmpty { notes.append("\(untraced) recorded no trace; inferred from messages.") }
+        if !untraced.isEmpty { notes.append("\(untraced) \(history.missingTrace); inferred from messages.") }
         return notes
     }
 }

@@ -78,7 +78,8 @@ extension Timeline {
         let formatter = CaptionFormatter(request)
         let untraced = formatter.list(members.filter(request.history.isInferred))
         if !untraced.isEmpty {
-            footnotes.append("\(untraced) recorded no trace: roles are inferred, and requests are missing.")
+            footnotes.append(
+                "\(untraced) \(request.history.missingTrace): roles are inferred, and requests are missing.")
         }
         let withoutSymptoms = formatter.list(request.history.membersWithoutSymptoms)
         if !withoutSymptoms.isEmpty {
