@@ -305,24 +305,41 @@ def test_names_and_urls_with_the_characters_that_we_use_as_escapes_are_kept(rele
     assert ours.known_members() == theirs.known_members()
 
 
+def nested(depth):
+    """A put inside this many transactions."""
+    request = operation(PUT, field(1, b"a"))
+    for _ in range(depth - 1):
+        request = operation(TXN, request)
+    return request
+
+
 @each_release
-def test_we_apply_and_replay_the_deepest_transaction_that_go_can_decode(release):
-    members = ours, theirs, _ = start(["ours", release, release], has_users=True, flags=["--max-txn-ops=5000"])
+def test_we_apply_a_transaction_from_go_that_is_nested_deeper_than_we_accept(release):
+    members = ours, theirs, _ = start(["ours", release, release], flags=["--max-txn-ops=500"])
+    assert "nested too deeply" in Sender(ours).send("Txn", nested(500))
+    assert Sender(theirs).send("Txn", nested(500)) is None
+    assert check_agreement(members) == 3
 
-    # Each transaction and its operation are two levels. With the put and the entry itself, 4,999 of them make 10,000.
-    # That one is applied in a job, whereas the other is just small enough for the main thread.
-    for depth in 4_999, 4_500:
-        request = operation(PUT, field(1, b"a"))
-        for _ in range(depth - 1):
-            request = operation(TXN, request)
-        assert "nested too deeply" in Sender(ours).send("Txn", request, ALICE)
-        assert Sender(theirs).send("Txn", request, ALICE) is None
-    check_agreement(members)
 
-    ours.stop()
-    os.remove(f"{ours.directory}/member/snap/db")
-    ours.start()
-    check_agreement(members)
+# Each transaction and its operation are two levels, so with the put and the entry itself, 4,999 of them make 10,000.
+# That entry is applied in a job, whereas the other is just small enough for the main thread.
+@pytest.mark.parametrize("depth", [4_500, 4_999])
+def test_we_replay_the_deepest_transaction_that_go_can_decode(depth):
+    """Go takes many seconds for such a request, so we write it into the WAL ourselves."""
+    (member,) = start(has_users=True)
+    assert Sender(member).send("Txn", nested(1), ALICE) is None
+    expected = state(member)
+    member.stop()
+
+    shallow = field(6, nested(1))
+    records = wal.read(member)
+    (index,) = (index for index, record in enumerate(records) if shallow in record.data)
+    entry = pb.Entry.FromString(records[index].data)
+    entry.Data = entry.Data.replace(shallow, field(6, nested(depth)))
+    records[index] = wal.Record(wal.ENTRY, entry.SerializeToString())
+    wal.write(member, records)
+    os.remove(f"{member.directory}/member/snap/db")
+    assert state(member.start()) == expected
 
 
 @each_release
