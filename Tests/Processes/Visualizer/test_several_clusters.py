@@ -193,7 +193,7 @@ def test_going_back_to_the_old_directory_resumes_the_old_cluster(is_killed):
     time.sleep(0.3)
     run.stop()
     timeline = run.check_is_consistent()
-    assert "cluster 1 of 2" in timeline and "abandoned" in timeline, timeline
+    assert "cluster 1 of 2" in timeline and "ran again afterward" in timeline, timeline
     assert not re.search(r"\bred\b|lost", timeline), timeline
 
 
@@ -351,6 +351,21 @@ def test_members_restored_from_different_backups_are_one_cluster_that_says_so():
     timeline = run.draw("timeline")
     assert f"different backups, at revisions {first_revision} and {second_revision}." in timeline, timeline
     assert "cluster 2 of 2" in timeline
+
+
+def test_a_member_that_is_restored_by_mistake_does_not_hide_the_running_cluster():
+    run = Run()
+    run.put("blue")
+    backup, _ = run.back_up()
+    mistaken = run.cluster.followers()[:1]
+    run.stop(mistaken)
+    run.restore(backup, mistaken, ["--initial-cluster-token=other"])
+    wait_for(mistaken[0].spawn().known_members, "the restored member to start")
+    time.sleep(0.3)
+    run.put("green")
+    run.stop()
+    assert "cluster 1 of 2" in run.draw("timeline") and "`green` now" in run.draw("mvcc")
+    assert "--cluster 1" in visualizer("mvcc", run.traces, "--cluster=2", status=1).stderr
 
 
 def test_late_founders_and_replacements_stay_in_their_cluster():

@@ -16,7 +16,7 @@ extension RunCluster {
     /// How the cluster began and what that cost. Nil for a first cluster with an ordinary start.
     package var boundary: String? {
         guard let beginning else { return nil }
-        return [beginning, loss, overlap, isAbandoned ? "That cluster was abandoned." : nil].compactMap(\.self).joined(
+        return [beginning, loss, overlap].compactMap(\.self).joined(
             separator: " ")
     }
 
@@ -66,7 +66,7 @@ extension RunCluster {
     }
 
     private var overlap: String? {
-        if concurrentClusters.isEmpty { return nil }
+        if concurrentClusters.isEmpty { return isAbandoned ? "The old cluster ran again afterward." : nil }
         let others = CaptionFormatter.list(concurrentClusters.map { "\($0)" })
         let subject = concurrentClusters.count == 1 ? "cluster \(others)" : "clusters \(others)"
         let count = concurrentClusters.count == 1 ? "two" : "several"

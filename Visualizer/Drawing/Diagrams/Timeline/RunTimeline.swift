@@ -60,15 +60,14 @@ extension Timeline {
         addFootnotes(for: request)
     }
 
-    /// Applies the user's title, which pushes our headline into the summary. A safety violation overrides that summary,
-    /// and a restore or a forced cluster adds to it.
+    /// Applies the user's title, which pushes our headline into the summary. A safety violation overrides that summary.
     private mutating func finishHeading(for request: DiagramRequest) {
         if let customTitle = request.title {
             summary = title
             title = customTitle
         }
         if let warning = CaptionFormatter(request).violationWarning { summary = warning }
-        summary = ([summary] + request.history.boundaries).filter { !$0.isEmpty }.joined(separator: " ")
+        boundary = request.history.boundaries.joined(separator: " ")
     }
 
     /// Says what the traces can't show, and how to see more.

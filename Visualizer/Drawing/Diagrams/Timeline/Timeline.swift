@@ -85,6 +85,8 @@ package struct Timeline {
 
     package var title = ""
     package var summary = ""
+    /// How the cluster began and what took its place, if a restore or a forced cluster was involved.
+    var boundary = ""
     package var footnotes: [String] = []
     let names: MemberNames
     /// The members that get a lane.

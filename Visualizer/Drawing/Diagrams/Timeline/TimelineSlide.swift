@@ -110,7 +110,9 @@ struct TimelineSlide {
         axis = TimeAxis(timeline.range, events: events, loadTimes: loadTimes, left: left, width: Self.axisEnd - left)
 
         let altText = timeline.notes.prefix(Self.maxAltTextNotes).map { "\(timeline.timestamp($0.time)): \($0.text)." }
-        canvas = Canvas(title: timeline.title, altText: ([timeline.summary] + altText).joined(separator: " "))
+        canvas = Canvas(
+            title: timeline.title,
+            altText: ([timeline.summary] + altText + [timeline.boundary].filter { !$0.isEmpty }).joined(separator: " "))
 
         if !isFigureOnly { drawHeading() }
         if !timeline.phases.isEmpty { drawFigure(maxRows: layout.maxRows) }
@@ -129,6 +131,7 @@ struct TimelineSlide {
         let size = fitsOneLine ? titleSize.oneLine : titleSize.long
         addParagraph(timeline.title, size: size, Palette.headline, isBold: true)
         addParagraph(timeline.summary, size: fontSize, Palette.text)
+        addParagraph(timeline.boundary, size: fontSize, Palette.text)
         bottom += fontSize
     }
 

@@ -70,7 +70,7 @@ extension Timeline {
         var page = TextPage(width: width)
         if !isFigureOnly {
             page.paragraph(title, .bold)
-            for paragraph in [summary, outageSummary] where !paragraph.isEmpty { page.paragraph(paragraph) }
+            for paragraph in [summary, outageSummary, boundary] where !paragraph.isEmpty { page.paragraph(paragraph) }
             page.line()
         }
 

@@ -134,13 +134,12 @@ struct ClusterBoundaries {
         }
     }
 
-    /// Whether an earlier cluster outlived a later one, which either never got going or lost all its members to it.
+    /// Whether an earlier cluster carried on while a later one found no leader, or took back all of its members.
     private func isAbandoned(_ later: Int, for earlier: Int) -> Bool {
+        if !hadLeader(later) {
+            return period(of: earlier).upperBound &- period(of: later).lowerBound > RunCluster.timeTolerance
+        }
         let end = period(of: later).upperBound
-        guard period(of: earlier).upperBound &- end > RunCluster.timeTolerance else { return false }
-        let hasStopped = lanes(of: later).allSatisfy { history.exitEvent(ofLane: $0) != nil }
-        if hasStopped, !hadLeader(later) { return true }
-
         let returned = lives(of: earlier).filter {
             $0.lanes.contains { history.wallTimes(ofLane: $0).lowerBound > end }
         }
