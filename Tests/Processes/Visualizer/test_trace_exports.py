@@ -36,6 +36,7 @@ def send_requests(member):
         list(pool.map(put, KEYS))
     member.ask("Range", pb.RangeRequest(key=b"/SECRET/10", range_end=b"/SECRET/4"))
     member.ask("Range", pb.RangeRequest(key=b"/SECRET/5", range_end=b"\0"))
+    member.ask("Range", pb.RangeRequest(key=KEYS[2]))
     comparison = pb.Compare(key=KEYS[1], target=pb.Compare.VALUE, result=pb.Compare.NOT_EQUAL, value=b"SECRET guess")
     member.ask(
         "Txn",
@@ -80,7 +81,11 @@ def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(trac
     pairs = list(zip(map(json.loads, plain.splitlines()), map(json.loads, redacted.splitlines()), strict=True))
     # The two sides of a comparison are objects with values of their own.
     pairs += [(old.pop(side), new.pop(side)) for old, new in pairs if "wanted" in old for side in ("wanted", "actual")]
-    for old, new in pairs:
+    # So is the value that a read returned.
+    reads = [(old.pop("values"), new.pop("values")) for old, new in pairs if "values" in old]
+    returned = [pair for old, new in reads for pair in zip(old, new, strict=True)]
+    assert returned, "no read recorded its value"
+    for old, new in pairs + returned:
         for field in old.keys() | new.keys():
             if field not in ("key", "range_end", "value", "hash") or old[field] in ("", "\\x00"):
                 assert old[field] == new[field], f"{old} has become {new}"

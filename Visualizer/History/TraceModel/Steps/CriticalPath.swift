@@ -90,6 +90,10 @@ struct CriticalPath {
         var leg = Interval(max(message.sent.moment, period.start), end, Wait.Reason.lostMessage(to: receiver))
         guard leg.length > 0 else { return }
 
+        // We only estimate when a killed member crashed, so it may have received the message without recording that.
+        let isDown = phases.phase(at: leg.start).obstacle(of: receiver) == .down
+        if isDown, history.message(sentAt: sendEvent)?.delivery != .lost { return }
+
         if message.delivery != .lost {
             guard isMostlyFrozen(receiver, during: leg) else { return }
             leg.value = .frozen(receiver)
