@@ -22,6 +22,9 @@ The student may have made several attempts, so we match backward: the last step 
 previous step selects the latest match before that, and so on. Steps that never happened are omitted. A check that
 causes the events itself sets `lab.since` to its start time, which excludes anything earlier.
 
+A mistake can span several clusters, such as the ones before and after a restore. The visualizer lists each one's events
+separately, and we merge them by time.
+
 The list may start with `revisions of KEY`, which draws that key's history with `visualizer mvcc`.
 """
 
@@ -44,6 +47,7 @@ from labs.traces import Traces, copy_traces
 
 WIDTH = 80
 TIME_WIDTH = 10
+COLUMN_GAP = 2
 MAX_DESCRIPTION_LINES = 3
 POLL_SECONDS = 0.2
 NOT_RUNNING = ":"
@@ -93,14 +97,14 @@ def draw(lab: Lab, steps: Diagram) -> str:
     while True:
         with tempfile.TemporaryDirectory(prefix="labs-diagram-") as directory:
             traces = copy_traces(lab, Path(directory))
-            timeline = events.parse_timeline(traces.visualize(*events.TIMELINE_ARGUMENTS))
-            table = revision_table(table_key, traces, timeline) if table_key else []
-            matches = match_steps(lab, history(lab, traces, timeline), steps)
+            timelines = traces.timelines()
+            table = revision_table(table_key, traces, timelines[-1]) if table_key and timelines else []
+            matches = match_steps(lab, history(lab, traces, timelines), steps)
 
         timeouts = [timeout_seconds(step) for step, row in zip(steps, matches) if row is None]
         if not timeouts or time.monotonic() > started + max(timeouts):
             rows = [row for row in matches if row]
-            return "\n".join(table + layout(timeline.header, rows)).strip("\n")
+            return "\n".join(table + layout(column_header(traces), rows)).strip("\n")
         time.sleep(POLL_SECONDS)
 
 
@@ -111,35 +115,46 @@ def timeout_seconds(step: Step) -> int:
 # ---- Collecting the rows
 
 
-def history(lab: Lab, traces: Traces, timeline: Timeline) -> list[Row]:
+def history(lab: Lab, traces: Traces, timelines: list[Timeline]) -> list[Row]:
     """Returns the servers' events and the student's commands from `lab.since` on, oldest first."""
-    rows = event_rows(lab, traces, timeline) + command_rows(lab)
+    rows = [row for timeline in timelines for row in event_rows(lab, traces, timeline)] + command_rows(lab)
     recent_rows = [row for row in rows if row.time >= lab.since]
     return sorted(recent_rows, key=lambda row: row.time)
 
 
 def event_rows(lab: Lab, traces: Traces, timeline: Timeline) -> list[Row]:
-    start_time = traces.start_time()
-    rows = []
-    for event in timeline.events:
-        moment = start_time + event.nanoseconds / 1e9
-        columns = member_columns(lab, traces, event, moment)
-        rows.append(Row(describe(event), moment, columns, event))
-    return rows
+    return [
+        Row(describe(event), event.unix_time(), member_columns(lab, traces, event), event) for event in timeline.events
+    ]
 
 
-def member_columns(lab: Lab, traces: Traces, event: Event, moment: float) -> str:
+def column_width(traces: Traces) -> int:
+    return max((len(member.name) for member in traces.members), default=0) + COLUMN_GAP
+
+
+def column_header(traces: Traces) -> str:
+    return "".join(member.name.ljust(column_width(traces)) for member in traces.members)
+
+
+def member_columns(lab: Lab, traces: Traces, event: Event) -> str:
     """Returns the members' states at an event, or nothing if there's only one member."""
     if len(traces.members) == 1:
         return ""
 
-    # A killed member can't record its own exit, so the visualizer goes on showing its last role.
-    columns = list(event.lanes)
-    for position, member in enumerate(traces.members):
-        offset = position * len(columns) // len(traces.members)
-        if columns[offset] in STATES and moment > member.last_event_time and not lab.is_running(member.name):
-            columns[offset] = NOT_RUNNING
-    return "".join(columns)
+    lanes = event.lanes_by_member()
+    columns = ""
+    stroke = " "
+    for member in traces.members:
+        # A member of another cluster has no state here, but an arrow may have to cross its column.
+        lane = lanes.get(member.member_id, stroke)
+        state = lane[0]
+        stroke = lane[-1]
+
+        # A killed member can't record its own exit, so the visualizer goes on showing its last role.
+        if state in STATES and event.unix_time() > member.last_event_time and not lab.is_running(member.name):
+            state = NOT_RUNNING
+        columns += state.ljust(column_width(traces), stroke)
+    return columns
 
 
 def describe(event: Event) -> str:

@@ -11,6 +11,7 @@ A lab's check uses selectors as the steps of a diagram (diagram.py):
 
 from __future__ import annotations
 
+import datetime
 import json
 import re
 from collections.abc import Callable
@@ -48,8 +49,18 @@ class Event:
     delivery: str = ""
     outcome: str = ""
 
+    def unix_time(self) -> float:
+        # Python can only parse a timestamp down to microseconds.
+        timestamp = self.record["wall"][: len("2000-01-01T00:00:00.000000")]
+        return datetime.datetime.fromisoformat(timestamp + "+00:00").timestamp()
+
+    def lanes_by_member(self) -> dict[str, str]:
+        """Splits `lanes` by member ID. A lane is a symbol, followed by spaces or by part of an arrow."""
+        width = len(self.lanes) // len(self.names)
+        return {member: self.lanes[index * width :][:width] for index, member in enumerate(self.names)}
+
     def is_undeliverable(self) -> bool:
-        """Whether this is a message to a member that never ran.
+        """Whether this is a message to a member that never ran in this cluster.
 
         The visualizer can't tell, but we know that every server in a lab records a trace.
         """

@@ -11,7 +11,7 @@ lines as text instead of decoding their JSON.
 from __future__ import annotations
 
 import collections
-import datetime
+import itertools
 import re
 import subprocess
 import sys
@@ -19,14 +19,13 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from labs import events
 from labs.config import program
 from labs.lab import Lab
 
 #: How many events to keep from the start and the end of a run of heartbeats.
 FIRST_HEARTBEATS = 300
 LAST_HEARTBEATS = 30
-#: Captures an event's UTC timestamp down to microseconds, which is all that Python can parse.
-WALL_TIME = re.compile(r'"wall":"([^"]{26})')
 USAGE_ERROR_STATUS = 2
 
 
@@ -45,6 +44,7 @@ class MemberTrace:
     """Our copy of all of one member's events."""
 
     name: str
+    member_id: str
     path: Path
     last_event_time: float
 
@@ -65,14 +65,12 @@ class Traces:
             sys.exit(f"labs: {result.stderr}")
         return result.stdout
 
-    def start_time(self) -> float:
-        """Returns the Unix time of the earliest event, which the visualizer's times are relative to."""
-        times = []
-        for member in self.members:
-            with open(member.path, encoding="utf-8") as file:
-                if wall_time := WALL_TIME.search(file.readline()):
-                    times.append(datetime.datetime.strptime(wall_time[1] + "Z", "%Y-%m-%dT%H:%M:%S.%f%z").timestamp())
-        return min(times, default=0)
+    def timelines(self) -> list[events.Timeline]:
+        """Returns each cluster's timeline, oldest first. A restore or --force-new-cluster starts another cluster."""
+        outputs = (
+            self.visualize(*events.TIMELINE_ARGUMENTS, "--cluster", str(number)) for number in itertools.count(1)
+        )
+        return [events.parse_timeline(output) for output in itertools.takewhile(bool, outputs)]
 
 
 def copy_traces(lab: Lab, directory: Path) -> Traces:
@@ -88,7 +86,7 @@ def copy_traces(lab: Lab, directory: Path) -> Traces:
         with open(directory / name, "w", encoding="utf-8") as copy:
             copy.writelines(renumbered_events(own_files, id_by_name[name], new_ids))
         last_event_time = max(file.path.stat().st_mtime for file in own_files)
-        members.append(MemberTrace(name, directory / name, last_event_time))
+        members.append(MemberTrace(name, id_by_name[name], directory / name, last_event_time))
     return Traces(members)
 
 
