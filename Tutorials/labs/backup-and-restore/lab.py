@@ -141,22 +141,16 @@ def check_member_responds(lab, name):
     try:
         lab.check_responds(name)
     except Mistake:
-        error = lab.last_error(name)
-        if server_log.WRONG_RECIPIENT in error:
+        if copies := [member for member in MEMBERS if lab.exited_with(member, server_log.COPIED_DIRECTORY)]:
             raise Mistake(
                 "one restored directory copied to all members",
-                """The members are rejecting each other's messages because they all have the same ID. A restored
+                f"""{copies[0]} refuses to start because its data directory belongs to another member. A restored
                 directory contains one member's ID, so you can't copy it to the others. Run `etcdutl snapshot restore`
                 once per member, with that member's --name and --initial-advertise-peer-urls.""",
-                [
-                    r"\$ .*snapshot restore <- this is one member",
-                    events.started(),
-                    events.started(),
-                    events.started().with_remark("three members with the same ID"),
-                ],
+                [r"\$ .*snapshot restore <- this is one member", f"logs/{copies[0]}.log: belongs to member"],
             ) from None
         all_running = all(lab.is_running(member) for member in MEMBERS)
-        if server_log.CLUSTER_ID_MISMATCH not in error or not all_running:
+        if server_log.CLUSTER_ID_MISMATCH not in lab.last_error(name) or not all_running:
             raise
         raise Mistake(
             "not all members restored",

@@ -22,7 +22,8 @@ MEMBER_REMOVED = "permanently removed"
 ALREADY_BOOTSTRAPPED = "has already been bootstrapped"
 INVALID_DOWNGRADE = "invalid downgrade"
 CLUSTER_ID_MISMATCH = "cluster ID mismatch"
-WRONG_RECIPIENT = "to field mismatch"
+#: Only our server refuses to start on a directory that belongs to another member.
+COPIED_DIRECTORY = "Running a copy of another member"
 
 #: The line that follows a command-line error. Both are plain text rather than JSON.
 USAGE_HEADING = "Usage:"

@@ -1,5 +1,5 @@
 # Tutorials/labs/backup-and-restore/mistakes/one-restored-directory-copied-to-all-members.sh: a restore, and then `cp` instead of two more.
-# The diagram shows: etcdutl snapshot restore ... <- this is one member ... starts ... starts ... starts ... <- three members with the same ID
+# The diagram shows: etcdutl snapshot restore ... <- this is one member ... n2-restored.etcd belongs to member
 sed -i 's/^prediction:.*/prediction: no/' answers.txt
 ETCDCTL_ENDPOINTS=$N1 etcdctl snapshot save backup.db
 ./accident
@@ -9,4 +9,4 @@ cp -r n1-restored.etcd n2-restored.etcd
 cp -r n1-restored.etcd n3-restored.etcd
 for name in n1 n2 n3; do sed -i "s/^--data-dir=.*/--data-dir=$name-restored.etcd/" "$name.flags"; done
 member start
-until grep -q 'to field mismatch' logs/n1.log; do sleep 0.2; done
+until member status n2 | grep -q 'not running'; do sleep 0.2; done
