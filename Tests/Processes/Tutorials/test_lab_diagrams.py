@@ -5,6 +5,7 @@ The tests that play every lab's mistakes cover much more, but they're too slow f
 
 import os
 import re
+import shutil
 import sys
 from unittest import mock
 
@@ -65,6 +66,24 @@ def test_a_diagram_finds_each_kind_of_event(lab, etcdctl):
     wait_for(lambda: diagram.draw(lab, [SELECTORS["campaign"]]), "n1 to campaign")
     for remark, selector in SELECTORS.items():
         assert f"<- {remark}" in diagram.draw(lab, [selector.with_remark(remark)])
+
+
+def test_a_diagram_has_the_steps_before_and_after_a_restore(lab):
+    flags = ["--name=n1", "--initial-cluster=n1=http://127.0.0.1:2380", f"--trace-dir={lab.path('.lab/events/n1')}"]
+    server = Server("ours", flags=flags).start()
+    etcdctl = [program("etcdctl"), "--endpoints", server.address, "--command-timeout=60s"]
+    output(*etcdctl, "snapshot", "save", lab.path("backup.db"))
+    output(*etcdctl, "put", "before", "1")
+    server.stop()
+
+    shutil.rmtree(server.directory)
+    output(program("etcdutl"), "snapshot", "restore", lab.path("backup.db"), f"--data-dir={server.directory}")
+    server.start()
+    output(*etcdctl, "put", "after", "1")
+
+    steps = [events.written("before").with_remark("lost"), events.written("after").with_remark("kept")]
+    wait_for(lambda: "<- kept" in diagram.draw(lab, steps), "the second write to appear")
+    assert "<- lost" in diagram.draw(lab, steps)
 
 
 def test_a_table_of_revisions_names_the_compaction_and_hides_the_values(lab, etcdctl):

@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 
 import pytest
+from drawn_runs import drawing
 from tutorials import LABS, TUTORIALS, output, run
 
 from harness.servers import at_end, work_directory
@@ -39,7 +40,13 @@ def test_a_lab_accepts_its_solution(lab):
 @pytest.mark.prerelease
 @each_lab
 def test_a_lab_accepts_other_solutions_and_names_each_mistake(lab):
-    assert "mistakes/" in output(TUTORIALS / "labs/labs", "test", lab)
+    """The same runs check that every attempt is drawn truthfully."""
+    command = [TUTORIALS / "labs/labs", "test", lab]
+    if lab in KUBERNETES_LABS:
+        assert "mistakes/" in output(*command)
+        return
+    with drawing() as recording:
+        assert "mistakes/" in output(*command, ETCD_PROGRAMS=recording.binaries)
 
 
 @pytest.fixture

@@ -4,6 +4,7 @@ To write the real output into a page, run `Tutorials/scripts/run --record 02`.
 """
 
 import pytest
+from drawn_runs import drawing
 from tutorials import PAGES, check_page
 
 pytestmark = pytest.mark.slow
@@ -11,6 +12,11 @@ pytestmark = pytest.mark.slow
 #: Tutorials that need more than `Tests/run.sh debug` installs: etcd3gw, promtool and Kubernetes.
 MARKS = {"12": pytest.mark.programs, "18": pytest.mark.programs, "21": [pytest.mark.kubernetes, pytest.mark.namespaces]}
 NAMES = [page.removeprefix("tutorials/") for page in PAGES if page.startswith("tutorials/")]
+#: What the timelines of the recovery tutorials must say. CI draws these two, and the pre-release check draws them all.
+LOSSES = {
+    "06": "Restored to revision 3. The 2 writes that were acknowledged after that backup are lost.",
+    "07": "acknowledged without n1",
+}
 
 
 @pytest.mark.essential
@@ -24,7 +30,12 @@ def test_a_first_tutorial_works(name):
     "name", [pytest.param(name, marks=MARKS.get(name[:2], pytest.mark.generated)) for name in NAMES]
 )
 def test_a_tutorial_shows_what_happens(name):
-    check_page(f"tutorials/{name}")
+    if name[:2] not in LOSSES:
+        check_page(f"tutorials/{name}")
+        return
+    with drawing() as recording:
+        check_page(f"tutorials/{name}", ETCD_PROGRAMS=recording.binaries)
+    assert LOSSES[name[:2]] in " ".join(recording.timelines[0].split())
 
 
 @pytest.mark.parametrize(
@@ -37,4 +48,6 @@ def test_a_tutorial_shows_what_happens(name):
 )
 @pytest.mark.programs
 def test_a_tutorial_can_be_resumed_in_a_new_terminal_at_any_block(name):
-    check_page(f"tutorials/{name}", "--resume")
+    """The same run checks that the tutorial is drawn truthfully."""
+    with drawing() as recording:
+        check_page(f"tutorials/{name}", "--resume", ETCD_PROGRAMS=recording.binaries)
