@@ -34,6 +34,7 @@ FLAGS_WITH_VALUES |= {"--tag", "--limit"}
 MAX_KEYS = 5
 #: No page or lab breaks Raft, and our servers record how they started.
 ACCUSATION = re.compile(r"violat|don't fit together")
+NOTHING_TO_DRAW = re.compile(r"there is no (cluster|episode)|no key changes|no revision .* matches the filter")
 
 COMMAND = r"(?P<verb>put|get|delete) (?!via )(?P<key>[^\s:`]+)(?: (?!via )(?P<argument>[^:`;\n]+?))?"
 #: How a timeline and an episode's headline report a request.
@@ -190,9 +191,7 @@ def wall_time(record):
 def visualize(*words):
     """Returns the visualizer's output, which is empty if it had nothing to draw."""
     result = subprocess.run([VISUALIZER, *map(str, words)], capture_output=True, text=True, check=False)
-    is_empty = result.returncode == 1 and re.search(
-        "there is no (cluster|episode)|no key changes|no key ", result.stderr
-    )
+    is_empty = result.returncode == 1 and NOTHING_TO_DRAW.search(result.stderr)
     # `explain` reports its diagnosis with a status of 4 or 5.
     assert result.returncode in (0, 4, 5) or is_empty, f"{result.args} ended with {result.returncode}: {result.stderr}"
     return result.stdout
