@@ -129,8 +129,9 @@ class Call:
             return True
         if not self.succeeded or re.fullmatch(FAILURE, result):
             return not self.succeeded and bool(re.fullmatch(FAILURE, result))
-        if self.verb != "get":
-            return bool(re.fullmatch(SUCCESS, result))
+        is_plain_success = bool(re.fullmatch(SUCCESS, result))
+        if self.verb != "get" or is_plain_success:
+            return is_plain_success
 
         pairs = self.pairs()
         if pairs is None:

@@ -52,7 +52,7 @@ class Event:
     def unix_time(self) -> float:
         # Python can only parse a timestamp down to microseconds.
         timestamp = self.record["wall"][: len("2000-01-01T00:00:00.000000")]
-        return datetime.datetime.fromisoformat(timestamp + "+00:00").timestamp()
+        return datetime.datetime.strptime(timestamp + "Z", "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
 
     def lanes_by_member(self) -> dict[str, str]:
         """Splits `lanes` by member ID. A lane is a symbol, followed by spaces or by part of an arrow."""
