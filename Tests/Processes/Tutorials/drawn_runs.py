@@ -84,7 +84,7 @@ class Recording:
 # ---- What the clients saw
 
 
-@dataclasses.dataclass
+@dataclasses.dataclass(eq=False)
 class Call:
     """A put, get or del command, and what it printed."""
 
@@ -101,6 +101,9 @@ class Call:
 
     def has(self, *flags):
         return any(flag.startswith(flags) for flag in self.flags)
+
+    def may_have_sent(self, request):
+        return verb_and_key(request) == (self.verb, self.key) and self.start <= wall_time(request) <= self.end
 
     def pairs(self):
         """Returns the keys and values that a get printed, or None if its output doesn't show all of them."""
@@ -198,6 +201,10 @@ def visualize(*words):
     return result.stdout
 
 
+def is_about(reply, verb, key):
+    return reply["verb"] == verb and is_shown_as(key, reply["key"])
+
+
 class Run:
     """The records of one page, or of one attempt at a lab."""
 
@@ -253,17 +260,12 @@ class Cluster:
         self.requests = [json.loads(line) for line in lines if '"event":"request-received"' in line]
 
         # A call reached this cluster if a member received its request while it ran.
-        self.calls = []
-        remaining = sorted(self.requests, key=wall_time)
-        for call in run.calls:
-            attempts = [
-                request
-                for request in remaining
-                if verb_and_key(request) == (call.verb, call.key) and call.start <= wall_time(request) <= call.end
-            ]
-            if attempts:
-                self.calls.append(call)
-                remaining.remove(attempts[-1])
+        self.calls = [call for call in run.calls if any(map(call.may_have_sent, self.requests))]
+
+        remaining = list(self.requests)
+        for call in self.calls:
+            if attempts := list(filter(call.may_have_sent, remaining)):
+                remaining.remove(attempts[0])
         #: The verb and key of each request that came from another client, or that etcdctl retried.
         self.unrecorded = set(map(verb_and_key, remaining))
 
@@ -283,21 +285,25 @@ class Cluster:
 
     def reply_problems(self, replies):
         """Pairs each drawn reply with a call of its own that agrees with it."""
-        choices = []
-        for reply in replies:
-            if any(verb == reply["verb"] and is_shown_as(key, reply["key"]) for verb, key in self.unrecorded):
-                continue
-            calls = [call for call in self.calls if call.verb == reply["verb"] and is_shown_as(call.key, reply["key"])]
-            agreeing = [call for call in calls if call.agrees_with(reply["argument"], reply["result"])]
-            choices.append((reply[0], calls, agreeing))
+        claims = {}
 
-        # A vague reply, such as "1 key", mustn't take the only call that fits a precise one.
-        unclaimed = list(self.calls)
-        for text, calls, agreeing in sorted(choices, key=lambda choice: len(choice[2])):
-            if free := [call for call in agreeing if call in unclaimed]:
-                unclaimed.remove(free[0])
-            else:
-                yield f'a diagram says "{text}", but the clients saw {calls}'
+        def claim(reply, tried):
+            # A vague reply, such as "1 key", fits many calls. If it has taken the one we need, it must find another.
+            for call in self.calls_for(reply):
+                if call not in tried and call.agrees_with(reply["argument"], reply["result"]):
+                    tried.add(call)
+                    if call not in claims or claim(claims[call], tried):
+                        claims[call] = reply
+                        return True
+            return False
+
+        for reply in replies:
+            is_judged = not any(is_about(reply, verb, key) for verb, key in self.unrecorded)
+            if is_judged and not claim(reply, set()):
+                yield f'a diagram says "{reply[0]}", but the clients saw {self.calls_for(reply)}'
+
+    def calls_for(self, reply):
+        return [call for call in self.calls if is_about(reply, call.verb, call.key)]
 
     def value_problems(self):
         """Compares each key's current value in the mvcc diagram with the last one that a client wrote or read."""
@@ -308,24 +314,27 @@ class Cluster:
                 yield f"a client last saw {key} = {value}, but:\n{diagram}"
 
     def final_values(self):
-        """Returns the values that clients saw, for the keys that nothing can have changed afterward."""
-        seen = {}
+        """Returns the values that clients saw, for the keys that nothing else can have changed afterward."""
+        # A lease can expire at any time.
+        if any(request["method"] == "lease" for request in self.requests):
+            return {}
+
+        values = {}
         for call in self.calls:
             if call.verb == "put" and call.succeeded and call.operands:
-                seen[call.key] = (call.operands[0], call.end)
+                # The put itself is one write.
+                if self.count_writes(call.key, since=call.start) == 1:
+                    values[call.key] = call.operands[0]
             elif call.verb == "get" and not call.has("--rev", "--consistency"):
-                seen |= {key: (value, call.start) for key, value in (call.pairs() or {}).items()}
-        return {key: value for key, (value, time) in seen.items() if not self.may_have_changed(key, time)}
+                for key, value in (call.pairs() or {}).items():
+                    if self.count_writes(key, since=call.start) == 0:
+                        values[key] = value
+        return values
 
-    def may_have_changed(self, key, time):
-        for request in self.requests:
-            # A lease can expire at any time.
-            if request["method"] == "lease":
-                return True
-            is_write = request["method"] in ("txn", "deleteRange") or (request["method"], request["key"]) == (
-                "put",
-                key,
-            )
-            if is_write and wall_time(request) > time:
-                return True
-        return False
+    def count_writes(self, key, since):
+        """Counts the requests that may have changed a key. Traces don't list a transaction's keys."""
+        return sum(
+            request["method"] in ("txn", "deleteRange") or verb_and_key(request) == ("put", key)
+            for request in self.requests
+            if wall_time(request) > since
+        )
