@@ -126,8 +126,8 @@ package struct HistoryLoader: ~Copyable {
 
     private func chooseCluster() -> RunCluster? {
         switch cluster {
-        case .latest: clusters.last
-        case .number(let number): clusters.first { $0.number == number } ?? clusters.last
+        case .latest: clusters.latest
+        case .number(let number): clusters.first { $0.number == number } ?? clusters.latest
         case .all: clusters.count > 1 ? nil : clusters.last
         }
     }
@@ -204,8 +204,8 @@ package struct HistoryLoader: ~Copyable {
         history.faults = history.findFaults()
         history.removals = history.findRemovals()
         history.roles = history.findRoles()
-        history.gaps = history.findGaps()
         history.symptoms = history.findSymptoms()
+        history.gaps = history.findGaps()
         markUnexplainedEnds(in: &history)
         history.unfinishedLanes = Set(history.lanes.indices.filter { mayHaveLostEnd(ofLane: $0, in: history) })
 
