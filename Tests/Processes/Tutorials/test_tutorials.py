@@ -14,8 +14,8 @@ MARKS = {"12": pytest.mark.programs, "18": pytest.mark.programs, "21": [pytest.m
 NAMES = [page.removeprefix("tutorials/") for page in PAGES if page.startswith("tutorials/")]
 #: What the timelines of the recovery tutorials must say. CI draws these two, and the pre-release check draws them all.
 LOSSES = {
-    "06": "Restored to revision 3. The 2 writes that were acknowledged after that backup are lost.",
-    "07": "acknowledged without n1",
+    "06": "Restored to revision 3. The 2 writes that were acknowledged after that revision are lost.",
+    "07": "that it didn't have",
 }
 
 
