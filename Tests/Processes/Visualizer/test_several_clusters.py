@@ -296,6 +296,19 @@ def test_a_forced_cluster_does_not_inherit_a_write_that_it_missed():
     assert "don't fit together" in run.check_is_consistent()
 
 
+def test_writes_are_not_lost_while_a_forced_cluster_still_has_them():
+    run, survivor = forced_run()
+    stray = next(member for member in run.members if member is not survivor)
+    shutil.rmtree(stray.directory)
+    run.cluster.introduce(stray, [stray], "new")
+    stray.start()
+    time.sleep(0.3)
+    assert run.get(survivor) == "blue"
+    run.stop([stray, survivor])
+    timeline = run.draw("timeline", "--cluster=3")
+    assert "Founded as a new cluster" in timeline and "lost" not in timeline, timeline
+
+
 def test_joining_a_member_that_was_forced_without_a_trace_starts_another_cluster():
     run, survivor = forced_run()
     survivor.stop()

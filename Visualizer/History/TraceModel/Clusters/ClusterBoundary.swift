@@ -134,11 +134,13 @@ struct ClusterBoundaries {
         }
     }
 
+    private func outlivedStart(of later: Int, _ earlier: Int) -> Bool {
+        period(of: earlier).upperBound &- period(of: later).lowerBound > RunCluster.timeTolerance
+    }
+
     /// Whether an earlier cluster carried on while a later one found no leader, or took back all of its members.
     private func isAbandoned(_ later: Int, for earlier: Int) -> Bool {
-        if !hadLeader(later) {
-            return period(of: earlier).upperBound &- period(of: later).lowerBound > RunCluster.timeTolerance
-        }
+        if !hadLeader(later) { return outlivedStart(of: later, earlier) }
         let end = period(of: later).upperBound
         let returned = lives(of: earlier).filter {
             $0.lanes.contains { history.wallTimes(ofLane: $0).lowerBound > end }
@@ -157,8 +159,6 @@ struct ClusterBoundaries {
         var remaining = predecessors(of: index)
         while let old = remaining.popLast() {
             history.addWrites(of: lives(of: old), missingFrom: inheritance, to: &lost)
-            let overlap = period(of: old).upperBound &- period(of: index).lowerBound
-            if overlap > RunCluster.timeTolerance { lost.mayRemainElsewhere = true }
 
             // A backup is older than a cluster that began at its revision or later.
             guard isRestore else { break }
@@ -169,6 +169,9 @@ struct ClusterBoundaries {
             if remaining.contains(where: { hasReached(inheritance.revision, $0) }) { lost.isExact = false }
             if hasReached(inheritance.revision, old) { break }
         }
+
+        // Any earlier cluster that's still around could have inherited those writes.
+        lost.mayRemainElsewhere = (0..<index).contains { outlivedStart(of: index, $0) }
         return lost.lastRevision == .zero ? nil : lost
     }
 
