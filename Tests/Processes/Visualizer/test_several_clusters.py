@@ -149,7 +149,7 @@ def test_a_bumped_restore_counts_from_the_backups_revision():
     run = restored_run(["--bump-revision=1000", "--mark-compacted"], size=1)
     timeline = run.draw("timeline")
     assert f"Restored to revision {run.backup_revision}, and bumped to {run.backup_revision + 1000}." in timeline
-    assert f"The {run.lost} writes that were acknowledged after that revision are lost." in timeline
+    assert f"The {run.lost} writes that were acknowledged after revision {run.backup_revision} are lost." in timeline
 
 
 def test_clusters_with_the_same_ids_can_have_separate_trace_directories():

@@ -58,8 +58,9 @@ extension RunCluster {
     /// Says which of the old cluster's writes were lost.
     private func describeWrites(_ count: Int) -> String {
         let writes = count == 1 ? "1 write that was" : "\(count) writes that were"
+        let backup = bumpedRevision == nil ? "that revision" : "revision \(backupRevisions[0])"
         return switch start {
-        case .restored: "\(writes) acknowledged after that revision"
+        case .restored: "\(writes) acknowledged after \(backup)"
         case .forced: "\(Typography.pluralized(count, "acknowledged write")) that it didn't have"
         default: "\(writes) acknowledged before"
         }

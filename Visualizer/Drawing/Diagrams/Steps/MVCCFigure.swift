@@ -399,8 +399,8 @@ struct MVCCFigure {
         // An excerpt of a long trace skips hidden keys on purpose, so we don't report them as missing.
         let isExcerpt = formatter.history.isExcerpt
         if keyspace.unknownKeys > 0, !isExcerpt {
-            let missingKeys = Typography.pluralized(keyspace.unknownKeys, "earlier key")
-            diagram.notes.append("The traces don't include \(missingKeys).")
+            let missingKeys = Typography.pluralized(keyspace.unknownKeys, "key")
+            diagram.notes.append("The traces don't include the earlier values of \(missingKeys).")
         }
         let source = isExcerpt ? "The traces that were read" : "The traces"
         for gap in keyspace.untraced.suffix(Self.maxListedGaps) {
