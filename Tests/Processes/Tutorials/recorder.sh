@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# recorder.sh NAME ARGUMENT...: runs one of our binaries for a page or a lab, and keeps a record for drawn_runs.py.
+# Tests/Processes/Tutorials/recorder.sh NAME ARGUMENT...: runs one of our binaries for a page or a lab, and keeps a record for drawn_runs.py.
 #
 # Pages overwrite their logs, and both runners delete everything when they're done, so the record goes elsewhere:
 #

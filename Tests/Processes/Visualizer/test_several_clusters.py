@@ -168,7 +168,9 @@ def test_clusters_with_the_same_ids_can_have_separate_trace_directories():
     run.stop()
     for sources in (old_traces, run.traces), (run.traces, old_traces):
         text = flat(printed("timeline", *sources))
-        assert "The 1 write that was acknowledged after that revision is lost." in text and "cluster 2 of 2" in text, text
+        assert "The 1 write that was acknowledged after that revision is lost." in text and "cluster 2 of 2" in text, (
+            text
+        )
         assert not re.search("incomplete|green", text), text
 
 

@@ -112,10 +112,8 @@ extension DrawGrammar {
                visualizer --version
         """
 
-    private static let traceSources = """
-        A member records a trace if you start it with `etcd --trace-dir DIRECTORY`.
-        A SOURCE is such a directory, a file in it, or a playground's directory.
-        """
+    private static let traceSources =
+        "A SOURCE is a member's `--trace-dir`, a file in it, or a playground's directory."
 
     private static let exitCodes = "Exit codes: 0 success, 1 no output (the reason is printed), 2 usage error."
 
