@@ -424,6 +424,21 @@ def test_the_page_shows_outages_and_keeps_its_labels_across_a_restart(fast_clust
     browser.expect("#event-caption", r"put waiting.*Waiting for n\d")
 
 
+def test_the_timeline_starts_over_with_a_new_cluster(fast_cluster, browser):
+    fast_cluster.retry("put color green")
+    browser.begin(fast_cluster.url)
+    wait_for_entry(browser, "color=green")
+    for name in "n1", "n2", "n3":
+        fast_cluster.cli.run(f"wipe {name}")
+    fast_cluster.run("start")
+    fast_cluster.retry("put color red")
+
+    browser.wait_for("""Boolean(document.querySelector('[data-episode][title*="put color red"]'))""")
+    wait_for_entry(browser, "color=red")
+    assert not browser.texts('[data-episode][title*="green"]')
+    browser.keep_screenshot("new-cluster")
+
+
 @pytest.mark.prerelease
 def test_a_delayed_write_is_not_answered_on_the_ring_before_it_commits(cluster, browser):
     for name in cluster.roles()[1:]:
