@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
-# Tests/Processes/Tutorials/recorder.sh NAME ARGUMENT...: runs one of our binaries for a page or a lab, and keeps a record for drawn_runs.py.
+# Tests/Processes/Tutorials/recorder.sh: runs a binary for a page or a lab, and keeps a record for drawn_runs.py.
+#
+#     recorder.sh NAME ARGUMENT...
 #
 # Pages overwrite their logs, and both runners delete everything when they're done, so the record goes elsewhere:
 #
