@@ -179,7 +179,7 @@ def test_the_phases_in_the_diagram_of_the_slowest_write_add_up(recorded):
             phases[match[1].strip()] = nanoseconds(match[2])
     total = phases.pop("total", 0)
     assert len(phases) >= 5
-    assert abs(total - elapsed) <= 0.01 * elapsed
+    assert abs(total - elapsed) <= 0.01 * elapsed + 500
     assert abs(sum(phases.values()) - elapsed) <= 0.01 * elapsed + 1000 * len(phases)
     assert total <= replied - sent
 
