@@ -3,8 +3,8 @@
 // A history only ever has the events of one cluster. This is the one place that looks at several. It works out which
 // old clusters a new one replaced, whether they ran at the same time, and whether the operator later gave up on it.
 //
-// Clusters usually exchange no messages, so we have to compare their members' wall clocks. That only affects what we
-// say about them, and never which cluster an event belongs to.
+// Clusters usually exchange no messages, so we have to compare their members' wall clocks. That affects what we say
+// about them, and which one is drawn by default.
 //
 // READ NEXT  LostWrites.swift
 

@@ -14,7 +14,8 @@
 //
 // So we start with one group per life, and merge them in two steps. First come the lives that exchanged messages. Then
 // a group that had no contact with an earlier one may still turn out to be part of it, like a founder that started
-// late, unless their entries contradict each other. When in doubt we merge, so that a real safety violation stays visible.
+// late, unless their entries contradict each other. When in doubt we merge, so that a real safety violation stays
+// visible. Wall clocks give the order in which the lives began, so a badly wrong clock can change the result.
 //
 // SHOWN BY   test_several_clusters.py
 // READ NEXT  ClusterBoundary.swift

@@ -11,7 +11,8 @@
 //        or everything done by a member that has no trace.                             InferredMembers.swift
 //     6  If there were any, add them and build the history again.
 //
-// Clocks play no part in the causal order. Timestamps only date the events and reveal that a trace ended early.
+// Clocks play no part in the causal order. Timestamps date the events, reveal that a trace ended early, and help to
+// tell boots and clusters apart.
 //
 // COST     About 100 bytes per event while loading. The time is linear, except for sorting WAL writes and lanes that
 //          arrived out of order. See the benchmark `bench: a million events`.
