@@ -199,6 +199,28 @@ def test_going_back_to_the_old_directory_resumes_the_old_cluster(is_killed):
     assert not re.search(r"\bred\b|lost", timeline), timeline
 
 
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_going_back_after_starting_on_an_empty_directory_resumes_the_old_cluster(is_killed):
+    """This is what a wrong volume mount does. The old directory has everything that the empty cluster's log had."""
+    run = Run(1)
+    [member] = run.members
+    run.put("blue")
+    run.stop()
+    old_data, member.directory = member.directory, snapshots.folder() + "/empty"
+    run.start()
+    assert run.get() is None
+    time.sleep(0.3)
+    member.kill() if is_killed else member.stop()
+
+    member.directory = old_data
+    run.start()
+    assert run.get() == "blue"
+    run.stop()
+    timeline = run.check_is_consistent()
+    assert "cluster 1 of 2" in timeline and "ran again afterward" in timeline and "lost" not in timeline, timeline
+    assert "blue" not in run.draw("timeline", "--cluster=2")
+
+
 @pytest.mark.parametrize("how", ["copy", "untraced restore"])
 def test_a_rollback_that_no_trace_records_is_not_blamed_on_raft(how):
     run = Run()

@@ -16,8 +16,7 @@ extension RunCluster {
     /// How the cluster began and what that cost. Nil for a first cluster with an ordinary start.
     package var boundary: String? {
         guard let beginning else { return nil }
-        return [beginning, loss, overlap].compactMap(\.self).joined(
-            separator: " ")
+        return [beginning, loss, overlap].compactMap(\.self).joined(separator: " ")
     }
 
     private var beginning: String? {
@@ -47,12 +46,15 @@ extension RunCluster {
 
         // The writes aren't lost for certain if an old member outlived the start of this cluster.
         if lost.mayRemainElsewhere {
-            let writes = count == 0 ? "changes" : Typography.pluralized(count, "acknowledged write")
-            return "It lacks \(lost.isExact || count == 0 ? "" : "at least ")\(writes) of the old cluster\(extent)."
+            if count == 0 { return "It lacks changes of the old cluster\(extent)." }
+            let qualifier = lost.isExact ? "" : "at least "
+            let writes = Typography.pluralized(count, "acknowledged write")
+            return "It lacks \(qualifier)\(writes) of the old cluster\(extent)."
         }
         if count == 0 { return "The old cluster's later changes are lost\(extent)." }
-        return
-            "\(lost.isExact ? "The" : "At least") \(describeWrites(count)) \(count == 1 ? "is" : "are") lost\(extent)."
+        let opening = lost.isExact ? "The" : "At least"
+        let verb = count == 1 ? "is" : "are"
+        return "\(opening) \(describeWrites(count)) \(verb) lost\(extent)."
     }
 
     /// Says which of the old cluster's writes were lost.

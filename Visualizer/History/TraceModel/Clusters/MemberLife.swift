@@ -83,7 +83,11 @@ extension CausalHistory {
         case .restarted:
             // A simulator records every start. If its members lose data, that's the very violation we're meant to show.
             if isComplete || started.version.isEmpty { return likeliest.last }
-            return likeliest.last { fits(lane, after: lives[$0]) }
+
+            // Almost any data fits after a short life on an empty directory, so prefer a life that got as far as this
+            // data. There may be none, because a crash can lose the end of a trace.
+            let fitting = likeliest.filter { fits(lane, after: lives[$0]) }
+            return fitting.last { accountsForRevision(of: lane, lives[$0]) } ?? fitting.last
         case .unknown:
             return likeliest.last { fits(lane, after: lives[$0]) && !looksForced(lane, since: lives[$0]) }
         }
@@ -109,6 +113,13 @@ extension CausalHistory {
         // After a crash the database may lag behind, but a graceful stop saves everything.
         guard let exit = exitEvent(ofLane: lastLane), isGracefulStop(exit) else { return true }
         return firstPayload(StoreRestored.self, inLane: lane)?.revision ?? applied.revision >= applied.revision
+    }
+
+    /// Whether a life reached the revision that a boot found in its database.
+    private func accountsForRevision(of lane: Int, _ life: MemberLife) -> Bool {
+        guard let found = firstPayload(StoreRestored.self, inLane: lane)?.revision else { return true }
+        let loaded = life.lanes.compactMap { firstPayload(StoreRestored.self, inLane: $0)?.revision }
+        return loaded.contains { $0 >= found } || lastAppliedEntry(of: life)?.revision ?? .zero >= found
     }
 
     private func wasAlone(_ life: MemberLife) -> Bool {
