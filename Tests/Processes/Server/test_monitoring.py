@@ -88,6 +88,20 @@ def page_after_requests(kind):
     return scrape(server.port)
 
 
+def test_a_member_that_waits_for_its_first_election_is_live_but_not_ready():
+    member = Cluster(["ours"] * 3).members[0]
+    [port] = free_ports(1)
+    member.flags = [f"--listen-metrics-urls=http://127.0.0.1:{port}"]
+    member.spawn()
+
+    def probe(path):
+        command = ["curl", "--silent", "--max-time", "30", f"http://127.0.0.1:{port}/{path}"]
+        return subprocess.run(command, capture_output=True, text=True).stdout
+
+    assert wait_for(lambda: probe("livez"), "an answer from /livez") == "ok\n"
+    assert "linearizable_read failed" in probe("readyz")
+
+
 @pytest.fixture(scope="module")
 def pages():
     with scope(version="3.5"):

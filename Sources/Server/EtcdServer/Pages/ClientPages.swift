@@ -435,6 +435,8 @@ extension ClientPages {
         switch check {
         // A member that's applying an expensive entry counts as live, since a restart would only make it start over.
         case .serializableRead where server.member.isBusy: done(nil)
+        // So does one that's waiting for its cluster's first election. It refuses requests until it knows the version.
+        case .serializableRead where server.member.membership.version == nil: done(nil)
         case .serializableRead: read(isSerializable: true, for: exchange, done)
         case .linearizableRead:
             if let milliseconds = server.member.jobMilliseconds, milliseconds > Self.maxBusyMilliseconds {
