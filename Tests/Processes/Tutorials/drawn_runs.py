@@ -5,8 +5,8 @@ recorder.sh, which turns tracing on and keeps every log and every reply. Afterwa
 and the keys of each cluster in the run, and give the logs to `explain`.
 
 Only etcdctl's and the playground's replies are on record. If another client, such as curl, made the same kind of
-request for the same key, we can't tell whose request a diagram shows, so we don't judge it. The Kubernetes tutorial and
-labs aren't drawn at all, because their servers run in containers that can't see the recorder.
+request for the same key, we can't tell whose request a diagram shows, so we don't judge it. That includes everything
+that Kubernetes' API server asks for.
 """
 
 import base64
@@ -25,11 +25,18 @@ from harness.servers import BUILT, work_directory
 from harness.ui.visualizer import VISUALIZER
 
 RECORDER = Path(__file__).with_name("recorder.sh")
+#: Stands in for a binary. A container on a Kubernetes node can't see our files, except through its parent, the kubelet.
+WRAPPER = """#!/bin/sh
+[ -e {recorder} ] && host= || host=/proc/$PPID/root
+exec env BINARIES="$host"{binaries} RECORDS="$host"{records} bash "$host"{recorder} {name} "$@"
+"""
 #: The name that diagrams use for each of etcdctl's commands, and for each of a trace's methods.
 VERBS = {"put": "put", "get": "get", "range": "get", "del": "delete", "deleteRange": "delete"}
 #: The flags in the pages and labs whose value can be a separate word.
 FLAGS_WITH_VALUES = {"-w", "--write-out", "--endpoints", "--user", "--cacert", "--cert", "--key", "--lease", "--rev"}
 FLAGS_WITH_VALUES |= {"--tag", "--limit"}
+#: How etcdctl sends an empty prefix. It's also the key that a health probe reads.
+ZERO_BYTE = r"\x00"
 #: How many keys of a cluster get their own diagram. Some labs write hundreds.
 MAX_KEYS = 5
 #: No page or lab breaks Raft, and our servers record how they started.
@@ -66,8 +73,8 @@ class Recording:
         for binary in Path(BUILT).iterdir():
             copy = Path(self.binaries, binary.name)
             if binary.name in ("etcd", "etcdctl", "playground"):
-                words = ["env", f"BINARIES={BUILT}", f"RECORDS={self.records}", "bash", str(RECORDER), binary.name]
-                copy.write_text(f'#!/bin/sh\nexec {shlex.join(words)} "$@"\n')
+                words = {"recorder": RECORDER, "binaries": BUILT, "records": self.records, "name": binary.name}
+                copy.write_text(WRAPPER.format_map({name: shlex.quote(str(word)) for name, word in words.items()}))
                 copy.chmod(0o755)
             else:
                 copy.symlink_to(binary)
@@ -181,8 +188,7 @@ def read_calls(directory):
 
 
 def verb_and_key(request):
-    # etcdctl sends an empty prefix as a zero byte.
-    return VERBS.get(request["method"]), request["key"].removeprefix(r"\x00")
+    return VERBS.get(request["method"]), request["key"].removeprefix(ZERO_BYTE)
 
 
 def wall_time(record):
@@ -202,7 +208,7 @@ def visualize(*words):
 
 
 def is_about(reply, verb, key):
-    return reply["verb"] == verb and is_shown_as(key, reply["key"])
+    return reply["verb"] == verb and is_shown_as(key, reply["key"].removeprefix(ZERO_BYTE))
 
 
 class Run:

@@ -9,13 +9,13 @@
 #     $RECORDS/RUN/logs/       a copy of each server process's log
 #     $RECORDS/RUN/calls/      for each etcdctl command that reads or writes keys, its arguments, output, times and status
 #
-# RUN is the name of a lab's directory, or `page`.
+# RUN is the name of a local lab's directory, or `page`. A Kubernetes lab is tested in a single run, like a page.
 #
 # ENVIRONMENT  BINARIES=DIR   the real binaries
 #              RECORDS=DIR    where the records go
 binary=$BINARIES/$1
 shift
-if [[ -d .lab ]]; then record=$RECORDS/${PWD##*/}; else record=$RECORDS/page; fi
+if [[ -d .lab && ! -d .nodes ]]; then record=$RECORDS/${PWD##*/}; else record=$RECORDS/page; fi
 mkdir -p "$record"/{traces,logs,calls}
 
 # The server replaces this process, because the pages find it by its name and its output.

@@ -15,6 +15,7 @@ from harness.servers import at_end, work_directory
 pytestmark = pytest.mark.slow
 
 KUBERNETES_LABS = ["encrypt-secrets", "exam-address", "exam-restore", "join-control-plane"]
+LABS_WITHOUT_SERVERS = ["linearizable-or-not", "what-happened"]
 KUBERNETES_MARKS = [pytest.mark.kubernetes, pytest.mark.namespaces]
 # A lab picks its own ports and could take one that another test has reserved. The Kubernetes labs already create a
 # private network.
@@ -41,12 +42,9 @@ def test_a_lab_accepts_its_solution(lab):
 @each_lab
 def test_a_lab_accepts_other_solutions_and_names_each_mistake(lab):
     """The same runs check that every attempt is drawn truthfully."""
-    command = [TUTORIALS / "labs/labs", "test", lab]
-    if lab in KUBERNETES_LABS:
-        assert "mistakes/" in output(*command)
-        return
     with drawing() as recording:
-        assert "mistakes/" in output(*command, ETCD_PROGRAMS=recording.binaries)
+        assert "mistakes/" in output(TUTORIALS / "labs/labs", "test", lab, ETCD_PROGRAMS=recording.binaries)
+    assert recording.timelines or lab in LABS_WITHOUT_SERVERS
 
 
 @pytest.fixture

@@ -51,3 +51,12 @@ def test_a_tutorial_can_be_resumed_in_a_new_terminal_at_any_block(name):
     """The same run checks that the tutorial is drawn truthfully."""
     with drawing() as recording:
         check_page(f"tutorials/{name}", "--resume", ETCD_PROGRAMS=recording.binaries)
+
+
+@pytest.mark.prerelease
+@pytest.mark.kubernetes
+@pytest.mark.namespaces
+def test_the_kubernetes_tutorial_is_drawn_truthfully():
+    with drawing() as recording:
+        check_page("tutorials/21-kubernetes.md", ETCD_PROGRAMS=recording.binaries)
+    assert "Restored to revision" in " ".join(recording.timelines)

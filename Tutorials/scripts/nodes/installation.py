@@ -103,7 +103,9 @@ def image_directories(programs):
 
     They hold the binaries, their libraries, and a shell for the release archive's wrapper scripts.
     """
-    ldd_output = subprocess.run(["ldd", *programs], capture_output=True, text=True).stdout
+    # A shell on a node also runs etcdutl, which is next to etcd.
+    tools = [os.path.join(os.path.dirname(program), "etcdutl") for program in programs]
+    ldd_output = subprocess.run(["ldd", *programs, *tools], capture_output=True, text=True).stdout
     libraries = re.findall(r"(/.+) \(0x", ldd_output)
     directories = {os.path.dirname(path) for path in [*programs, *libraries]}
 
