@@ -295,6 +295,23 @@ def test_the_sandbox_opens_with_a_leader_and_each_sentence_can_be_read(browser):
     ), f"words per second: {sentences}"
 
 
+def test_a_caption_does_not_tell_the_outcome_before_the_diagram_shows_it(browser):
+    browser.motion("no-preference")
+    browser.visit("story=one-server&step=1")
+
+    # Unlike textContent, innerText leaves out what's hidden. The observer sees the step from its first frame on.
+    browser.evaluate("""window.captions = new Set();
+        const caption = document.getElementById("caption");
+        new MutationObserver(() => {
+          if (document.body.matches('[data-step="2"][data-state="moving"]')) captions.add(caption.innerText.trim());
+        }).observe(document.body, { subtree: true, childList: true, attributes: true })""")
+    browser.click("#next")
+    browser.wait_for("document.body.dataset.step === '2'")
+    browser.settle()
+    assert browser.evaluate("[...captions]") == ["The client writes x=1."]
+    assert browser.evaluate("document.getElementById('caption').innerText").endswith("replies OK.")
+
+
 def test_a_story_moves_goes_back_shows_details_and_can_be_taken_over(browser):
     browser.motion("no-preference")
     browser.visit("story=write&step=2")

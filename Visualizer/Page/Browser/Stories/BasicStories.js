@@ -67,13 +67,13 @@ const oneServer = [
   {
     enter: ["get x"],
     until: printed("x\n1"),
-    say: "The client reads `x` and [gets 1|reply]. So far, one server is all we need.",
+    say: "The client reads `x`. It [gets 1|reply]. So far, one server is all we need.",
   },
   { enter: ["kill n1"], after: 100, claim: is("n1", "down"), say: "Then [the power goes out|n1]." },
   {
     enter: ["get x"],
     until: noAnswer(),
-    say: "The client tries again and [times out|reply]. Everything that depends on this server is now down too.",
+    say: "The client tries again. It [times out|reply]. Everything that depends on this server is now down too.",
   },
   {
     setup: withLeader(3),
@@ -86,8 +86,8 @@ const oneServer = [
   {
     enter: ["put x 1"],
     until: both(printed("OK"), stores("all", "x=1"), quiet),
-    say: "The leader [replicates each write|keys] to its followers. It replies OK once a majority, or *quorum*, has " +
-      "the write: here, two out of three.",
+    say: "The client writes again. The leader [replicates the write|keys] to its followers, and replies OK once a " +
+      "majority, or *quorum*, has it: here, two out of three.",
   },
   {
     enter: ["kill n1"],
@@ -99,7 +99,7 @@ const oneServer = [
   {
     enter: ["get x"],
     until: both(printed("x\n1"), quiet),
-    say: "This time the client [gets a response|reply]. We've lost a member, but the data is still available.",
+    say: "The client reads `x`. This time it [gets a response|reply]: we've lost a member, but not the data.",
   },
   {
     ask: {
@@ -124,24 +124,24 @@ const oneServer = [
     enter: ["put x 3"],
     until: both(printed("OK"), quiet),
     claim: both(printed("OK"), stores("n1", "x=1"), stores("leader", "x=3")),
-    say: "They accept `x=3`. If n1 also accepted writes on its own, `x` would have [two values|keys]. Only one side " +
-      "can have a quorum, so only one side can write.",
+    say: "The client sends them `x=3`. They [accept it|reply]. If n1 also accepted writes, `x` would have " +
+      "[two values|keys]. Only one side can have a quorum, so only one can write.",
   },
   {
     setup: withLeader(4),
     display: overviewDisplay,
     enter: ["kill n3", "kill n4", "put x 1"],
     until: noAnswer(),
-    say: "Would four members be better? No: the quorum becomes three, so we can still only lose one. Here " +
-      "[two have failed|n3 n4], and the write [times out|reply].",
+    say: "Would four members survive two failures? No: with [two down|n3 n4], the write [times out|reply]. The " +
+      "quorum is now three, so we can still only lose one.",
   },
   {
     setup: withLeader(5),
     display: overviewDisplay,
     enter: ["kill n3", "kill n4", "put x 1"],
     until: both(printed("OK"), quiet),
-    say: "Five members can [survive two failures|reply], which is why clusters usually have three or five. The " +
-      "consensus algorithm they run is called *Raft*.",
+    say: "What about five? They [survive two failures|reply], which is why clusters usually have three or five " +
+      "members. The consensus algorithm they run is called *Raft*.",
   },
 ];
 
@@ -248,8 +248,8 @@ const lifeOfAWrite = [
     until: logs("n1", "x=1", "fresh"),
     linger: 25,
     claim: both(logs("n1", "x=1", "fresh"), stores("all", "")),
-    say: "The client sends `put x 1`, and the leader appends it to its log. [The dashed box|n1 entry x=1] means the " +
-      "entry is still only in memory.",
+    say: "The client sends `put x 1`. The leader appends it to its log, where [a dashed box|n1 entry x=1] means " +
+      "that it's still only in memory.",
   },
   {
     until: logs("n1", "x=1", "stored"),
@@ -305,7 +305,8 @@ const lifeOfAWrite = [
   {
     enter: ["get y"],
     until: printed("y\n2"),
-    say: "In fact, it succeeded. The new leader had the entry in its log and [committed it|{leader} entry y=2, reply].",
+    say: "Let's read `y`. The write succeeded: the new leader had the entry and " +
+      "[committed it|{leader} entry y=2, reply].",
   },
   {
     setup: withLeader(3),
@@ -362,7 +363,7 @@ const partition = [
   },
   {
     until: both(count("leader", 2), quiet),
-    say: "Meanwhile, the others have stopped getting heartbeats and elect {leader}. Now there are " +
+    say: "Meanwhile, the others have stopped getting heartbeats. They elect {leader}, so now there are " +
       "[two leaders|n1 {leader}]!",
   },
   {
@@ -375,7 +376,7 @@ const partition = [
     enter: ["put x 3"],
     until: both(printed("OK"), quiet),
     claim: both(printed("OK"), stores("leader", "x=3")),
-    say: "The new leader can. It stores `x=3` [on two disks|entry x=3] and commits it in term 3.",
+    say: "The client tries the new leader. It stores `x=3` [on two disks|entry x=3] and commits it in term 3.",
   },
   {
     until: noAnswer("put x 2"),

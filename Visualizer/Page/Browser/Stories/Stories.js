@@ -14,7 +14,8 @@
 //     claim      What must be true at the end for the caption to be right. The default is `until`.
 //     inside     A message's label, to show its fields, or a leader's name, to show what it knows about its followers.
 //     say        The caption. {leader} and {candidate} become member names, and [text|target] highlights both the text
-//                and a part of the diagram (Highlights.js).
+//                and a part of the diagram (Highlights.js). The sentences before the first highlight appear when the
+//                step starts, and the rest when it ends.
 //     ask        A question to ask before the step plays (Question.js).
 //     outcomes   Alternative openings for the caption, each with a `claim`, for when the user decides what happens.
 //

@@ -76,6 +76,17 @@ export function renderCaption(text) {
 }
 
 /**
+ * Splits a caption before the first sentence with a highlight. Highlights refer to a step's final scene, so only the
+ * sentences before that one can be shown while the step is still playing.
+ * @param {string} text
+ */
+export function splitCaption(text) {
+  const beforeHighlight = text.slice(0, highlightPattern.exec(text)?.index ?? 0);
+  const opening = /^.*[.?!] /s.exec(beforeHighlight)?.[0] ?? "";
+  return { opening, outcome: text.slice(opening.length) };
+}
+
+/**
  * Renders code and bold text.
  * @param {string} text
  */

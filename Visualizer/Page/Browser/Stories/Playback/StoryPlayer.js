@@ -11,7 +11,7 @@
 
 import { editorLink } from "CustomStory.js";
 import { asInstance, byID, element, fill, required } from "Elements.js";
-import { renderCaption } from "Highlights.js";
+import { renderCaption, splitCaption } from "Highlights.js";
 import { link, linkOfRun, maxQuotedNumberLength } from "Links.js";
 import { showMenu } from "Menu.js";
 import { furtherReading } from "ProjectLinks.js";
@@ -316,7 +316,7 @@ export class StoryPlayer {
     this.player.ring.display = result.finalDisplay;
     fill(this.player.ring.inset);
 
-    // If the user has just answered a question, the caption would spoil the outcome, so it waits until the end.
+    // If the user has just answered a question, even the caption's opening could give it away, so all of it waits.
     if (answer) fill(byID("caption"), captionElement("Let's see …"));
     else this.drawCaption(result.caption, null);
     this.updateNavigation();
@@ -368,13 +368,16 @@ export class StoryPlayer {
   }
 
   /**
-   * Shows a step's caption. The last one is followed by links to the story's chapter and source file.
+   * Shows a step's caption. Stories.css hides its outcome until the step has played, so that the words never get ahead
+   * of the diagram. The last caption is followed by links to the story's chapter and source file.
    * @param {string} text
    * @param {HTMLElement | null} answerFeedback
    */
   drawCaption(text, answerFeedback) {
     const links = this.isAtLastStep ? furtherReading(this.story) : null;
-    fill(byID("caption"), answerFeedback, captionElement(text), links);
+    const { opening, outcome } = splitCaption(text);
+    const parts = [renderCaption(opening), element("span", { class: "caption-outcome" }, renderCaption(outcome))];
+    fill(byID("caption"), answerFeedback, element("span", {}, parts), links);
   }
 }
 
