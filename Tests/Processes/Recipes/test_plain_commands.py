@@ -98,28 +98,57 @@ def test_recovering_members(flagged):
 
 
 def test_moving_every_member(flagged):
-    # The shortcut only keeps the writes that n1 has, so make sure it has them all.
+    # n1 misses the last write, so a recovery that only kept n1's data would lose it.
     flagged.stop_client()
-    flagged.run("n1", "etcdctl put /shop/price 11")
-    member_id = id_of(flagged, "n1")
-    flagged.stop(MEMBERS)
+    member_ids = {role: id_of(flagged, role) for role in MEMBERS.split(",")}
+    flagged.stop("n1")
+    flagged.run("n2", "until etcdctl put /shop/price 11; do sleep 1; done")
+    flagged.stop("n2,n3")
     flagged.move(MEMBERS, "10.0.0.1", "10.0.0.2")
 
     flagged.run(MEMBERS, "sed -i s#//10.0.0.1#//10.0.0.2#g $CONFIG")
-    for role in MEMBERS.split(","):
-        address = f"10.0.0.2{role[1]}"
-        flagged.run("admin", f"bash ~/etcd-recipes/issue.sh {role} {address}; scp ~/etcd-ca/{role}/* {address}:$PKI")
-    flagged.follow_plain("quorum-loss", 0)
-    flagged.follow_plain("quorum-loss", 1, edits=INTERRUPT_WHEN_READY)
-    flagged.follow_plain("quorum-loss", 2)
+    for role in member_ids:
+        old, new = f"10.0.0.1{role[1]}", f"10.0.0.2{role[1]}"
+        flagged.run("admin", f"bash ~/etcd-recipes/issue.sh {role} {new} {old}; scp ~/etcd-ca/{role}/* {new}:$PKI")
+    flagged.follow_plain("all-addresses", 0)
+    for role, member_id in member_ids.items():
+        flagged.follow_plain("all-addresses", 1, edits=member_id | {"10.0.0.21": f"10.0.0.2{role[1]}"}, retry=True)
+    flagged.follow_plain("all-addresses", 2)
 
-    # Like any single-node cluster that has moved, n1 now works but still lists its old peer URL.
-    flagged.run("n1", "etcdctl member list | grep 10.0.0.11:2380")
-    flagged.follow_plain("all-addresses", 0, edits=member_id)
-    add_member(flagged, "n2")
-    add_member(flagged, "n3")
+    # The members must find each other again without the forwarding.
+    flagged.run(MEMBERS, "! ip address show dev lo | grep lo:etcd; systemctl restart etcd; wait_healthy")
     flagged.check_data(price=11)
     flagged.follow("all-addresses", "Check")
+
+
+def restore_plainly(cluster, role, edits={}):
+    own = {"NAME peer=https://ADDRESS": f"{role} peer=https://10.0.0.1{role[1]}"}
+    return cluster.follow_plain("restore", 0, on=role, edits=own | edits)
+
+
+def test_restoring_one_member_from_another_snapshot_is_noticed(flagged):
+    flagged.stop_client(forget=True)
+    flagged.run("n1", "etcdctl snapshot save backup.db; scp backup.db n2:")
+    flagged.run("n3", "etcdctl put /shop/price 11; etcdctl snapshot save backup.db")
+    printed = [restore_plainly(flagged, role) for role in MEMBERS.split(",")]
+
+    # A reader who overlooks the tokens still can't end up with members that serve different data.
+    flagged.follow_plain("restore", 1)
+    flagged.follow_plain("restore", 2)
+    flagged.run("n1,n2", "wait_healthy")
+    flagged.run("n3", "! etcdctl get /shop/price --command-timeout=5s")
+    flagged.follow_plain("restore", 3, on="n3", fails=True)
+    tokens = [re.search(r"Token: (\S+)", output)[1] for output in printed]
+    assert tokens[0] == tokens[1] != tokens[2]
+
+    # Start over, as the page says.
+    flagged.run("n1", "scp backup.db n3:")
+    for role in MEMBERS.split(","):
+        restore_plainly(flagged, role, {"bump=1000000000": "bump=2000000000"})
+    flagged.follow_plain("restore", 1)
+    flagged.follow_plain("restore", 2)
+    flagged.follow_plain("restore", 3, retry=True)
+    flagged.check_data()
 
 
 def test_renewing_expired_certificates(flagged):
@@ -162,14 +191,14 @@ def test_recovering_data_and_access(flagged):
             check_that_it_fails_harmlessly(flagged, "restore", index, "n1", mistake)
 
     for role in MEMBERS.split(","):
-        edits = {"NAME peer=https://ADDRESS": f"{role} peer=https://10.0.0.1{role[1]}"}
-        flagged.follow_plain("restore", 0, on=role, edits=edits)
+        restore_plainly(flagged, role)
     check_that_it_fails_harmlessly(flagged, "restore", 2, "n1", {})
     for path in WRONG_PATHS:
         for index in 0, 1:
             check_that_it_fails_harmlessly(flagged, "restore", index, "n1", own | path)
     flagged.follow_plain("restore", 1)
     flagged.follow_plain("restore", 2)
+    flagged.follow_plain("restore", 3, retry=True)
     flagged.check_data()
     assert flagged.revision() > seen
     flagged.run("n1,n2", "ls $DATA/member.~1~/snap/db")
