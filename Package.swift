@@ -323,7 +323,9 @@ let server: [Target] = [
         dependencies: ["BoltFile", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "RaftMessages"]),
     module(
         "Sources/Server/ServerSettings",
-        dependencies: ["Bytes", "Crypt", "Disk", "EventLoop", "Files", "GoText", "JSON", "Membership", "YAML"],
+        dependencies: [
+            "Bytes", "Crypt", "Disk", "EventLoop", "Files", "GoText", "JSON", "Membership", "WriteAheadLog", "YAML",
+        ],
         settings: [neverOptimized]),
     module(
         "Sources/Server/EtcdServer",

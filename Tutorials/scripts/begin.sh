@@ -10,8 +10,8 @@
 # functions are saved there at each prompt, and it identifies a background process by its log file. (A job number such as %1 would only
 # mean something to the shell that started the job.)
 #
-# Each server preallocates 128 MB for its write-ahead log, which would soon fill a /tmp that's kept in memory. So starting a page
-# deletes the servers' data from the pages before the previous one (`_page_free_space`).
+# We never delete a page's files. To keep the whole book from filling a /tmp that's kept in memory, we make the servers use small
+# write-ahead log (WAL) segments instead.
 #
 # ENVIRONMENT  ETCD_PROGRAMS=DIR   the directory with our binaries       (default: see programs.sh)
 
@@ -143,9 +143,6 @@ _page_processes() {
     done 2>/dev/null
 }
 
-# Prints the working directories and open files of all the processes that we can see.
-_page_paths_in_use() { find /proc/[0-9]*/{cwd,fd} -maxdepth 1 -type l -printf '%l\n' 2>/dev/null; }
-
 # macOS has no /proc, so these versions ask lsof and ps instead. We can't use them everywhere, because a minimal Linux has neither.
 if is_macos; then
     pid() {
@@ -175,8 +172,6 @@ if is_macos; then
             esac
         done
     }
-
-    _page_paths_in_use() { lsof -u $UID -F n 2>/dev/null; }
 fi
 
 # Prints a record for each variable and function, except the shell's own: its name, \037, its declaration and \036.
@@ -226,40 +221,12 @@ _page_previous() {
     _page_newest ${used[@]+"${used[@]}"}
 }
 
-# _page_owns DATA: fails if a symlink or a mount leads to this data directory, or if a server has locked it, perhaps from a container.
-_page_owns() {
-    [[ $(realpath "$1/member") == "$1/member" ]] || return
-    ! mountpoint -q "$1" && ! mountpoint -q "${1%/*}" || return
-    flock --nonblock --conflict-exit-code 99 "$1/member/snap/db" true
-    (($? != 99)) # A Mac has neither of these commands.
-} 2>/dev/null
-
-# _page_free_space PREVIOUS: deletes the etcd data directories of the pages before this one, unless a process is using the page.
-_page_free_space() {
-    local page data in_use=$(_page_paths_in_use) has_deleted=''
-    for page in "${TMPDIR:-/tmp}"/tmp.*.page; do
-        [[ $(_page_newest "$page") && $page/.entered -ot $1/.entered && $in_use != *"/${page##*/}"* ]] || continue
-        page=$(realpath "$page")
-
-        # The pages only keep data at these two depths. A playground's is always deeper, and a lab's is next to its .lab directory.
-        for data in "$page"/* "$page"/*/*; do
-            [[ -d $data/member/wal && -d $data/member/snap && ! -e $data/../.lab ]] || continue
-            _page_owns "$data" || continue
-            command rm -rf --one-file-system "$data/member"
-            rmdir "$data" 2>/dev/null # unless the reader has put other files in it
-            has_deleted=yes
-        done
-    done
-    [[ -z $has_deleted ]] || echo 'Deleted the etcd data directories of the pages before the last one, to free temporary space.'
-}
-
 _page_offer() {
     [[ -z $1 || $1 -ef $PWD ]] || echo "To get back to the last page's files: source Tutorials/scripts/begin.sh --same-page ${1@Q}"
 }
 
 _page_start() {
     local binary script previous=$(_page_previous)
-    [[ -z $previous ]] || _page_free_space "$previous"
     _page_binaries=$(ETCD_PROGRAMS=${ETCD_PROGRAMS:-${_page_binaries-}} "$TUTORIALS/scripts/programs.sh")
     for binary in etcd etcdutl visualizer; do
         [[ -e $_page_binaries/$binary ]] || echo "There is no $binary in $_page_binaries. See $TUTORIALS/tutorials/01-install.md."
@@ -303,6 +270,7 @@ esac >&2 || return
 # ETCD* variables would reconfigure the binaries, and the locale would change the order in which `sort` prints.
 unset "${!ETCD@}"
 export LC_ALL=C.UTF-8
+export ETCD_WAL_FILE_BYTES=1048576 # A server preallocates two segments, which are 64 MB each by default.
 [[ ${PROMPT_COMMAND-} == *_page_save* ]] || PROMPT_COMMAND=_page_save$'\n'${PROMPT_COMMAND-}
 export -n PROMPT_COMMAND
 set +o noclobber # Restarting a server overwrites its log.

@@ -18,6 +18,7 @@ internal import MemberStorage
 internal import Membership
 internal import Salvage
 internal import TLS
+internal import WriteAheadLog
 
 /// The options for restoring one member. Set them, and then call `run`.
 package struct Restore {
@@ -39,6 +40,8 @@ package struct Restore {
     package var revisionBump: Int64 = 0
     /// How much of the address space to reserve for the database, if that is more than it needs now.
     package var reservedBytes = 0
+    /// The size of the new WAL's first segment.
+    var segmentBytes = SegmentSize.defaultBytes
     /// The target revision for a point-in-time restore (SalvageCommand.swift).
     var lastRevision: Revision?
 
@@ -145,7 +148,9 @@ package struct Restore {
     ) throws -> RestoredMember {
         // Build the database and WAL in the staging directories, first removing any WAL left by an interrupted restore.
         if let stagedLog, disk.contains(stagedLog) { try disk.removeTree(stagedLog) }
-        let files = DataDirectory(staging, logDirectory: stagedLog, on: disk, reserving: max(bytes, reservedBytes))
+        let files = DataDirectory(
+            staging, logDirectory: stagedLog, on: disk, reserving: max(bytes, reservedBytes), segmentBytes: segmentBytes
+        )
         try files.prepare()
         let revision = try fill(joinPath(staging, "member/snap/db"))
         let data: RestoredData

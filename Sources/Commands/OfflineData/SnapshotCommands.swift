@@ -11,6 +11,7 @@ internal import Files
 internal import GoText
 package import Identifiers
 internal import Salvage
+internal import WriteAheadLog
 
 extension Command {
     package static let snapshotStatus = Command(
@@ -58,6 +59,7 @@ extension Command {
             The file is a saved snapshot, or the file member/snap/db of a member that is not running.
             Without --data-dir, the directory is NAME.etcd, such as default.etcd.
             To restore several members, run this once per member with the same file and the same --initial-cluster.
+            Like the server, it reads the size of a WAL segment from ETCD_WAL_FILE_BYTES.
             """
     ) { (invocation) throws(CommandFailure) in
         var restore = try Restore(invocation)
@@ -120,6 +122,7 @@ extension Restore {
         }
         skipsHashCheck = invocation.isOn("skip-hash-check")
         revisionBump = bump
+        segmentBytes = try Self.segmentBytesFromEnvironment()
         let reserved = invocation.integer("initial-memory-map-size")
 
         // Allow up to half of a process's 2^47 bytes of address space.
@@ -136,6 +139,16 @@ extension Restore {
             throw CommandFailure("--until-revision must be a revision, 1 or higher", .arguments)
         }
         lastRevision = Revision(rawValue: last)
+    }
+
+    /// Reads the server's own variable, so that a restored member takes no more disk space than a new one.
+    private static func segmentBytesFromEnvironment() throws(CommandFailure) -> Int {
+        let variable = ThisProcess.environment.first { $0.name == "ETCD_WAL_FILE_BYTES" }
+        guard let variable, !variable.value.isEmpty else { return SegmentSize.defaultBytes }
+        guard let bytes = GoValues.unsigned(variable.value), SegmentSize.isValid(bytes) else {
+            throw CommandFailure("\(variable.name)=\(variable.value): \(SegmentSize.requirement)", .arguments)
+        }
+        return Int(bytes)
     }
 }
 

@@ -11,6 +11,7 @@ internal import Crypt
 internal import EventLoop
 internal import GoText
 internal import Membership
+internal import WriteAheadLog
 
 extension Settings {
     /// The limit for size and count flags. It's far above any useful value, and prevents overflow in unit conversions.
@@ -26,9 +27,6 @@ extension Settings {
     private static let recommendedMaxQuotaBytes = 8 << 30
     private static let maxPlausibleRevisions: Int64 = 1_000_000_000
     private static let maxPlausibleMilliseconds = 366 * 24 * nanosecondsPerHour / nanosecondsPerMillisecond
-
-    private static let segmentSizes: ClosedRange<UInt64> = (64 << 10)...(1 << 30)
-    private static let segmentAlignment: UInt64 = 4096
 
     private static let nanosecondsPerMillisecond: Int64 = 1_000_000
     private static let nanosecondsPerSecond: Int64 = 1_000_000_000
@@ -118,8 +116,8 @@ extension Settings {
             throw SettingsError("unknown auto-compaction-mode \"\(compactionMode)\"")
         }
         _ = try retention()
-        guard Self.segmentSizes.contains(logFileBytes), logFileBytes.isMultiple(of: Self.segmentAlignment) else {
-            throw SettingsError("--wal-file-bytes=\(logFileBytes): expected a multiple of 4096 from 64 KiB to 1 GiB")
+        guard SegmentSize.isValid(logFileBytes) else {
+            throw SettingsError("--wal-file-bytes=\(logFileBytes): \(SegmentSize.requirement)")
         }
     }
 

@@ -37,7 +37,7 @@ package struct DataDirectory<Store: Disk> {
     /// `reservation` bytes while it's open.
     package init(
         _ path: String, logDirectory: String? = nil, on disk: Store, reserving reservation: Int,
-        segmentBytes: Int = WriteAheadLog<Store>.segmentBytes
+        segmentBytes: Int = SegmentSize.defaultBytes
     ) {
         self.path = path
         memberDirectory = joinPath(path, "member")

@@ -31,9 +31,6 @@ internal import RaftMessages
 
 /// A WAL that's open for writing. Its segments stay locked until they're released or this value is destroyed.
 package struct WriteAheadLog<Store: Disk>: ~Copyable {
-    /// The default size at which we start a new segment, the same as in etcd. `--wal-file-bytes` overrides it, and
-    /// tests use segments of a few kilobytes.
-    package static var segmentBytes: Int { 64_000_000 }
     /// Every write starts and ends on a multiple of this size.
     static var pageBytes: Int { 4096 }
 
@@ -96,7 +93,7 @@ extension WriteAheadLog {
     /// Creates a WAL in `directory`, which must not exist yet, although its parent must. The WAL is durable when this
     /// returns. Creation is atomic: after a crash, `directory` is either missing or a complete WAL.
     package static func create(
-        _ directory: String, on disk: Store, metadata: ByteSlice, segmentBytes limit: Int = segmentBytes
+        _ directory: String, on disk: Store, metadata: ByteSlice, segmentBytes limit: Int = SegmentSize.defaultBytes
     ) throws(LogError) -> WriteAheadLog {
         do throws(DiskError) {
             // Build the WAL in a temporary directory, so that a restart never finds a half-written one. If an earlier
@@ -136,7 +133,7 @@ extension WriteAheadLog {
     /// after seeing the contents. To go ahead, it must call `prepareForAppending` next.
     package static func open(
         _ directory: String, on disk: Store, from start: LogPosition = LogPosition(),
-        segmentBytes limit: Int = segmentBytes
+        segmentBytes limit: Int = SegmentSize.defaultBytes
     ) throws(LogError) -> Opened {
         // Lock the segments before reading them, so that another process can't append to them or purge them while we
         // read. Segments before the one containing `start` aren't needed, and stay unlocked.

@@ -4,6 +4,7 @@ test_tutorials.py is the perfect reader, who has a new terminal and an empty dis
 """
 
 import os
+import re
 import runpy
 import shutil
 import subprocess
@@ -12,9 +13,10 @@ import time
 from pathlib import Path
 
 import pytest
-from tutorials import TUTORIALS, output
+from tutorials import LABS, TUTORIALS, output, run
 
-from harness.servers import at_end, work_directory
+from harness.members import wait_for
+from harness.servers import BUILT, at_end, work_directory
 
 pytestmark = pytest.mark.slow
 
@@ -22,8 +24,6 @@ sys.path.append(str(TUTORIALS / "scripts"))
 #: The globals of the book's page runner. It has no .py extension, so we can't import it.
 RUNNER = runpy.run_path(str(TUTORIALS / "scripts/run"))
 BEGIN = RUNNER["BEGINNING"]
-#: Enough of a data directory for begin.sh to recognize it.
-MAKE_DATA = 'make_data() { for data; do mkdir -p "$data"/member/{wal,snap}; done; }'
 
 
 def terminal(directory):
@@ -40,9 +40,18 @@ def steps_of(number):
     return [block for block in blocks if block.runs][1:]
 
 
+def labs_of(number):
+    """The labs that a tutorial's last lines send the reader to."""
+    line = re.search(r"(?m)^\*\*\[Labs?\].*", RUNNER["find_page"](str(number)).read_text())
+    return [name for name in re.findall(r"([\w-]+)`", line[0] if line else "") if name in LABS]
+
+
 @pytest.mark.prerelease
+@pytest.mark.programs
+@pytest.mark.kubernetes
+@pytest.mark.namespaces
 @pytest.mark.own_network
-def test_the_first_seven_tutorials_fit_in_one_gibibyte():
+def test_all_tutorials_and_their_labs_fit_in_one_gibibyte():
     disk = Path(work_directory(), "small")
     disk.mkdir()
     output("mount", "-t", "tmpfs", "-o", "size=1g", "small", disk)
@@ -50,16 +59,24 @@ def test_the_first_seven_tutorials_fit_in_one_gibibyte():
     shell = terminal(disk)
 
     peak = 0
-    for number in range(1, 8):
+    solved = []
+    for number in range(1, 22):
         shell.paste([BEGIN])
         for step in steps_of(number):
             RUNNER["run_step"](shell, step, record=False)
             peak = max(peak, shutil.disk_usage(disk).used)
 
-    assert any("member remove" in line for step in steps_of(7) for line in step.lines), "no member was replaced"
+        # `labs solve` works on a copy, so each lab takes twice the space that it would for a reader who solves it.
+        for lab in labs_of(number):
+            printed = shell.paste([f"Tutorials/labs/labs start {lab}", f"cd ../{lab} || cd {lab}; source ./env"])
+            printed += shell.paste(["labs solve; labs stop"])
+            assert any("This solved a copy" in line for line in printed), printed
+            solved.append(lab)
+            peak = max(peak, shutil.disk_usage(disk).used)
+        print(f"Up to tutorial {number}: {peak >> 20} MiB")
 
+    assert sorted(solved) == LABS
     # A server does without its spare WAL segment if there's no room, so a full disk might not have shown.
-    print(f"The tutorials used up to {peak >> 20} MiB.")
     assert peak < 950 << 20
 
 
@@ -118,37 +135,59 @@ def test_ready_soon_says_why_it_is_waiting():
 
 
 @pytest.mark.own_network
-def test_a_new_page_only_deletes_the_data_of_old_pages_that_nothing_uses():
-    root = Path(work_directory())
-    shell = terminal(root)
-    shell.paste([MAKE_DATA, "make_data $HOME/outside/own.etcd"])
+def test_the_data_of_earlier_pages_is_small_and_never_deleted():
+    shell = terminal(work_directory())
+    shell.paste([BEGIN, "etcd --data-dir n1.etcd &> n1.log &", "ready n1.log; etcdctl snapshot save backup.db"])
+    shell.paste(["stop n1.log; cp -a n1.etcd my-copy; etcdutl snapshot restore backup.db --data-dir restored"])
+    shell.paste(["etcdutl salvage n1.etcd --data-dir salvaged"])
+    page = Path(shell.paste(["pwd"])[0])
+    files = {file: file.stat().st_size for file in page.glob("*/member/*/*")}
+    assert {file.relative_to(page).parts[0] for file in files} == {"n1.etcd", "my-copy", "restored", "salvaged"}
 
-    def start_page(*commands):
-        shell.paste([BEGIN, *commands])
-        return Path(shell.paste(["pwd"])[0])
+    for _ in range(3):
+        shell.paste([BEGIN, "touch notes"])
+    assert [file for file in files if not file.exists()] == []
+    assert max(files.values()) <= 1 << 20
 
-    old = start_page(
-        "make_data n1.etcd old/n1.etcd noted lab/n1.etcd playground/tag/n1/data",
-        "mkdir lab/.lab linked; touch backup.db noted/notes",
-        "ln -s $HOME/outside $HOME/outside/own.etcd .; ln -s $HOME/outside/own.etcd/member linked",
-    )
-    (root / "tmp.link.page").symlink_to(root / "outside")
-    visited = start_page("make_data n1.etcd", "sleep 600 & sleeper=$!")
-    opened = start_page("make_data n1.etcd; touch log; exec 9< log")
-    mounted = start_page("mkdir n1.etcd")
-    output("mount", "--bind", root / "outside/own.etcd", mounted / "n1.etcd")
-    at_end(output, "umount", mounted / "n1.etcd")
-    resumed = start_page("make_data n1.etcd")
-    last = start_page("make_data n1.etcd")
 
-    # Go back to an earlier page and tidy it up. Then forget --same-page twice, and add it too late.
-    shell.paste([f"{BEGIN} --same-page {resumed}", "rm -r Tutorials; cd"])
-    shell.paste([f"source {TUTORIALS}/scripts/begin.sh"])
-    for command in BEGIN, f"{BEGIN} --same-page":
-        assert shell.paste([command])[-1].endswith(f"--same-page '{resumed}'")
-    shell.paste(["kill $sleeper"])
+@pytest.mark.own_network
+def test_a_playground_starts_in_a_tutorials_terminal():
+    shell = terminal(work_directory())
+    at_end(shell.paste, ["playground clean"])
+    printed = shell.paste([BEGIN, "playground start", "playground put color blue", "playground get color"])
+    assert "blue" in printed, printed
 
-    remaining = {wal.parents[1] for wal in map(Path, output("find", root, "-name", "wal").splitlines())}
-    in_use = {page / "n1.etcd" for page in (visited, opened, resumed, mounted)}
-    assert remaining == in_use | {root / "outside/own.etcd", old / "lab/n1.etcd", old / "playground/tag/n1/data"}
-    assert (old / "backup.db").exists() and (old / "noted/notes").exists() and not (last / "n1.etcd").exists()
+
+@pytest.mark.parametrize("size", ["4096", "65537", "small", "-1"])
+def test_a_restore_rejects_a_segment_size_that_the_server_would(size):
+    status, printed = run(f"{BUILT}/etcdutl", "snapshot", "restore", "backup.db", ETCD_WAL_FILE_BYTES=size)
+    assert status != 0 and f"ETCD_WAL_FILE_BYTES={size}: expected a multiple of 4096" in printed
+
+
+@pytest.mark.own_network
+def test_the_next_tutorial_and_lab_start_from_a_labs_directory():
+    shell = terminal(work_directory())
+    shell.paste([BEGIN, "Tutorials/labs/labs start mvcc-and-watch", "cd mvcc-and-watch; source ./env; labs stop"])
+    lab = Path(shell.paste(["pwd"])[0])
+    assert max(segment.stat().st_size for segment in lab.glob("*/member/wal/*")) <= 1 << 20
+
+    shell.paste(["Tutorials/labs/labs start linearizable-or-not", "cd ../linearizable-or-not; source ./env"])
+    assert shell.paste(["pwd"]) == [str(lab.with_name("linearizable-or-not"))]
+
+    # The new page must be rid of the lab's endpoints and its wrapper for etcdctl.
+    shell.paste([f"cd {lab}; source ./env", BEGIN, "etcd &> n1.log &", "ready n1.log"])
+    assert shell.paste(["etcdctl put color blue"]) == ["OK"]
+    assert "color" not in "".join(trace.read_text() for trace in lab.glob(".lab/trace"))
+
+
+@pytest.mark.own_network
+def test_ctrl_c_does_not_leave_the_leader_of_tutorial_4_frozen():
+    (freeze,) = (step for step in steps_of(4) if "kill -STOP" in step.lines[0])
+    shell = terminal(work_directory())
+    shell.paste([BEGIN, "leader=1", "etcd &> n1.log &", "ready n1.log"])
+    status = Path("/proc", shell.paste(["pid n1.log"])[0], "status")
+
+    os.write(shell.terminal, f"{freeze.lines[0]}\n".encode())
+    wait_for(lambda: "(stopped)" in status.read_text(), "the leader to freeze")
+    os.write(shell.terminal, b"\x03")
+    wait_for(lambda: "(stopped)" not in status.read_text(), "the leader to run again")

@@ -127,6 +127,7 @@ class Definition(ABC):
             raise
         lab.save()
         lab.write_env()
+        lab.link_to_book()
         lab.write("task.md", self.task(lab))
         return lab
 

@@ -4,6 +4,7 @@ Every `labs` command is a new process and there's no daemon, so everything we ne
 
     task.md, answers.txt   the task and the student's answers
     env                    sourced by the student; sets the lab's variables and puts bin/ on PATH
+    Tutorials/             links that let the book's commands for starting a tutorial or a lab work from here
     bin/                   `labs`, `member`, the lab's own tools, and wrappers that record commands
     logs/NAME.log          the output of a background process
     .lab/NAME.pid          its process ID
@@ -38,6 +39,8 @@ from labs.system import runs_in, wait_for
 STATE = ".lab/state.json"
 #: A `name: answer` line in answers.txt. Any quotes around the answer aren't captured.
 ANSWER_LINE = re.compile(r"^(\w+):[ \t]*[\"'`]?(.*?)[\"'`]?[ \t]*$", re.M)
+#: The size of a WAL segment, as in the tutorials. With the default size, each member would take 128 MB.
+WAL_FILE_BYTES = "1048576"
 ABBREVIATIONS = {"y": "yes", "n": "no"}
 #: Our etcdctl's warning about a command line that only it accepts. The labs must not teach or use those.
 GO_REJECTS = re.compile(r"Go's etcdctl won't accept .*")
@@ -151,8 +154,16 @@ class Workspace:
         self.write(
             "env",
             "unset ETCDCTL_API $(env | sed -n 's/^\\(ETCDCTL_[A-Z_]*\\)=.*/\\1/p')\n"
-            f'export PATH={quote(self.directory)}/bin:{quote(binaries_directory())}:"$PATH" ETCDCTL_API=3\n{exports}',
+            f'export PATH={quote(self.directory)}/bin:{quote(binaries_directory())}:"$PATH" ETCDCTL_API=3\n'
+            f"export ETCD_WAL_FILE_BYTES={WAL_FILE_BYTES}\n{exports}",
         )
+
+    def link_to_book(self) -> None:
+        """Lets a student who has finished the lab paste the next tutorial's first command without leaving."""
+        for script in "scripts/begin.sh", "labs/labs":
+            link = Path(self.directory, "Tutorials", script)
+            link.parent.mkdir(parents=True, exist_ok=True)
+            link.symlink_to(Path(CONTENT).parent / script)
 
     def add_tool(self, name: str, command: str) -> None:
         """Puts `name` on the student's PATH as a shortcut for `labs COMMAND` in this lab."""
@@ -211,6 +222,7 @@ class Workspace:
             **inherited,
             **lab_variables,
             "ETCDCTL_API": "3",
+            "ETCD_WAL_FILE_BYTES": WAL_FILE_BYTES,
             "PATH": f"{self.path('bin')}:{binaries_directory()}:{os.environ['PATH']}",
         }
 

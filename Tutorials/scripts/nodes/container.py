@@ -120,7 +120,9 @@ def main(plan, command):
         if plan["mounts"]:
             mounts = [BindMount(*fields) for fields in plan["mounts"]]
             enter(plan["root"], mounts)
-        os.execve(command[0], command, {"PATH": "/usr/bin:/bin"})
+        # The tutorials and labs choose small WAL segments, which would otherwise need a line in each manifest.
+        environment = {"PATH": "/usr/bin:/bin", "ETCD_WAL_FILE_BYTES": os.environ.get("ETCD_WAL_FILE_BYTES", "")}
+        os.execve(command[0], command, environment)
     except OSError as error:
         sys.exit(
             f"Error: the container cannot be created: {error.strerror}: "

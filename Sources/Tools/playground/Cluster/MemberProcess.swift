@@ -57,7 +57,16 @@ struct MemberProcess: Sendable {
     }
 
     /// The saved command line, starting with the server binary's path.
-    var command: [String] { FileSystem().lines(of: commandFile) ?? [] }
+    var command: [String] {
+        var words = FileSystem().lines(of: commandFile) ?? []
+
+        // The tutorials set this variable, and a server refuses to start with both a variable and its flag.
+        let hasVariable = ThisProcess.environment.contains { $0.name == "ETCD_WAL_FILE_BYTES" && !$0.value.isEmpty }
+        if hasVariable, let flag = words.dropLast().firstIndex(of: "--wal-file-bytes") {
+            words.removeSubrange(flag...flag + 1)
+        }
+        return words
+    }
 
     /// Deletes the member's data and command line, but keeps `logFile`.
     func remove() throws(PlaygroundError) {

@@ -66,7 +66,7 @@ def pack(directory: Path, sources: list[str], name: str) -> bytes:
 
 
 def contents(path: Path) -> bytes:
-    """A WAL segment is preallocated with 64 MB of zeros, so we truncate it after the first all-zero block."""
+    """A WAL segment is preallocated with zeros, so we truncate it after the first all-zero block."""
     if path.suffix != ".wal":
         return path.read_bytes()
     data = b""
