@@ -31,6 +31,7 @@ STUDENT_FILES = re.compile(
       Tutorials/(README\.md | SUMMARY\.md | quickstart\.sh)
     | Tutorials/(concepts | deploy | how-to | internals | project | reference | scripts | tutorials | visualizer)/.+
     | Tutorials/teaching/(README | grading | labs | six-weeks | your-own-story)\.md
+    | Tutorials/teaching/worksheet\.html
     | Tutorials/teaching/build-your-own/((README | stages)\.md | (pictures | templates)/.+)
     | Tutorials/labs/(labs | Dockerfile)
     | Tutorials/labs/[^/]+/(lab\.py | task\.md | captures/.+)
