@@ -114,7 +114,9 @@ package struct LineReader {
     package init(_ object: JSONValue) { self.object = object }
 
     /// Traces from earlier versions lack these fields, which then keep their default.
-    private static let newerFields = ["keys_only", "delay", "symptom_threshold", "start", "bumped_from", "values"]
+    private static let newerFields = [
+        "keys_only", "delay", "symptom_threshold", "start", "bumped_from", "values", "inode",
+    ]
 
     /// Finds the value of a field and converts it. Returns nil and records an error if it is missing or `convert`
     /// fails.

@@ -88,19 +88,20 @@ extension Member {
     ///
     /// `persistentState` is the state recovered from the WAL, with `applied` and `confState` taken from the log's
     /// snapshot. `membership` comes from `checkedMembership`, and is empty if there's no snapshot. `requestSeed` is
-    /// the Unix time in milliseconds, which keeps request numbers unique across restarts. `start` is only for the
-    /// trace (StartKinds.swift). `progress` is called after every 100,000 revisions that the store loads.
+    /// the Unix time in milliseconds, which keeps request numbers unique across restarts. `start` and `inode` are
+    /// only for the trace (StartKinds.swift). `progress` is called after every 100,000 revisions that the store
+    /// loads.
     package init(
         id: MemberID, cluster: ClusterID, options: Options = Options(), persistentState: Raft.PersistentState,
         backend: consuming Backend, membership: Membership, requestSeed: UInt64, start: TraceStart = .restarted,
-        trace: Tracer = .off, progress: (Int) -> Void = { _ in }
+        inode: UInt64 = 0, trace: Tracer = .off, progress: (Int) -> Void = { _ in }
     ) throws(StopReason) {
         let setting = options.version ?? (options.flaws.contains(.upgradesUnasked) ? .v3_7 : nil)
         let versions = try reading(Versions(setting: setting, membership, backend, log: persistentState.entries))
         trace.emit(
             MemberStarted(
                 name: options.name, cluster: cluster, version: versions.announced.text,
-                symptomThreshold: Int(options.symptomMilliseconds), start: start))
+                symptomThreshold: Int(options.symptomMilliseconds), start: start, inode: Int(inode & 0x7FFF_FFFF)))
 
         // The Raft log has to pick up where the database left off. If it starts later, we'd miss the writes in the gap.
         // If it ends earlier, the WAL has lost entries that were committed.

@@ -227,10 +227,11 @@ struct MemberLoader {
         var options = settings.makeMemberOptions()
         options.renewalConnections = listeners.renewalConnections
         let start = try isForced ? .forced : TraceStart(from: storage.persistentState, backend, options)
+        let inode = FileSystem().inode(of: joinPath(settings.directory, "member")) ?? 0
         let wallMilliseconds = UInt64(SystemClock.wallNanoseconds / 1_000_000)
         var member = try Member(
             id: id, cluster: cluster, options: options, persistentState: storage.persistentState, backend: backend,
-            membership: membership, requestSeed: wallMilliseconds, start: start, trace: trace.tracer
+            membership: membership, requestSeed: wallMilliseconds, start: start, inode: inode, trace: trace.tracer
         ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
         if settings.isOn(.initialCorruptCheck) {
             try listeners.peers.runInitialCorruptionCheck(of: &member, with: latestMembership.peers, settings, log)

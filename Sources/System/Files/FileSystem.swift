@@ -97,6 +97,13 @@ package struct FileSystem: Disk, Sendable {
         return FileStatus(metadata)
     }
 
+    /// Returns a file's inode number, which survives a rename but not a copy. Nil if the file can't be examined.
+    package func inode(of path: String) -> UInt64? {
+        var metadata = stat()
+        // SAFETY: stat fills the structure and keeps no pointer.
+        return unsafe stat(path, &metadata) == 0 ? UInt64(metadata.st_ino) : nil
+    }
+
     package func rename(_ old: String, to new: String) throws(DiskError) {
         // SAFETY: the paths are passed as C strings that are valid until the call returns.
         _ = try retrying(.rename, old) { unsafe SystemLibc.rename(old, new) }

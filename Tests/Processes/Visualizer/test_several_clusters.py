@@ -200,8 +200,9 @@ def test_going_back_to_the_old_directory_resumes_the_old_cluster(is_killed):
 
 
 @pytest.mark.parametrize("is_killed", [False, True])
-def test_going_back_after_starting_on_an_empty_directory_resumes_the_old_cluster(is_killed):
-    """This is what a wrong volume mount does. The old directory has everything that the empty cluster's log had."""
+@pytest.mark.parametrize("writes", [[], ["pink"]], ids=["idle", "same revision"])
+def test_going_back_after_starting_on_an_empty_directory_resumes_the_old_cluster(is_killed, writes):
+    """This is what a wrong volume mount does. The old directory's log also looks like the next step of the new one."""
     run = Run(1)
     [member] = run.members
     run.put("blue")
@@ -209,10 +210,13 @@ def test_going_back_after_starting_on_an_empty_directory_resumes_the_old_cluster
     old_data, member.directory = member.directory, snapshots.folder() + "/empty"
     run.start()
     assert run.get() is None
+    for value in writes:
+        run.put(value)
     time.sleep(0.3)
     member.kill() if is_killed else member.stop()
 
-    member.directory = old_data
+    # A copy has another inode, so only its revision can show which cluster it's from.
+    member.directory = old_data if writes else shutil.copytree(old_data, snapshots.folder() + "/copy")
     run.start()
     assert run.get() == "blue"
     run.stop()

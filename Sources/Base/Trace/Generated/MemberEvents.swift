@@ -167,6 +167,9 @@ package struct MemberStarted: EventPayload {
     /// Where its data comes from. This tells a restart from the beginning of a new cluster, which may have the same
     /// IDs.
     package var start: TraceStart = .unknown
+    /// The low 31 bits of the inode number of its `member` directory, or 0 if it has none. A member that goes back and
+    /// forth between data directories may have similar data in each, and this tells them apart.
+    package var inode: Int = 0
 
     package init() {}
     package init(
@@ -174,13 +177,15 @@ package struct MemberStarted: EventPayload {
         cluster: ClusterID,
         version: String,
         symptomThreshold: Int = 0,
-        start: TraceStart = .unknown
+        start: TraceStart = .unknown,
+        inode: Int = 0
     ) {
         self.name = name
         self.cluster = cluster
         self.version = version
         self.symptomThreshold = symptomThreshold
         self.start = start
+        self.inode = inode
     }
 
     package mutating func fields(_ visitor: inout some FieldVisitor) {
@@ -189,6 +194,7 @@ package struct MemberStarted: EventPayload {
         visitor.field("version", &version)
         visitor.field("symptom_threshold", &symptomThreshold)
         visitor.field("start", &start)
+        visitor.field("inode", &inode)
     }
 }
 

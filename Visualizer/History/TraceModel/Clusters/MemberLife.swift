@@ -84,10 +84,12 @@ extension CausalHistory {
             // A simulator records every start. If its members lose data, that's the very violation we're meant to show.
             if isComplete || started.version.isEmpty { return likeliest.last }
 
-            // Almost any data fits after a short life on an empty directory, so prefer a life that got as far as this
-            // data. There may be none, because a crash can lose the end of a trace.
+            // The data can fit several lives, especially short ones. We prefer those that got as far as this data, and
+            // among them the one in the same directory. Neither is required, because a crash can lose the end of a
+            // trace, and an operator can copy a directory.
             let fitting = likeliest.filter { fits(lane, after: lives[$0]) }
-            return fitting.last { accountsForRevision(of: lane, lives[$0]) } ?? fitting.last
+            let advanced = fitting.filter { accountsForRevision(of: lane, lives[$0]) }
+            return advanced.last { lastInode(of: lives[$0]) == started.inode } ?? advanced.last ?? fitting.last
         case .unknown:
             return likeliest.last { fits(lane, after: lives[$0]) && !looksForced(lane, since: lives[$0]) }
         }
@@ -120,6 +122,10 @@ extension CausalHistory {
         guard let found = firstPayload(StoreRestored.self, inLane: lane)?.revision else { return true }
         let loaded = life.lanes.compactMap { firstPayload(StoreRestored.self, inLane: $0)?.revision }
         return loaded.contains { $0 >= found } || lastAppliedEntry(of: life)?.revision ?? .zero >= found
+    }
+
+    private func lastInode(of life: MemberLife) -> Int? {
+        firstPayload(MemberStarted.self, inLane: life.lanes[life.lanes.count - 1])?.inode
     }
 
     private func wasAlone(_ life: MemberLife) -> Bool {
