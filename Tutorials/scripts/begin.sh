@@ -184,9 +184,21 @@ _page_state() {
     done
 }
 
+_page_is_lab_bin() { [[ $1 == */bin && -d $1/../.lab ]]; }
+
+# Removes the labs' commands from PATH. They act on their own lab from anywhere, so `labs reset` could wipe a finished one.
+_page_leave_labs() {
+    local directories directory kept=''
+    IFS=: read -ra directories <<<"$PATH"
+    for directory in "${directories[@]}"; do _page_is_lab_bin "$directory" || kept+=:$directory; done
+    PATH=${kept#:}
+}
+
 # Runs at each prompt, and appends whatever has changed to .shell. Saving only the changes keeps two terminals from undoing each other's.
 _page_save() {
     local _status=$? _record _state=$'\036'$(_page_state)
+    # A lab's `env` has taken over this terminal. Saving that would send a resumed page's commands to the lab's cluster.
+    if _page_is_lab_bin "${PATH%%:*}"; then _state=$_page_saved; fi
     if [[ $_state != "$_page_saved" && -O $_page_directory ]]; then
         {
             while read -rd $'\036' _record; do
@@ -231,6 +243,7 @@ _page_start() {
     for binary in etcd etcdutl visualizer; do
         [[ -e $_page_binaries/$binary ]] || echo "There is no $binary in $_page_binaries. See $TUTORIALS/tutorials/01-install.md."
     done
+    _page_leave_labs
     export PATH=$_page_binaries:${PATH#"$_page_binaries:"}
     builtin cd -P "$(mktemp -d --suffix=.page)" || return
     _page_directory=$PWD

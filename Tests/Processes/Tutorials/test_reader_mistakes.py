@@ -34,10 +34,13 @@ def terminal(directory):
     return shell
 
 
+def all_steps_of(number):
+    return [block for block in RUNNER["blocks"](RUNNER["find_page"](str(number)).read_text()) if block.runs]
+
+
 def steps_of(number):
     """A tutorial's command blocks, except for the first, which starts the page."""
-    blocks = RUNNER["blocks"](RUNNER["find_page"](str(number)).read_text())
-    return [block for block in blocks if block.runs][1:]
+    return all_steps_of(number)[1:]
 
 
 def labs_of(number):
@@ -61,8 +64,10 @@ def test_all_tutorials_and_their_labs_fit_in_one_gibibyte():
     peak = 0
     solved = []
     for number in range(1, 22):
-        shell.paste([BEGIN])
-        for step in steps_of(number):
+        # The first block also says where the last page's files are, so we don't compare its output.
+        first, *steps = all_steps_of(number)
+        shell.paste(first.lines)
+        for step in steps:
             RUNNER["run_step"](shell, step, record=False)
             peak = max(peak, shutil.disk_usage(disk).used)
 
@@ -177,7 +182,12 @@ def test_the_next_tutorial_and_lab_start_from_a_labs_directory():
     # The new page must be rid of the lab's endpoints and its wrapper for etcdctl.
     shell.paste([f"cd {lab}; source ./env", BEGIN, "etcd &> n1.log &", "ready n1.log"])
     assert shell.paste(["etcdctl put color blue"]) == ["OK"]
-    assert "color" not in "".join(trace.read_text() for trace in lab.glob(".lab/trace"))
+    assert shell.paste(["type -ap etcdctl labs member | grep -c mvcc-and-watch"]) == ["0"]
+
+    # Nor may a page that's resumed after a lab keep them.
+    shell.paste([f"cd {lab}; source ./env"])
+    shell.paste([f"{BEGIN} --same-page"])
+    assert shell.paste(["etcdctl get color --print-value-only"]) == ["blue"]
 
 
 @pytest.mark.own_network

@@ -96,7 +96,8 @@ def reset(options: Namespace) -> int:
     fresh = definition.create(lab.name, lab.student, lab.directory)
     fresh.hints_used = lab.hints_used
     fresh.save()
-    print("The lab has been reset, and its ports may have changed. Continue with:\n\n    source ./env; less task.md")
+    print(f"The lab in {lab.directory} has been reset, and its ports may have changed. Continue there with:\n")
+    print("    source ./env; less task.md")
     return 0
 
 
