@@ -110,6 +110,7 @@ def test_moving_every_member(flagged):
     for role in member_ids:
         old, new = f"10.0.0.1{role[1]}", f"10.0.0.2{role[1]}"
         flagged.run("admin", f"bash ~/etcd-recipes/issue.sh {role} {new} {old}; scp ~/etcd-ca/{role}/* {new}:$PKI")
+    flagged.follow_plain("all-addresses", 0, edits={"10.0.0.22": "10.0.0.99"})  # A typo, and then a second try.
     flagged.follow_plain("all-addresses", 0)
     for role, member_id in member_ids.items():
         flagged.follow_plain("all-addresses", 1, edits=member_id | {"10.0.0.21": f"10.0.0.2{role[1]}"}, retry=True)
@@ -140,6 +141,11 @@ def test_restoring_one_member_from_another_snapshot_is_noticed(flagged):
     flagged.follow_plain("restore", 3, on="n3", fails=True)
     tokens = [re.search(r"Token: (\S+)", output)[1] for output in printed]
     assert tokens[0] == tokens[1] != tokens[2]
+
+    # Two attempts with one token would pass for one cluster, although each has its own writes.
+    own = {"NAME peer=https://ADDRESS": "n1 peer=https://10.0.0.11"}
+    for index in 0, 1:
+        check_that_it_fails_harmlessly(flagged, "restore", index, "n1", own)
 
     # Start over, as the page says.
     flagged.run("n1", "scp backup.db n3:")
