@@ -78,7 +78,7 @@ def files_with(text, directory):
         "PRIVATE-TEXT",
         "def on_appendReply",
         "a majority of six is four",
-        "write a key, crash the leader, heal",
+        "isolate the leader, write a key to it",
         "# Think further: a",
         "canSkipReadIndex",
         "name=Frame.hasZeroSector",

@@ -109,7 +109,7 @@ const oneServer = [
     enter: ["kill follower", "put x 2"],
     until: noAnswer(),
     claim: both(noAnswer(), stores("all", "x=1"), count("down", 2)),
-    say: "A second member fails. The last one is healthy and has all the data, but it " +
+    say: "A second member fails, and the client tries a write. The last one is healthy and has all the data, but it " +
       "[won't acknowledge writes|reply]. Why not?",
   },
   {
@@ -117,8 +117,8 @@ const oneServer = [
     display: overviewDisplay,
     enter: ["isolate n1"],
     until: both(count("leader", 2), quiet),
-    say: "It can't tell a crash from a network failure. Here n1 hears nothing either, but only because " +
-      "[its links are cut|cut]. The others are fine and have a new leader.",
+    say: "A member can't tell a crash from a network failure. Let's rewind, and cut n1's links instead. It " +
+      "[hears nothing|cut] either, but the others are fine and have a new leader.",
   },
   {
     enter: ["put x 3"],
@@ -132,8 +132,8 @@ const oneServer = [
     display: overviewDisplay,
     enter: ["kill n3", "kill n4", "put x 1"],
     until: noAnswer(),
-    say: "Would four members survive two failures? No: with [two down|n3 n4], the write [times out|reply]. The " +
-      "quorum is now three, so we can still only lose one.",
+    say: "Would four members survive two failures? Let's try a write. With [two down|n3 n4], the write " +
+      "[times out|reply]. The quorum is now three, so we can still only lose one.",
   },
   {
     setup: withLeader(5),
@@ -191,7 +191,7 @@ const election = [
     after: 1200,
     until: flies("", "n1"),
     claim: both(flies("", "n1"), is("n1", "leader", 2), timer("n2", 0.6, 1), timer("n3", 0.6, 1)),
-    say: "The leader sends regular *heartbeats* ([the small dots|message]). Each one resets a follower's timer, so " +
+    say: "The leader sends regular *heartbeats*. Each of [these small dots|message] resets a follower's timer, so " +
       "nobody starts an election.",
   },
   {
@@ -206,8 +206,8 @@ const election = [
       member: (name) => is(name, "leader"),
     },
     until: both(is("leader", "leader", 3), quiet),
-    say: "{leader} times out first and [wins term 3|{leader} role] with two votes. Each term is drawn in " +
-      "its own color.",
+    say: "Watch the timers. {leader} times out first and [wins term 3|{leader} role] with two votes. Each term is " +
+      "drawn in its own color.",
   },
   {
     enter: ["start n1"],
@@ -300,7 +300,8 @@ const lifeOfAWrite = [
     },
     enter: ["kill n1"],
     until: noAnswer(),
-    say: "With the leader down, the client gets [no response|reply] and times out. For all it knows, the write failed.",
+    say: "The leader is down, and the client waits. It gets [no response|reply] and times out. For all it knows, the " +
+      "write failed.",
   },
   {
     enter: ["get y"],
@@ -320,7 +321,7 @@ const lifeOfAWrite = [
     enter: ["kill n1", "heal"],
     until: noAnswer(),
     claim: both(noAnswer(), stores("all", "")),
-    say: "The leader crashes, and the client sees exactly the same thing: [a timeout|reply].",
+    say: "The leader crashes again. The client sees exactly the same thing: [a timeout|reply].",
   },
   {
     enter: ["get y"],
@@ -381,8 +382,8 @@ const partition = [
   {
     until: noAnswer("put x 2"),
     claim: both(noAnswer("put x 2"), holds("n1", 2, 6), holds("n2", 3, 6), holds("n3", 3, 6)),
-    say: "The logs have diverged: [entry 6|entry 6] is from term 2 on n1, but from term 3 on the others. By now, " +
-      "`put x 2` has timed out.",
+    say: "Compare the logs. They've diverged: [entry 6|entry 6] is from term 2 on n1, but from term 3 on the others. " +
+      "By now, `put x 2` has timed out.",
   },
   {
     enter: ["heal"],
@@ -452,7 +453,8 @@ const staleRead = [
       choices: { "x=1": printed("x\n1"), "x=2": printed("x\n2"), Nothing: noAnswer() },
     },
     until: noAnswer(),
-    say: "n1 can't reach a quorum, so the read [times out|reply]. That's better than returning the wrong value.",
+    say: "n1 keeps trying. It can't reach a quorum, so the read [times out|reply]. That's better than returning the " +
+      "wrong value.",
   },
   {
     enter: ["get x"],

@@ -200,7 +200,8 @@ const leases = [
   },
   {
     until: both(stores("all", ""), quiet),
-    say: "Eventually the key [is deleted|entry revoke]. A leader change can make a lease expire late, but never early.",
+    say: "The countdown runs out again. The key [is deleted|entry revoke]. A leader change can make a lease expire " +
+      "late, but never early.",
   },
 ];
 

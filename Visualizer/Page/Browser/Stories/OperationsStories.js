@@ -70,8 +70,8 @@ const replacingAMember = [
     enter: ["member remove n4"],
     until: noAnswer(),
     claim: both(noAnswer(), workingVoters(2, 4)),
-    say: "We [can't even undo it|reply], because a membership change is also a write and needs the same quorum. " +
-      "Writes are blocked until n4 starts.",
+    say: "Let's remove n4. We [can't even do that|reply], because a membership change is also a write and needs the " +
+      "same quorum. Writes are blocked until n4 starts.",
   },
   {
     setup: operatorSetup("put x 1", waitForStablePeers, "hang-disk n3"),
@@ -92,7 +92,7 @@ const replacingAMember = [
     enter: ["start n4"],
     until: both(stores("n4", "x=2"), quiet),
     claim: both(stores("n4", "x=2"), is("n4", "learner"), workingVoters(2, 3)),
-    say: "n4 starts with an empty disk, and the leader [brings it up to date|n4 keys].",
+    say: "n4 starts with an empty disk. The leader [brings it up to date|n4 keys].",
   },
   {
     enter: ["member promote n4"],
@@ -198,8 +198,8 @@ const backupAndRestore = [
     display: withRevisions,
     until: finishedWith("x\n1"),
     claim: both(workingVoters(3, 3), stores("all", "x=1"), revision("all", 2)),
-    say: "The members start, and clients are back in the past: [`x` is 1|reply, keys]. Every write since the backup " +
-      "is gone, even though it was acknowledged.",
+    say: "The members start and elect a leader. Clients are back in the past: [`x` is 1|reply, keys]. Every write " +
+      "since the backup is gone, even though it was acknowledged.",
   },
   {
     enter: ["watch x --rev=5 --endpoints=n2", "put x 9"],
@@ -258,8 +258,8 @@ const backupAndRestore = [
     enter: ["start n3", 2000, "get x --endpoints=n3", "get x --endpoints=n1"],
     until: noAnswer("get x --endpoints=n3"),
     claim: both(clusterIDCount(2), printed("x\n1", "get x --endpoints=n1"), is("n1", "leader")),
-    say: "With a new token, n1 and n2 get [a new cluster ID|n1 n2 note]. n3 still has [the old one|n3 note], so they " +
-      "ignore it. Without a quorum, n3 times out instead of returning the wrong value.",
+    say: "Let's try a new token. Now n1 and n2 get [a new cluster ID|n1 n2 note]. n3 still has " +
+      "[the old one|n3 note], so they ignore it. Without a quorum, n3 times out instead of returning the wrong value.",
   },
 ];
 
@@ -318,7 +318,7 @@ const losingQuorum = [
     enter: ["member add n1 --learner", 500, "start n1", 2000, "member promote n1"],
     until: finishedWith("promoted"),
     claim: both(workingVoters(2, 2), stores("n1", "a=1 c=3")),
-    say: "We [rebuild the cluster|count] one member at a time: add a learner, start it and promote it. n2 " +
+    say: "We add a learner, start it and promote it. That [rebuilds the cluster|count] one member at a time, and n2 " +
       "would be next.",
   },
   {

@@ -211,14 +211,14 @@ const figure8 = [
     linger: 40,
     claim: both(is("n5", "leader", 5), voted("n3", "n5"), voted("n4", "n5"), logs("n3", "x=1")),
     say: "Suppose n1 crashes now and n5 comes back. n5's log [ended in term 3|n5 entry 7], which beats " +
-      "[term 2|n3 entry 7, n4 entry 6], so n3 and n4 elect it again …",
+      "[term 2|n3 entry 7, n4 entry 6], so n3 and n4 elect it again.",
   },
   {
     enter: ["start n1"],
     until: both(sameLogs, quiet),
     claim: both(not(logs("any", "x=1")), holds("all", 3, 7), not(printed("OK"))),
-    say: "… and [its entry overwrites `x=1`|entry 7] everywhere, even though a majority had stored that write. It's " +
-      "a good thing n1 never acknowledged it.",
+    say: "n1 restarts. [n5's entry overwrites `x=1`|entry 7] everywhere, even though a majority had stored that " +
+      "write. It's a good thing n1 never acknowledged it.",
   },
   {
     back: 3,
@@ -259,7 +259,8 @@ const preVote = [
     until: is("n3", "candidate", 5),
     linger: 200,
     claim: both(is("n3", "candidate", 5), is("n1", "leader", 2), is("n2", "follower", 2)),
-    say: "Each time it retries, [its term goes up|n3 term]. The other two still have a quorum and stay in term 2.",
+    say: "n3 keeps trying. Each time, [its term goes up|n3 term]. The other two still have a quorum and stay in term " +
+      "2.",
   },
   {
     ask: {
@@ -274,8 +275,8 @@ const preVote = [
   },
   {
     until: both(count("leader", 1), quiet),
-    say: "The cluster can't acknowledge writes until {leader} [is elected|{leader} role]. Just by reconnecting, n3 " +
-      "has caused an outage.",
+    say: "Now there's no leader. The cluster can't acknowledge writes until {leader} [is elected|{leader} role]. " +
+      "Just by reconnecting, n3 has caused an outage.",
   },
   {
     setup: withLeader({ style: "etcd" }),
@@ -304,8 +305,8 @@ const preVote = [
     enter: ["cut n1 n3"],
     until: flies("would you?", "n3"),
     claim: not(isLost("would you?")),
-    say: "What if only [one link|cut] fails? n3 stops getting heartbeats, but this time its pre-vote " +
-      "request reaches n2.",
+    say: "What if only one link fails? n3 stops getting heartbeats [from n1|cut], but this time its pre-vote request " +
+      "reaches n2.",
   },
   {
     after: 300,
@@ -317,13 +318,13 @@ const preVote = [
     until: flies("yes"),
     claim: both(flies("yes"), not(flies("would you?")), count("candidate", 0)),
     inside: "yes",
-    say: "When the leader really is down, neither member gets heartbeats, so `voteGranted` " +
+    say: "Now the leader really does crash. Neither member gets heartbeats, so `voteGranted` " +
       "[comes back true|message yes].",
   },
   {
     until: both(is("leader", "leader", 3), quiet),
-    say: "Only then does the real election start, and {leader} [wins term 3|{leader} role]. Pre-vote costs one " +
-      "extra round trip.",
+    say: "Only then does the real election start. {leader} [wins term 3|{leader} role]. Pre-vote costs one extra " +
+      "round trip.",
   },
 ];
 
@@ -364,8 +365,8 @@ const cloudflare = [
   {
     until: both(is("n1", "candidate", 4), flies("vote?", "n1")),
     claim: both(carries("vote?", "term", 4), not(isLost("vote?")), is("n2", "follower", 2)),
-    say: "Without heartbeats, n1 starts one election after another and reaches [term 4|n1 term]. Normally, a " +
-      "member that sees a higher term adopts it.",
+    say: "n1 no longer gets heartbeats. It starts one election after another and reaches [term 4|n1 term]. Normally, " +
+      "a member that sees a higher term adopts it.",
   },
   {
     // See `adoptTerm` in Elections.swift, and section 4.2.3 of the Raft thesis.
@@ -389,8 +390,8 @@ const cloudflare = [
     enter: ["cut n1 n3", "put db alive --endpoints=n3"],
     after: 900,
     claim: both(waits(), count("leader", 0), onlyN1Lags),
-    say: "The next report [has to wait|reply], because an election blocks all writes. n1 can't win, since its log is " +
-      "missing [entry 6|entry 6].",
+    say: "Another report arrives. It [has to wait|reply], because an election blocks all writes. n1 can't win, since " +
+      "its log is missing [entry 6|entry 6].",
   },
   {
     until: is("n3", "leader"),
@@ -403,15 +404,15 @@ const cloudflare = [
     enter: [4000, "heal n1 n3"],
     until: count("leader", 0),
     claim: both(is("n3", "follower"), printed("OK")),
-    say: "Here the write slips through before the next packet [deposes n3 again|n3 role]. Cloudflare's etcd stayed " +
-      "read-only until the switch recovered six minutes later.",
+    say: "The client keeps waiting. Here its write slips through before the next packet [deposes n3 again|n3 role]. " +
+      "Cloudflare's etcd stayed read-only until the switch recovered six minutes later.",
   },
   {
     enter: ["cut n1 n3", "put db alive --endpoints=n3"],
     after: 900,
     claim: waits(),
-    say: "[Unable to report in|reply], two databases replaced their healthy primaries and had to rebuild every " +
-      "replica. The API and dashboard were degraded for six and a half hours.",
+    say: "The link fails again. [Unable to report in|reply], two databases replaced their healthy primaries and had " +
+      "to rebuild every replica. The API and dashboard were degraded for six and a half hours.",
   },
   {
     setup: ledByN3("etcd"),
@@ -460,7 +461,7 @@ const snapshotCatchUp = [
     enter: ["start n3"],
     until: both(stores("n3", "a=1"), quiet),
     claim: sameLogs,
-    say: "When n3 restarts, the leader sends it [the missing entry|n3 entry a=1]. That works as long as the entry is " +
+    say: "n3 restarts. The leader sends it [the missing entry|n3 entry a=1]. That works as long as the entry is " +
       "still in the leader's log.",
   },
   {
@@ -474,8 +475,8 @@ const snapshotCatchUp = [
     enter: ["put c 3"],
     until: both(printed("OK"), snapshot("all", 7), quiet),
     claim: both(snapshot("all", 7), logLength("all", 0), stores("all", "a=1 b=2 c=3")),
-    say: "So each member saves its data as [a *snapshot*|entry 7] and discards the entries. Here that happens after " +
-      "7 entries; a real server waits for many thousands.",
+    say: "Another write arrives. Each member saves its data as [a *snapshot*|entry 7] and discards the entries. Here " +
+      "that happens after 7 entries; a real server waits for many thousands.",
   },
   {
     enter: ["put d 4"],

@@ -275,7 +275,7 @@ const copyOnWriteTree = [
     enter: ["put y 2"],
     until: unsynced("page 0"),
     claim: both(unsynced("page 0"), printed("OK")),
-    say: "`put y 2` goes through the same steps, this time using [meta page 0|piece page 0]. Meta pages live at " +
+    say: "`put y 2` goes through the same steps. This time it uses [meta page 0|piece page 0]. Meta pages live at " +
       "fixed offsets, so they have to be overwritten. What if that write is torn?",
   },
   {
@@ -306,8 +306,8 @@ const copyOnWriteTree = [
     enter: ["timeout n1"],
     until: both(hasRevisions("y", "13"), pagesSynced),
     claim: both(hasRevisions("y", "13"), metaPageIs(0, "current")),
-    say: "`put y 2` is still in the WAL, so the member [replays it|revision 13]. Because the meta pages alternate, " +
-      "one always points to a complete tree, whichever write is torn.",
+    say: "`put y 2` is still in the WAL. The member [replays it|revision 13]. Because the meta pages alternate, one " +
+      "always points to a complete tree, whichever write is torn.",
   },
 ];
 
@@ -358,8 +358,8 @@ const reclaimingSpace = [
     enter: ["put x 1"],
     until: afterCommit(hasRevisions("x", "13")),
     claim: afterCommit(hasRevisions("b", "3 12†"), fileSize(64)),
-    say: "Another write creates [revision 13|index x]. The history keeps growing until a client says it's no " +
-      "longer needed.",
+    say: "Another write arrives. It creates [revision 13|index x]. The history keeps growing until a client says " +
+      "it's no longer needed.",
   },
   {
     enter: ["compact 13"],
@@ -377,7 +377,7 @@ const reclaimingSpace = [
     enter: ["defrag"],
     until: succeeded(),
     claim: both(succeeded(), fileSize(16), hasRevisions("a", "11")),
-    say: "A file can only be truncated at the end, so `defrag` moves the live pages to the front and " +
+    say: "A file can only be truncated at the end. So `defrag` moves the live pages to the front and " +
       "[shrinks it to 16\u00a0KiB|size]. (Go etcd copies them to a new file instead.)",
   },
   {
