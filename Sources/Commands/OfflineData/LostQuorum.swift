@@ -241,7 +241,7 @@ private struct LostQuorum {
         if !corrupt.isEmpty {
             output.line("A corrupt WAL may contain later ones, which `etcdutl salvage` can extract.")
         }
-        output.line("Go etcd's --force-new-cluster also drops entries it doesn't know are committed.")
+        output.line("Go etcd 3.7.1's --force-new-cluster also drops entries it doesn't know are committed.")
         output.line()
         output.line("1. Keep a copy:")
         let source = [newest.directory] + (newest.log.map { ["--wal-dir", $0] } ?? [])
