@@ -7,6 +7,7 @@ import os
 import re
 import runpy
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -174,7 +175,6 @@ def test_the_next_tutorial_and_lab_start_from_a_labs_directory():
     shell = terminal(work_directory())
     shell.paste([BEGIN, "Tutorials/labs/labs start mvcc-and-watch", "cd mvcc-and-watch; source ./env; labs stop"])
     lab = Path(shell.paste(["pwd"])[0])
-    assert max(segment.stat().st_size for segment in lab.glob("*/member/wal/*")) <= 1 << 20
 
     shell.paste(["Tutorials/labs/labs start linearizable-or-not", "cd ../linearizable-or-not; source ./env"])
     assert shell.paste(["pwd"]) == [str(lab.with_name("linearizable-or-not"))]
@@ -188,16 +188,22 @@ def test_the_next_tutorial_and_lab_start_from_a_labs_directory():
     shell.paste([f"cd {lab}; source ./env"])
     shell.paste([f"{BEGIN} --same-page"])
     assert shell.paste(["etcdctl get color --print-value-only"]) == ["blue"]
+    assert max(segment.stat().st_size for segment in lab.glob("*/member/wal/*")) <= 1 << 20
 
 
 @pytest.mark.own_network
 def test_ctrl_c_does_not_leave_the_leader_of_tutorial_4_frozen():
     (freeze,) = (step for step in steps_of(4) if "kill -STOP" in step.lines[0])
+    # If the tests run in the background, they ignore SIGINT, and the shell would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     shell = terminal(work_directory())
     shell.paste([BEGIN, "leader=1", "etcd &> n1.log &", "ready n1.log"])
     status = Path("/proc", shell.paste(["pid n1.log"])[0], "status")
 
-    os.write(shell.terminal, f"{freeze.lines[0]}\n".encode())
+    # The sleep mustn't end by itself, or we couldn't tell what had resumed the leader.
+    assert "sleep 5" in freeze.lines[0]
+    os.write(shell.terminal, f"{freeze.lines[0].replace('sleep 5', 'sleep 600')}\n".encode())
     wait_for(lambda: "(stopped)" in status.read_text(), "the leader to freeze")
+    wait_for(lambda: "sleep 600" in output("ps", "-o", "args=", "--sid", shell.bash.pid), "the sleep to begin")
     os.write(shell.terminal, b"\x03")
     wait_for(lambda: "(stopped)" not in status.read_text(), "the leader to run again")
