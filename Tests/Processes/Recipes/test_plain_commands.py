@@ -137,7 +137,7 @@ def test_restoring_one_member_from_another_snapshot_is_noticed(flagged):
     flagged.follow_plain("restore", 1)
     flagged.follow_plain("restore", 2)
     flagged.run("n1,n2", "wait_healthy")
-    flagged.run("n3", "! etcdctl get /shop/price --command-timeout=5s")
+    flagged.run("n3", "! ETCDCTL_COMMAND_TIMEOUT=5s etcdctl get /shop/price")
     flagged.follow_plain("restore", 3, on="n3", fails=True)
     tokens = [re.search(r"Token: (\S+)", output)[1] for output in printed]
     assert tokens[0] == tokens[1] != tokens[2]

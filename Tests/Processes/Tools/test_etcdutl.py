@@ -84,8 +84,8 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
 
 
 def test_recover_names_the_member_to_keep_although_a_majority_is_intact():
-    # This is how all-addresses.md picks a member. The one that was stopped first has missed acknowledged writes.
-    assert "`etcdutl recover DIR...` names it" in Path(CHECKOUT, "Tutorials/how-to/all-addresses.md").read_text()
+    # This is how quorum-loss.md picks a member. The one that was stopped first has missed acknowledged writes.
+    assert "`etcdutl recover DIR...` names it" in Path(CHECKOUT, "Tutorials/how-to/quorum-loss.md").read_text()
     cluster = Cluster(["ours"] * 3, STEADY).start()
     leader = cluster.leader()
     stale, other = (member for member in cluster.members if member is not leader)
