@@ -59,7 +59,7 @@ package enum Cost {
     /// Starting or responding to a small request.
     package static var request: Int { 10 }
     package static var newConnection: Int { 80 }
-    package static var metricsPage: Int { 5_000 }
+    package static var metricsResponse: Int { 5_000 }
 
     /// Parsing or converting this many bytes. At this rate, a turn reads about 250 KB from clients.
     package static func parsing(bytes: Int) -> Int { bytes / 50 }

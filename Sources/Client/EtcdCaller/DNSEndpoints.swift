@@ -2,7 +2,7 @@
 //
 // With SRV records (ServiceRecords.swift), clients only need to know a domain. etcd's clients look for two sets of
 // records, one for endpoints with TLS and one for those without. New members of a cluster find each other in the same
-// way (EtcdServer/Cluster/DNSDiscovery.swift), with `etcd-server` instead of `etcd-client`.
+// way (EtcdServer/Startup/DNSDiscovery.swift), with `etcd-server` instead of `etcd-client`.
 //
 //     _etcd-client-ssl._tcp.example.com    0 0 2379 m1.example.com    https://m1.example.com:2379
 //     _etcd-client._tcp.example.com        0 0 2379 m2.example.com    http://m2.example.com:2379

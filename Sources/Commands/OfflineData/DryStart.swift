@@ -1,7 +1,7 @@
 // DryStart.swift: checks whether a member could start from its files, without writing anything.
 //
 // At startup, a server reads the WAL and restores the member in memory before it writes
-// (EtcdServer/MemberLoader.swift). A tool can do the same: it reads the WAL with `DataDirectory.checkLog`, restores the
+// (Startup/MemberLoader.swift). A tool can do the same: it reads the WAL with `DataDirectory.checkLog`, restores the
 // member here, and discards it. That finds every reason a server would refuse to start, except those that depend on
 // flags or on other members.
 //

@@ -227,9 +227,9 @@ private struct ProxyStartup {
         var options = GRPCServer.Options()
         options.maxReceiveBytes = max(options.maxReceiveBytes, limit("max-send-bytes"))
         let grpc = GRPCServer(options)
-        let pages = try ProxyPages(proxy)
+        let routes = try ProxyRoutes(proxy)
         let tls = try listenerTLS()
-        grpc.fallback = PacedService(pages)
+        grpc.fallback = PacedService(routes)
         proxy.register(with: grpc)
         var servers = [try serve(grpc, at: flags["listen-addr"], tls, for: proxy)]
         log.info("listening for gRPC proxy client requests") { $0.text("address", flags["listen-addr"]) }
@@ -238,7 +238,7 @@ private struct ProxyStartup {
             guard scheme != "https" || tls != nil else {
                 throw CommandFailure("--metrics-addr with https needs --cert-file")
             }
-            servers.append(try serve(PacedService(pages), at: hostAndPort, scheme == "https" ? tls : nil, for: proxy))
+            servers.append(try serve(PacedService(routes), at: hostAndPort, scheme == "https" ? tls : nil, for: proxy))
         }
         return servers
     }

@@ -8,7 +8,7 @@
 //
 // The format is that of the gRPC resolver in etcd's Go client.
 //
-// READ NEXT  ProxyPages.swift
+// READ NEXT  ProxyRoutes.swift
 
 internal import Bytes
 internal import EtcdAPI

@@ -4,7 +4,7 @@
 // The services can't tell the difference:
 //
 //     gRPC client            --- HTTP/2 stream ------+
-//     JSON gateway, pages    --- LocalCall ----------+--> HTTPExchange --> GRPCServerCall --> handler
+//     JSON gateway, /health  --- LocalCall ----------+--> HTTPExchange --> GRPCServerCall --> handler
 //
 // COST     Messages are framed and copied as if they were sent over a network. This is fast enough for these callers.
 // SHOWN BY  LocalCallTests

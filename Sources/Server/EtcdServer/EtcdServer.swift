@@ -17,13 +17,16 @@
 // A write is acknowledged only after a quorum has fsynced its entry, even in a single-member cluster (Member-M2). Every
 // acknowledged write therefore survives a crash or a fatal error (Shutdown.swift).
 //
+// Startup/ loads the member, Listeners/ opens its ports, and MainLoop/ runs the turns. Clients' requests arrive through
+// GRPCServices/, JSONGateway/ or HTTPEndpoints/, and other members' messages through PeerTraffic/.
+//
 // RULES    EtcdServer-E1  effects are executed in order, in the turn that produced them or the next one.
 //          EtcdServer-E2  bytes read from the memory-mapped database are never sent if the file has been truncated.
 //          EtcdServer-E3  a reply is delivered at most once, and only to the call it belongs to.
 //          EtcdServer-E4  client connections aren't served until the member reports that it's ready.
 // COST     A serializable read needs no task or lock. Its encoded reply is copied once, into the HTTP/2 frame.
 // IN ETCD    server/embed/etcd.go: Etcd.
-// READ NEXT  Services/Services.swift, where a put enters the server.
+// READ NEXT  GRPCServices/Services.swift, where a put enters the server.
 // SHOWN BY   ProcessTests; Tests/Processes/API (sends the same random calls to this server and to etcd)
 
 internal import EtcdAPI
@@ -93,7 +96,7 @@ package final class EtcdServer {
     private(set) var latencyMonitor: LatencyMonitor!
     package private(set) var shutdown: Shutdown!
     /// Nil unless the server was started with `--enable-fault-injection`.
-    private(set) var faultPage: FaultPage?
+    private(set) var faultEndpoint: FaultEndpoint?
 
     init(
         _ components: consuming ServerComponents, _ tokens: Authenticator.Kind, _ compatibility: Compatibility,
@@ -118,7 +121,7 @@ package final class EtcdServer {
         jobThread = JobThread(of: self)
         latencyMonitor = LatencyMonitor(of: self)
         shutdown = Shutdown(of: self)
-        faultPage = peers.faults.map { FaultPage($0, of: self) }
+        faultEndpoint = peers.faults.map { FaultEndpoint($0, of: self) }
     }
 
     /// Serves until a signal stops the server, waits for pending disk writes, and returns that signal.
@@ -135,7 +138,7 @@ package final class EtcdServer {
     package var now: Int64 { SystemClock.millisecondsSinceBoot }
 
     /// Whether fault injection has paused the member.
-    var isPaused: Bool { faultPage?.isPaused ?? false }
+    var isPaused: Bool { faultEndpoint?.isPaused ?? false }
 
     /// The name of a member, or its ID if it has no name yet.
     func name(of peer: MemberID) -> String {

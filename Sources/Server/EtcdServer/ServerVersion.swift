@@ -4,7 +4,7 @@
 // of etcd that this binary implements. A running member may act as an older one (Member/Cluster/MemberVersions.swift),
 // and it reports that version in `/version`, in Maintenance/Status and to its peers.
 //
-// READ NEXT  Listeners.swift
+// READ NEXT  Shutdown.swift
 
 internal import EtcdAPI
 internal import Files

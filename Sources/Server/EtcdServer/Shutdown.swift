@@ -69,7 +69,7 @@ package final class Shutdown {
         // A second signal means that the operator doesn't want to wait.
         guard self.signal == nil else { ThisProcess.terminate(bySignal: signal.rawValue) }
         self.signal = signal
-        server.faultPage?.prepareForShutdown()
+        server.faultEndpoint?.prepareForShutdown()
         log.info("closing etcd server") {
             $0.text("name", settings.name)
             $0.text("data-dir", settings.directory)
@@ -77,7 +77,7 @@ package final class Shutdown {
 
         server.handlers.endStreams(with: .stopped)
         server.v2Service?.endWatches()
-        server.trace.page?.close()
+        server.trace.endpoint?.close()
         drainClientPorts()
     }
 

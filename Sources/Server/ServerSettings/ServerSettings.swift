@@ -92,7 +92,7 @@ package struct Settings: Sendable {
     var gates: [FeatureGate: Bool] = [:]
 
     // MARK: Authentication
-    /// The token type: `simple`, or `jwt` with options (Services/SignedTokens.swift).
+    /// The token type: `simple`, or `jwt` with options (Authentication/SignedTokens.swift).
     package var authToken = "simple"
     /// How long a simple token is valid after its last use, in seconds.
     package var tokenSeconds: UInt64 = 300
@@ -213,7 +213,7 @@ package struct Settings: Sendable {
     package var traceTotalBytes: UInt64 = 1 << 30
     /// Whether heartbeats are removed from old trace files that contain little else.
     package var thinsIdleTraces = false
-    /// Whether clients can read the trace while it is recorded (Pages/TracePage.swift).
+    /// Whether clients can read the trace while it is recorded (HTTPEndpoints/TraceEndpoint.swift).
     package var servesTrace = false
     /// Whether clients on other machines may do so, too.
     package var servesTraceRemotely = false
@@ -222,7 +222,7 @@ package struct Settings: Sendable {
     // MARK: Experiments
     /// The size of each WAL segment. Small segments let many clusters share one disk.
     package var logFileBytes: UInt64 = 64_000_000
-    /// Whether clients may inject network and disk faults (Pages/FaultPage.swift).
+    /// Whether clients may inject network and disk faults (HTTPEndpoints/FaultEndpoint.swift).
     package var injectsFaults = false
     /// Whether clients on other machines may do so, too.
     package var injectsRemoteFaults = false

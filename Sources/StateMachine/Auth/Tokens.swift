@@ -16,7 +16,7 @@
 // the requests it receives itself. Tokens are kept in memory only, so clients must log in again after their member
 // restarts.
 //
-// Signed tokens (JWTs) aren't stored here. The server verifies their signatures instead (Services/SignedTokens.swift).
+// Signed tokens (JWTs) aren't stored here. The server verifies their signatures instead (SignedTokens.swift).
 //
 // This is the last file in the module. StateMachine/AuthRules.swift lists the permissions each command requires.
 //

@@ -355,8 +355,8 @@ enum Rules {
 
     /// The code that identifies members, users or keys by name or URL.
     private static let identityPaths = [
-        "/Membership/", "/V2API/", "/TLS/", "/Peers/", "/EtcdCaller/", "/GRPCProxy/", "/EtcdServer/Cluster/",
-        "/V2Server/", "/ServerSettings/InitialCluster",
+        "/Membership/", "/V2API/", "/TLS/", "/Peers/", "/EtcdCaller/", "/GRPCProxy/", "/EtcdServer/PeerTraffic/",
+        "/EtcdServer/Startup/", "/V2Server/", "/ServerSettings/InitialCluster",
     ]
 
     /// Finds names and URLs that are compared as strings, which treats different Unicode spellings as equal. We can't

@@ -14,7 +14,7 @@ from harness.servers import CHECKOUT
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.slow, pytest.mark.compilers]
 
-RECIPES = "Sources/Server/EtcdServer/Services/RecipeCall.swift"
+RECIPES = "Sources/Server/EtcdServer/GRPCServices/RecipeCall.swift"
 #: The bugs, in the order of their switches, and the violation that each one causes.
 BUGS = {
     "a campaign never checks its own key": "was never first",

@@ -9,7 +9,7 @@
 // A forwarded keepalive goes through `serveLeaseCall` on both members:
 //
 //     follower   `serveLeaseCall` queues it, `forwardLeaseCalls` emits an effect, and PeerMessages.swift sends the POST
-//     leader     PeerPages.swift turns the POST back into a keepalive, and `serveLeaseCall` passes it to `renew`
+//     leader     PeerRoutes.swift turns the POST back into a keepalive, and `serveLeaseCall` passes it to `renew`
 //     follower   `receivedLeaseResponse` receives the leader's response and answers the client
 //
 // These calls don't go through the Raft log, so they need their own protection against a stale leader, one that has
@@ -64,7 +64,7 @@ struct LeaseCall {
     let kind: Kind
     let lease: LeaseID
     var client: Call
-    /// Whether the call came from a follower, which has already checked the user. We can tell because PeerPages.swift
+    /// Whether the call came from a follower, which has already checked the user. We can tell because PeerRoutes.swift
     /// submits such calls with the server's own token. Always false unless `needsCredentials` was true on arrival.
     fileprivate let isForwarded: Bool
     /// Nil once the user has been checked.

@@ -22,7 +22,7 @@
 // of the leader. That's only proof of corruption once the leader has applied everything the follower could have.
 //
 // A server can also compare its data with its peers' at startup, before it serves any clients
-// (EtcdServer/Cluster/InitialCorruptionCheck.swift).
+// (EtcdServer/Startup/InitialCorruptionCheck.swift).
 //
 // IN ETCD    server/etcdserver/corrupt.go: corruptionChecker.
 // READ NEXT  Lessor.swift

@@ -202,7 +202,7 @@ extension ServingHalf {
             let held = HeldReply(to: call.id, since: start, because: event, in: &output)
             pages.wait(to: .membershipChange(held), for: call, &shared)
         case .client where error == nil:
-            // A short response becomes a `.reply` effect, which EtcdServer/Turn.swift sends. One that's large or still
+            // A short response becomes a `.reply` effect, which MainLoop/Turn.swift sends. One that's large or still
             // has keys to read goes out in pieces, so it doesn't hold up the next entry (SlicedReads.swift).
             if let long { return slicedReads.begin(long, for: call, because: event, &shared, into: &output) }
             switch response(to: command, result, into: &output) {

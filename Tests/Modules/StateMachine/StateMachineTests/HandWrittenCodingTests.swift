@@ -23,7 +23,7 @@ struct HandWrittenCodingTests {
             ("etcdserverpb.ResponseOp", 4, "the MVCC module's Encoding.swift"),
             ("mvccpb.Event", 3, "EncodedEvent"),
             ("etcdserverpb.WatchResponse", 8, "ResponseHead and EventsResponse"),
-            ("leasepb.LeaseInternalResponse", 1, "PeerPages.swift"),
+            ("leasepb.LeaseInternalResponse", 1, "PeerRoutes.swift"),
             ("walpb.Record", 3, "the WAL's Frame.swift and SyncMarks.swift"),
             ("raftpb.Message", 14, "the compact encoding of appends in the Peers module"),
         ])
