@@ -253,7 +253,7 @@ let system: [Target] = [
         "Sources/System/CYAML", pkgConfig: "yaml-0.1",
         providers: [.apt(["libyaml-dev"]), .yum(["libyaml-devel"]), .brew(["libyaml"])]),
     systemLibrary(
-        "Sources/System/CCrypt", pkgConfig: "libxcrypt",
+        "Sources/System/CBcrypt", pkgConfig: "libxcrypt",
         providers: [.apt(["libcrypt-dev"]), .yum(["libxcrypt-devel"]), .brew(["libxcrypt"])]),
     systemLibrary(
         "Sources/System/CUV", pkgConfig: "libuv",
@@ -263,7 +263,7 @@ let system: [Target] = [
         "Sources/System/CNGHTTP2", pkgConfig: "libnghttp2",
         providers: [.apt(["libnghttp2-dev"]), .yum(["libnghttp2-devel"]), .brew(["libnghttp2"])]),
     systemLibrary(
-        "Sources/System/CCiphers", pkgConfig: "libcrypto",
+        "Sources/System/CAES", pkgConfig: "libcrypto",
         providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"]), .brew(["openssl@3"])]),
     module(
         "Sources/System/Files", dependencies: ["Bytes", "CFiles", "Disk", "SystemLibc"],
@@ -272,8 +272,8 @@ let system: [Target] = [
     module("Sources/System/TLS", dependencies: ["Bytes", "COpenSSL", "SystemLibc"], settings: [uncheckedExclusivity]),
     module("Sources/System/GzipCoding", dependencies: ["Bytes", "CZlib"]),
     module("Sources/System/YAML", dependencies: ["Bytes", "CYAML"]),
-    module("Sources/System/Crypt", dependencies: ["Bytes", "CCrypt"]),
-    module("Sources/System/Ciphers", dependencies: ["Bytes", "CCiphers"]),
+    module("Sources/System/Bcrypt", dependencies: ["Bytes", "CBcrypt"]),
+    module("Sources/System/AES", dependencies: ["Bytes", "CAES"]),
     module(
         "Sources/System/EventLoop",
         dependencies: ["Bytes", "CResolver", "CUV", "Containers", "Disk", "Files", "SystemLibc", "Work"],
@@ -324,13 +324,13 @@ let server: [Target] = [
     module(
         "Sources/Server/ServerSettings",
         dependencies: [
-            "Bytes", "Crypt", "Disk", "EventLoop", "Files", "GoText", "JSON", "Membership", "WriteAheadLog", "YAML",
+            "Bcrypt", "Bytes", "Disk", "EventLoop", "Files", "GoText", "JSON", "Membership", "WriteAheadLog", "YAML",
         ],
         settings: [neverOptimized]),
     module(
         "Sources/Server/EtcdServer",
         dependencies: [
-            "Alarms", "Backend", "BoltFile", "Bytes", "Containers", "Crypt", "Disk", "EtcdAPI", "EtcdCaller",
+            "Alarms", "Backend", "Bcrypt", "BoltFile", "Bytes", "Containers", "Disk", "EtcdAPI", "EtcdCaller",
             "EventLoop", "Faults", "Files", "GRPC", "GoText", "GzipCoding", "HTTP", "HTTP2Session", "Identifiers",
             "JSON", "MVCC", "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "ProjectVersion",
             "Protobuf", "Raft", "RaftMessages", "ServerSettings", "StateMachine", "StorageThreads", "TLS", "Trace",
@@ -350,9 +350,9 @@ let commands: [Target] = [
     module(
         "Sources/Commands/OfflineData",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "CommandTree", "Crypt", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers",
-            "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages",
-            "Salvage", "StateMachine", "TLS", "Trace", "Work", "WriteAheadLog",
+            "Backend", "Bcrypt", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "Files", "GoText",
+            "Identifiers", "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft",
+            "RaftMessages", "Salvage", "StateMachine", "TLS", "Trace", "Work", "WriteAheadLog",
         ], settings: [neverOptimized]),
 ]
 
@@ -379,7 +379,7 @@ let compatibility: [Target] = [
             "Raft", "RaftMessages", "TLS", "V2API", "WriteAheadLog",
         ], settings: [neverOptimized]),
     module(
-        "Sources/Compatibility/Gateway",
+        "Sources/Compatibility/TCPProxy",
         dependencies: [
             "Bytes", "CommandTree", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "HTTP",
             "ServerSettings", "TLS",
@@ -419,18 +419,18 @@ let visualizer: [Target] = [
             "RandomGenerator", "Replay", "Salvage", "Simulation", "StorageMap", "Trace", "TraceModel", "Watch",
         ], settings: [neverOptimized]),
     module(
-        "Visualizer/Incidents/Catalogue", dependencies: ["Bytes", "EmbeddedFiles"], exclude: ["Messages.txt"],
+        "Visualizer/Incidents/KnownMessages", dependencies: ["Bytes", "EmbeddedFiles"], exclude: ["Messages.txt"],
         settings: [neverOptimized]),
     module(
         "Visualizer/Incidents/Evidence",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files",
-            "GRPC", "GoText", "GzipCoding", "HTTP", "Identifiers", "JSON", "MVCC", "MemberStorage", "Membership",
+            "Backend", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText",
+            "GzipCoding", "HTTP", "Identifiers", "JSON", "KnownMessages", "MVCC", "MemberStorage", "Membership",
             "OfflineData", "Protobuf", "RaftMessages", "StateMachine", "TLS", "Trace", "TraceModel", "WriteAheadLog",
         ]),
     module(
         "Visualizer/Incidents/Diagnosis",
-        dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText", "Identifiers", "Trace", "TraceModel"],
+        dependencies: ["Diagrams", "Evidence", "GoText", "Identifiers", "KnownMessages", "Trace", "TraceModel"],
         settings: [neverOptimized]),
     module(
         "Visualizer/Kubernetes/KubernetesStory",
@@ -442,9 +442,9 @@ let visualizer: [Target] = [
     executable(
         "Visualizer/Tools/visualizer",
         dependencies: [
-            "Bytes", "Catalogue", "CommandTree", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence",
-            "Files", "Graphviz", "Identifiers", "KubernetesStory", "ProjectVersion", "Prompts", "Replay", "Simulation",
-            "StorageMap", "TLAExport", "TLS", "Trace", "TraceModel",
+            "Bytes", "CommandTree", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Files",
+            "Graphviz", "Identifiers", "KnownMessages", "KubernetesStory", "ProjectVersion", "Prompts", "Replay",
+            "Simulation", "StorageMap", "TLAExport", "TLS", "Trace", "TraceModel",
         ], settings: [neverOptimized]),
 ]
 
@@ -452,7 +452,7 @@ let tools: [Target] = [
     executable(
         "Sources/Tools/etcd",
         dependencies: [
-            "Bytes", "EtcdServer", "EventLoop", "Files", "GRPCProxy", "Gateway", "ServerSettings", "V2Server",
+            "Bytes", "EtcdServer", "EventLoop", "Files", "GRPCProxy", "ServerSettings", "TCPProxy", "V2Server",
         ], settings: [neverOptimized]),
     executable(
         "Sources/Tools/etcdctl",
@@ -464,8 +464,8 @@ let tools: [Target] = [
     executable(
         "Sources/Tools/etcdutl",
         dependencies: [
-            "Bytes", "Ciphers", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText",
-            "Identifiers", "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "V2Commands", "YAML",
+            "AES", "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText", "Identifiers",
+            "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "V2Commands", "YAML",
         ], settings: [neverOptimized]),
     executable(
         "Sources/Tools/examiner",
@@ -586,7 +586,7 @@ let tests: [Target] = [
     testSuite("Tests/Modules/System/TLSTests", dependencies: ["Bytes", "TLS", "TestSupport"]),
     testSuite("Tests/Modules/System/GzipCodingTests", dependencies: ["Bytes", "GzipCoding", "TestSupport"]),
     testSuite("Tests/Modules/System/YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"]),
-    testSuite("Tests/Modules/System/CryptTests", dependencies: ["Bytes", "Crypt"]),
+    testSuite("Tests/Modules/System/BcryptTests", dependencies: ["Bcrypt", "Bytes"]),
     testSuite("Tests/Modules/System/EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files", "SystemLibc"]),
     testSuite("Tests/Modules/System/HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"]),
     testSuite(
@@ -710,7 +710,7 @@ let testPrograms: [Target] = [
     executable(
         "Tests/Processes/Fuzzing/fuzz",
         dependencies: [
-            "BoltFile", "Bytes", "CLibFuzzer", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "GzipCoding", "HTTP",
+            "Bcrypt", "BoltFile", "Bytes", "CLibFuzzer", "Disk", "EtcdAPI", "Files", "GRPC", "GzipCoding", "HTTP",
             "HTTP2Session", "Identifiers", "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation",
             "StateMachine", "Trace", "WriteAheadLog", "YAML",
         ]),

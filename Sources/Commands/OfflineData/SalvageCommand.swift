@@ -8,9 +8,9 @@
 //
 // READ NEXT  SalvageReport.swift
 
+internal import Bcrypt
 internal import Bytes
 package import CommandTree
-internal import Crypt
 internal import Disk
 internal import Files
 internal import Identifiers

@@ -244,7 +244,8 @@ extension Raft {
     }
 
     /// Tries to become the leader, starting with a pre-vote if those are enabled. Does nothing if this member can't
-    /// campaign right now. `isTransfer` means that the current leader has asked it to take over (Transfer.swift).
+    /// campaign right now. `isTransfer` means that the current leader has asked it to take over
+    /// (LeadershipTransfer.swift).
     mutating func campaign(isTransfer: Bool = false, into output: inout Output) {
         // Don't campaign with a configuration we know is out of date, because a majority of the old voters might not
         // overlap with a majority of the new ones. Only the log's last change can be uncommitted (`impliedCommit`), so

@@ -179,7 +179,7 @@ extension Raft {
         /// Whether another voter knows that `removal` is committed, so the removed leader can step down.
         var removalIsKnown = false
 
-        /// The target of the leadership transfer in progress, or `.none` (Transfer.swift).
+        /// The target of the leadership transfer in progress, or `.none` (LeadershipTransfer.swift).
         package internal(set) var transferee = MemberID.none
         /// How many ticks the followers took to commit an entry that wasn't on the leader's own disk yet. It's the
         /// baseline for deciding that the leader's disk has hung (HangingDisk.swift).

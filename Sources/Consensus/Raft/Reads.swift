@@ -20,7 +20,7 @@
 // (`receiveReadResponse`), and does step 4 with its own state machine. The leader never sees the keys being read.
 //
 // IN ETCD    read_only.go in the raft library: readOnly.
-// READ NEXT  Transfer.swift
+// READ NEXT  LeadershipTransfer.swift
 
 import Bytes
 import Identifiers

@@ -293,7 +293,7 @@ extension Raft {
         noteBacklog(of: member)
 
         // If leadership is being transferred to this follower and it has caught up, its log is now recent enough to win
-        // an election. Tell it to start one right away (thesis 3.10, Transfer.swift).
+        // an election. Tell it to start one right away (thesis 3.10, LeadershipTransfer.swift).
         if member == leaderState.transferee, tracker[member].match == log.last.index {
             send(.timeoutNow, to: member, into: &output)
         }

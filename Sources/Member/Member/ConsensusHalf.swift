@@ -132,7 +132,7 @@ struct ConsensusHalf {
         routeEffects(&output)
     }
 
-    /// On a leader: starts handing leadership to `target` (Raft/Transfer.swift).
+    /// On a leader: starts handing leadership to `target` (Raft/LeadershipTransfer.swift).
     mutating func transferLeadership(to target: MemberID, into output: inout Output) {
         step(.transferLeadership(to: target), into: &output)
         if isTransferringLeadership { output.effects.append(.transfer(from: raft.id, to: target, raft.term)) }

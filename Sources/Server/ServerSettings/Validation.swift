@@ -7,7 +7,7 @@
 // READ NEXT  LogRotation.swift
 // SHOWN BY  FlagTests
 
-internal import Crypt
+internal import Bcrypt
 internal import EventLoop
 internal import GoText
 internal import Membership

@@ -1,7 +1,7 @@
 // Tokens.swift: the auth tokens that clients use in place of a password.
 //
 // Checking a password takes 50 ms of CPU time, because the hash function is deliberately slow to hold back brute-force
-// attacks (Crypt.swift). We can't afford that on every request, so a client logs in once and gets a token to use from
+// attacks (Bcrypt.swift). We can't afford that on every request, so a client logs in once and gets a token to use from
 // then on. A simple token is a random string plus the log index just before the entry that created it:
 //
 //     client --Authenticate alice, "secret"--> member 1 --> entry 41: log in alice, with "qTxkWvBzmfHsyRpL"

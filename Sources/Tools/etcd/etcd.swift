@@ -12,7 +12,7 @@
 // container, so there it exits with code 0 instead.
 //
 // Two subcommands run a proxy instead of a member. `etcd gateway` simply forwards connections to a cluster's members
-// (Gateway.swift). `etcd grpc-proxy` also understands the gRPC calls, so it can coalesce them (GRPCProxy.swift).
+// (TCPProxy.swift). `etcd grpc-proxy` also understands the gRPC calls, so it can coalesce them (GRPCProxy.swift).
 //
 // READ NEXT  EtcdServer.swift
 
@@ -21,8 +21,8 @@ internal import EtcdServer
 internal import EventLoop
 internal import Files
 internal import GRPCProxy
-internal import Gateway
 internal import ServerSettings
+internal import TCPProxy
 internal import V2Server
 
 @main
@@ -31,7 +31,7 @@ struct Etcd {
         ThisProcess.prepare()
         ThisProcess.ignoreUserSignals()
         let arguments = Array(ThisProcess.commandLine.dropFirst())
-        if arguments.first == "gateway" { ThisProcess.exit(GatewayCommand.run(arguments)) }
+        if arguments.first == "gateway" { ThisProcess.exit(TCPProxyCommand.run(arguments)) }
         if arguments.first == "grpc-proxy" { ThisProcess.exit(ProxyCommand.run(arguments)) }
 
         var warnings: [String] = []

@@ -15,8 +15,8 @@
 //
 // READ NEXT  OnlineCommands.swift
 
+internal import AES
 internal import Bytes
-internal import Ciphers
 internal import CommandTree
 internal import Disk
 internal import EtcdAPI

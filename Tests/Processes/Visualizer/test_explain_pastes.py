@@ -518,13 +518,13 @@ def test_a_command_has_the_names_from_the_evidence_quoted_for_a_shell():
 
 
 @pytest.mark.prerelease
-def test_each_catalogue_phrase_leads_to_its_entry_without_risky_advice():
+def test_each_known_phrase_leads_to_its_entry_without_risky_advice():
     page = visualizer("explain", "--list").stdout
-    entries = pathlib.Path(CHECKOUT, "Visualizer/Incidents/Catalogue/Messages.txt").read_text()
+    entries = pathlib.Path(CHECKOUT, "Visualizer/Incidents/KnownMessages/Messages.txt").read_text()
 
     # A `+` line refers to other entries, which must exist.
     origins = set(" ".join(re.findall(r"^\+ (.*)", entries, re.M)).split())
-    assert origins, "found no `+` lines in the catalogue"
+    assert origins, "found no `+` lines in the catalog"
     assert origins <= set(re.findall(r"^(?:cause|hint) ([\w-]+)", entries, re.M)), f"one of {origins} is no entry"
 
     # Paste each phrase that --list prints. Its last section holds the harmless messages.

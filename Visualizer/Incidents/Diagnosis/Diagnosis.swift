@@ -5,14 +5,14 @@
 // order from causes to symptoms, and each one skips what an earlier check has already explained:
 //
 //     one member has data that the others have lost              they must not be allowed to outvote it
-//     a log line or a file states the cause                      `Catalogue` says what it means
+//     a log line or a file states the cause                      `KnownMessages` says what it means
 //     members disagree about IDs, certificates, data or time     the checks find the odd one out
 //     the cluster was restored, forced or wiped                  the later checks skip the old cluster
 //     a process was killed, or quorum was lost
 //     the traces show a stall, a slow disk or silence            we report the timeline's intervals
 //     a disk, a request or a CPU is slow                         etcd's warnings often blame the wrong one
 //     a member was partitioned, or the leader changed
-//     only symptoms are left                                     `Catalogue` lists their common causes
+//     only symptoms are left                                     `KnownMessages` lists their common causes
 //
 // The outcome is a cause, "healthy" or "cannot tell". Finding nothing wrong isn't enough for "healthy", because the
 // evidence may be incomplete. The evidence must also show that every member has a leader.
@@ -22,8 +22,8 @@
 //          Every threshold has a name or a comment that explains it.
 // READ NEXT  Finding.swift
 
-import Catalogue
 package import Evidence
+import KnownMessages
 
 /// Runs all the checks on an incident's evidence and collects their findings. The checks are extensions of this class.
 package final class Diagnosis {
@@ -47,7 +47,7 @@ package final class Diagnosis {
     private var explainedSeconds: Set<Int> = []
     /// The facts from clusters with a lower number than this are accounted for, because a finding says they've ended.
     private var firstCurrentCluster = 0
-    /// The names of the catalogue entries that a finding is about or cites.
+    /// The names of the catalog entries that a finding is about or cites.
     private var reportedEntries: Set<String> = []
     private lazy var connectionFailuresByPeer = Dictionary(grouping: evidence[.peerFailed]) { self.peer(of: $0) }
 

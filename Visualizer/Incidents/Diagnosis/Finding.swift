@@ -12,8 +12,8 @@
 //
 // READ NEXT  ClusterOverview.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 /// One step of what to do about a finding.
 enum Advice {
@@ -46,7 +46,7 @@ package struct Finding {
         fileprivate var lowered: Confidence { self == .certain ? .likely : .possible }
     }
 
-    /// Identifies a fault that has no catalogue entry and can be reported more than once. Equal faults are merged.
+    /// Identifies a fault that has no catalog entry and can be reported more than once. Equal faults are merged.
     enum Fault: Equatable {
         case slowDisk, unreachable, applyBacklog, tracedStall, tracedPartition
         case copiedDirectory(owner: String)
@@ -76,7 +76,7 @@ package struct Finding {
     let steps: [Advice]
     /// A repair that could lose data or quorum. Remedy.swift decides whether it's safe to recommend.
     let remedy: Remedy?
-    /// The catalogue entry that describes this fault, if there is one.
+    /// The catalog entry that describes this fault, if there is one.
     let entry: KnownMessage?
     /// If the finding restates `entry`, what that message was about. Nil if a check reached its own conclusion.
     let topic: MessageTopic?
@@ -146,7 +146,7 @@ package struct Finding {
         return other.isConsequence(of: self) ? absorbing(other) : nil
     }
 
-    /// Whether the catalogue lists the other finding's entry as a root cause of this one's.
+    /// Whether the catalog lists the other finding's entry as a root cause of this one's.
     private func isConsequence(of other: Finding) -> Bool {
         guard let entry, let otherEntry = other.entry else { return false }
         return entry.rootCauses.contains(otherEntry.name)

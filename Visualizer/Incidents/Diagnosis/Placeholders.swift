@@ -11,8 +11,8 @@
 //
 // READ NEXT  KnownMessageChecks.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 /// Looks up the placeholder values for one finding.
 struct Placeholders {

@@ -14,8 +14,8 @@
 //
 // READ NEXT  Placeholders.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 /// A risky repair. The strings are member names, and are empty if the check couldn't identify the member.
 enum Remedy {

@@ -6,9 +6,9 @@
 //
 // READ NEXT  LogTimeline.swift
 
-import Catalogue
 import Diagrams
 import Evidence
+import KnownMessages
 
 extension Diagnosis {
     // To keep the report short, anything beyond these limits is only counted.

@@ -15,7 +15,7 @@
 // COST     The logs' text stays in memory, because facts point into it.
 // READ NEXT  Fact.swift
 
-import Catalogue
+import KnownMessages
 
 /// Everything that the sources tell us about an incident.
 package struct Evidence {
@@ -190,13 +190,13 @@ package struct Evidence {
         var inferred: [Fact] = []
         for store in stores {
             for problem in store.problems {
-                inferred += store.cite(problem.reason).map { $0.classified(as: Catalogue[problem.entryName]) }
+                inferred += store.cite(problem.reason).map { $0.classified(as: KnownMessages[problem.entryName]) }
             }
         }
         for scrape in metrics {
             let limit = max(scrape["process_max_fds"], 1)
             guard scrape["process_open_fds"] > Self.openFilesThreshold * limit else { continue }
-            inferred += scrape.cite("process_open_fds").joined().map { $0.classified(as: Catalogue["open-files"]) }
+            inferred += scrape.cite("process_open_fds").joined().map { $0.classified(as: KnownMessages["open-files"]) }
         }
         return inferred
     }

@@ -12,8 +12,8 @@
 // READ NEXT  FactQueries.swift
 
 import Bytes
-package import Catalogue
 import GoText
+package import KnownMessages
 
 package final class Fact {
     /// The event that a fact reports. MessagePattern.swift maps etcd's log messages to these.
@@ -48,7 +48,7 @@ package final class Fact {
         static let elections: [Kind] = [.leaderSeen, .leaderLost, .campaign, .voteRequested]
     }
 
-    /// How far a catalogue match can be trusted, given the rest of the line. The most trustworthy case comes first.
+    /// How far a catalog match can be trusted, given the rest of the line. The most trustworthy case comes first.
     package enum Context: Comparable, Sendable {
         /// etcd or its client wrote the line, and we know what failed.
         case known
@@ -78,7 +78,7 @@ package final class Fact {
     package internal(set) var cluster: Int?
     /// How long the reported operation took, or by how much it was late. It ended at `time`.
     package internal(set) var seconds = 0.0
-    /// The catalogue entry that explains the line, if there is one.
+    /// The catalog entry that explains the line, if there is one.
     package internal(set) var entry: KnownMessage?
     package internal(set) var context = Context.known
     /// Whether a member logged it as an error or worse.
@@ -117,7 +117,7 @@ package final class Fact {
         self.member = member
     }
 
-    /// Sets the catalogue entry and context in place, and returns this fact.
+    /// Sets the catalog entry and context in place, and returns this fact.
     func classified(as entry: KnownMessage?, in context: Context = .known) -> Fact {
         self.entry = entry
         self.context = context

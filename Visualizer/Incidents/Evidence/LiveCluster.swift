@@ -9,13 +9,13 @@
 // READ NEXT  SourceLoader.swift
 
 import Bytes
-import Catalogue
 import EtcdAPI
 import EtcdCaller
 import Files
 import GRPC
 import HTTP
 import Identifiers
+import KnownMessages
 import TLS
 
 extension Evidence {
@@ -88,13 +88,13 @@ extension Evidence {
         }
     }
 
-    /// Records a failed status request, along with the catalogue's explanation of the error.
+    /// Records a failed status request, along with the catalog's explanation of the error.
     private mutating func addFailure(_ error: String, at endpoint: String) {
         let text = "no response: \(error)"
         let errorBytes = ByteSlice(utf8: error)
         let fact = Fact(.status, text, ["error": text], file: endpoint, time: Timestamp.now, member: endpoint)
         externalFacts.append(fact)
-        warnings.append(fact.classified(as: Catalogue.entry(for: errorBytes.view, isAboutEtcd: true)))
+        warnings.append(fact.classified(as: KnownMessages.entry(for: errorBytes.view, isAboutEtcd: true)))
     }
 
     /// Adds and returns a run that holds the member's identity, Raft state and active alarms.

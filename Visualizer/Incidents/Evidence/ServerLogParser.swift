@@ -8,13 +8,13 @@
 //     what follows a command    is its output, even if it looks like a log line, since etcdutl prints those too
 //     anything else             only becomes a fact if it's an etcd client error or reports that etcd ran out of memory
 //
-// Separately, a line counts as a warning if it matches the catalogue of known errors, or if a server logged it at
+// Separately, a line counts as a warning if it matches the catalog of known errors, or if a server logged it at
 // warning level or above. Shell commands and stored values printed by etcdctl never do.
 //
 // READ NEXT  LogLineReader.swift
 
 import Bytes
-import Catalogue
+import KnownMessages
 
 struct ServerLogParser {
     /// The name under which standard input is cited.
@@ -84,7 +84,7 @@ struct ServerLogParser {
 
         // etcd's Go client logs its retries in the same format as the server.
         if isToolOutput || line.message.view.starts(with: "retrying of unary invoker") {
-            let entry = Catalogue.entry(for: rawLine.view, isAboutEtcd: true)
+            let entry = KnownMessages.entry(for: rawLine.view, isAboutEtcd: true)
             addOutput(line.message, json: line.json, loggedAt: time, entry: entry)
         } else if let match {
             addServerFact(line, match: match, isLocalTime: timestamp?.hasZone == false)
@@ -166,9 +166,9 @@ struct ServerLogParser {
         fact.entry != nil || line.isSevere || line.isWarning
     }
 
-    private static let slowRequestEntry = Catalogue["slow-request"]
+    private static let slowRequestEntry = KnownMessages["slow-request"]
 
-    /// Sets the severity, catalogue entry and context of a fact from a server's log.
+    /// Sets the severity, catalog entry and context of a fact from a server's log.
     private static func classify(_ fact: Fact, from line: LogLine) {
         fact.isSevere = line.isSevere
 
@@ -182,7 +182,7 @@ struct ServerLogParser {
         if let detail = line.json.jsonField("error") ?? line.json.jsonField("alarm") {
             searchText = ByteSlice(line.message.array + [UInt8(ascii: " ")] + detail.array)
         }
-        fact.entry = Catalogue.entry(for: searchText.view, isAboutEtcd: true)
+        fact.entry = KnownMessages.entry(for: searchText.view, isAboutEtcd: true)
 
         // An entry that calls the message harmless can't explain a fatal error.
         if line.isFatal, fact.entry?.rank == .notice { fact.entry = nil }
@@ -190,7 +190,8 @@ struct ServerLogParser {
         // Go errors read "operation: reason". If the entry only matches the reason, we don't know what failed.
         if fact.kind == .warning, let entry = fact.entry {
             let operationEnd = line.message.view.find(": ") ?? line.message.count
-            let operationEntry = Catalogue.entry(for: searchText.view, isAboutEtcd: true, beginningBefore: operationEnd)
+            let operationEntry = KnownMessages.entry(
+                for: searchText.view, isAboutEtcd: true, beginningBefore: operationEnd)
             if operationEntry !== entry { fact.context = .unknownOperation }
         }
     }
@@ -275,14 +276,14 @@ struct ServerLogParser {
         let message = line.dropFirst(start)
         let isFatal = panicStart != nil
         let fact = Fact(isFatal ? .fatal : .warning, message, file: file, line: lineNumber, time: run.end)
-        fact.entry = Catalogue.entry(for: message.view, isAboutEtcd: true)
+        fact.entry = KnownMessages.entry(for: message.view, isAboutEtcd: true)
         fact.isSevere = true
         if isFatal { run.facts.append(fact) }
         run.warnings.append(fact)
         return true
     }
 
-    /// Records a line that we can't attribute to a server, provided that it matches the catalogue.
+    /// Records a line that we can't attribute to a server, provided that it matches the catalog.
     private mutating func addWarningIfKnown(_ line: ByteSlice, time: Double) {
         guard let match = UnattributedMatch.find(in: line, isToolOutput: isToolOutput) else { return }
         let warning = Fact(.warning, line, file: file, line: lineNumber, time: time)
@@ -294,7 +295,7 @@ struct ServerLogParser {
         }
     }
 
-    /// Records a line of client or kernel output. It's also a warning if it has a catalogue entry.
+    /// Records a line of client or kernel output. It's also a warning if it has a catalog entry.
     private mutating func addOutput(
         _ message: ByteSlice, json: ByteSlice = ByteSlice(), loggedAt loggedTime: Double?, entry: KnownMessage?,
         context: Fact.Context = .known

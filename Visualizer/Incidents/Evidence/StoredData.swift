@@ -60,7 +60,7 @@ package struct StoredData {
     /// Something that's wrong with the files.
     struct Problem {
         let reason: String
-        /// The name of the catalogue entry that explains it.
+        /// The name of the catalog entry that explains it.
         let entryName: String
     }
 

@@ -11,10 +11,10 @@
 // READ NEXT  LiveCluster.swift
 
 import Bytes
-import Catalogue
 import Disk
 import GoText
 import Identifiers
+import KnownMessages
 import Trace
 import TraceModel
 
@@ -51,7 +51,9 @@ extension Evidence {
                 Self.translate(record.event.payload) { kind, text, fields in
                     let fact = Fact(kind, text, fields, file: location, time: run.end)
                     run.facts.append(fact)
-                    if fact.kind == .noSpace { run.warnings.append(fact.classified(as: Catalogue["space-exceeded"])) }
+                    if fact.kind == .noSpace {
+                        run.warnings.append(fact.classified(as: KnownMessages["space-exceeded"]))
+                    }
                 }
             }
         }

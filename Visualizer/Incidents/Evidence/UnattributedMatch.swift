@@ -2,14 +2,14 @@
 //
 // Useful errors also turn up in client logs, kernel messages and terminal output. But a phrase like "permission
 // denied" proves little by itself, since any program on the machine could have written it. So when such a line matches
-// the catalogue of known errors, we look at the rest of the line to judge how far the match can be trusted.
+// the catalog of known errors, we look at the rest of the line to judge how far the match can be trusted.
 //
 // READ NEXT  Timestamp.swift
 
 import Bytes
-import Catalogue
+import KnownMessages
 
-/// A catalogue match in a line that we can't attribute to an etcd server.
+/// A catalog match in a line that we can't attribute to an etcd server.
 struct UnattributedMatch {
     let entry: KnownMessage
     let context: Fact.Context
@@ -21,10 +21,10 @@ struct UnattributedMatch {
     /// etcd's name, its default ports, and two Kubernetes distributions that bundle it.
     private static let etcdMarkers: [ByteSlice] = ["etcd", "ETCD", "Etcd", ":2379", ":2380", " k3s[", " rke2["]
 
-    /// Returns nil if the catalogue doesn't know the line. Set `isToolOutput` if etcdctl or etcdutl printed it.
+    /// Returns nil if the catalog doesn't know the line. Set `isToolOutput` if etcdctl or etcdutl printed it.
     static func find(in line: ByteSlice, isToolOutput: Bool) -> Self? {
         let text = line.view
-        guard let entry = Catalogue.entry(for: text, isAboutEtcd: true) else { return nil }
+        guard let entry = KnownMessages.entry(for: text, isAboutEtcd: true) else { return nil }
 
         // First look for direct signs of where the line came from, strongest first.
         if !isToolOutput, isQuotation(line) {
@@ -41,7 +41,7 @@ struct UnattributedMatch {
         }
 
         // Without any, a phrase that only etcd uses is still good evidence.
-        if let specificEntry = Catalogue.entry(for: text, isAboutEtcd: false) {
+        if let specificEntry = KnownMessages.entry(for: text, isAboutEtcd: false) {
             return Self(entry: specificEntry, context: .unknownProgram, mayBeUnrelated: false)
         }
 

@@ -12,7 +12,7 @@
 // Whatever isn't nearby links to the published site instead. That site's URL is only known once set-repository has run,
 // and until then we leave those links out.
 //
-// READ NEXT  Catalog.js
+// READ NEXT  StoryAndChallengeLists.js
 
 import { element } from "Elements.js";
 

@@ -3,20 +3,19 @@
 // The page has several parts, such as the stories, the sandbox and the challenges. This file is the router: whenever
 // the URL fragment changes, it closes the current part and opens the one that the fragment names. The rest is here:
 //
-//     Stories/          the stories, the claims they make about the cluster, and the code that plays and prints them
-//     Challenges/       the challenges and their grading
-//     Simulation/       runs the members, compiled from Swift (Embedded/), and turns their data into scenes
-//     Views/            draws scenes and handles input
-//     Live/             the playground's page for a real cluster, which has its own entry point but shares views
-//     Catalog.js        the lists of stories and challenges
-//     ProjectLinks.js   the links that leave the page, for the book and the source
+//     Stories/                   the stories, their claims about the cluster, and the code that plays and prints them
+//     Challenges/                the challenges and their grading
+//     Simulation/                runs the members, compiled from Swift (Embedded/), and turns their data into scenes
+//     Views/                     draws scenes and handles input
+//     Live/                      the playground's page for a real cluster, with its own entry point but the same views
+//     StoryAndChallengeLists.js  the lists of stories and challenges
+//     ProjectLinks.js            the links that leave the page, for the book and the source
 //
 // The simulation and the views extend the replay page's ClusterAnimation.js and Ring.js. Modules import each other by
 // file name alone, so a new one needs a line in the import map in .deno.json.
 //
 // READ NEXT  Links.js
 
-import { showChallengeList, showStoryList } from "Catalog.js";
 import { challenges, withSeed } from "Challenge.js";
 import { editorLink, exampleStory, parseCustomStory } from "CustomStory.js";
 import { asInstance, byID, fill } from "Elements.js";
@@ -28,6 +27,7 @@ import { Sandbox } from "Sandbox.js";
 import { Simulator } from "Simulator.js";
 import { showSlides } from "Slides.js";
 import { stories } from "Stories.js";
+import { showChallengeList, showStoryList } from "StoryAndChallengeLists.js";
 import { StoryPlayer } from "StoryPlayer.js";
 
 /**

@@ -170,7 +170,7 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
         #embed "../../Kubernetes/KubernetesStory/Files/Switch.html" suffix(, 0)
     }},
     {"Messages.txt", (const unsigned char[]){
-        #embed "../../Incidents/Catalogue/Messages.txt" suffix(, 0)
+        #embed "../../Incidents/KnownMessages/Messages.txt" suffix(, 0)
     }},
 };
 

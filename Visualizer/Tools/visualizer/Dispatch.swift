@@ -6,11 +6,11 @@
 //
 // READ NEXT  TraceLoading.swift
 
-import Catalogue
 import CommandTree
 import Diagrams
 import Disk
 import Files
+import KnownMessages
 import ProjectVersion
 import Prompts
 
@@ -46,7 +46,7 @@ extension Visualizer {
         case .replay:
             let history = try loadHistory(command)
             try replay(DiagramRequest(history, filter: command.filter, title: command.title), command)
-        case .explain where command.has(.list): StandardStream.output.write(Catalogue.referencePage)
+        case .explain where command.has(.list): StandardStream.output.write(KnownMessages.referencePage)
         case .explain: try explain(command)
         case .kubernetes: try drawKubernetes(command)
         case .storage: try drawStorage(command)

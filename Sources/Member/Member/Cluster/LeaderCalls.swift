@@ -3,8 +3,8 @@
 // Any member can propose an ordinary write, and Raft forwards it to the leader. These two operations need the leader's
 // own state, so their requests wait here and are rechecked whenever the leader changes.
 //
-// Only the leader accepts MoveLeader. It asks Raft to transfer leadership (Raft/Transfer.swift) and responds once it
-// sees that the target has taken over. A leader that's shutting down also transfers leadership first.
+// Only the leader accepts MoveLeader. It asks Raft to transfer leadership (Raft/LeadershipTransfer.swift) and responds
+// once it sees that the target has taken over. A leader that's shutting down also transfers leadership first.
 //
 // MemberPromote turns a learner into a voter once it has caught up, and only the leader knows whether it has. Any other
 // member forwards the request over HTTP, in etcd's format, and retries until it gets a definite answer or times out:

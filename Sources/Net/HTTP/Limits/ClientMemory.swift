@@ -6,7 +6,7 @@
 //
 //     0                                       3/4 of the limit            the limit
 //     |------------------ used ------------------|--------------------------|
-//      large responses, pages and conversions     only short requests        the largest connections are CLOSED
+//      large responses and conversions            only short requests        the largest connections are CLOSED
 //      WAIT until they fit in here                and events
 //
 //     M1  WAIT     Work that can begin later reserves its memory first. The unread responses of its connection count 32

@@ -17,7 +17,7 @@ internal import Work
 package enum MemoryUse: Int, CaseIterable, Sendable {
     /// Request headers and bodies.
     case requests
-    /// Responses and pages that the client has not read, and the space reserved for their next parts.
+    /// Responses that the client has not read, and the space reserved for their next parts.
     case responses
     /// Unread output on long-lived streams, such as watches. It's counted separately so that an unread stream doesn't
     /// delay the connection's other responses.

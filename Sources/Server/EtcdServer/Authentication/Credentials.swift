@@ -16,9 +16,9 @@
 // READ NEXT  SignedTokens.swift
 // SHOWN BY   test_users_and_tokens.py, etcdctl_output.txt, client_tls.txt
 
+package import Bcrypt
 package import Bytes
 import Containers
-package import Crypt
 internal import EtcdAPI
 internal import EventLoop
 internal import GRPC

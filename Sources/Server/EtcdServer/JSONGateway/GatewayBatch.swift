@@ -1,8 +1,8 @@
 // GatewayBatch.swift: converts the JSON requests in a gateway call's body to Protobuf, a limited number at a time.
 //
 // Most methods take one request, but the body of a bidirectional stream such as a watch can hold any number of JSON
-// values in a row. A batch converts the first few and keeps the remainder, which becomes the next batch. Converting is a
-// pure function of the body, so it can run on a background thread.
+// values in a row. A batch converts the first few and keeps the remainder, which becomes the next batch. Converting is
+// a pure function of the body, so it can run on a background thread.
 //
 // READ NEXT  GatewayOutput.swift
 

@@ -168,7 +168,8 @@ final class GatewayCall: HTTPReceiver {
         return call
     }
 
-    /// Translates the HTTP headers into gRPC metadata. If the timeout is malformed, rejects the request and returns nil.
+    /// Translates the HTTP headers into gRPC metadata. If the timeout is malformed, rejects the request and returns
+    /// nil.
     private func grpcMetadata() -> [(String, String)]? {
         // This entry marks a gateway call, which is authenticated by its token and never by a client certificate
         // (Credentials.swift).

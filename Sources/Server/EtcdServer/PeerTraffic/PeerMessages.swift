@@ -114,7 +114,9 @@ final class PeerMessages: PeersDelegate {
         snapshots.receive(message)
     }
 
-    func peers(_ peers: Peers, received call: PeerCall, on exchange: HTTPExchange) { routes.receive(call, on: exchange) }
+    func peers(_ peers: Peers, received call: PeerCall, on exchange: HTTPExchange) {
+        routes.receive(call, on: exchange)
+    }
 
     // MARK: Traces
 

@@ -21,9 +21,9 @@
 // READ NEXT  MemberSettings.swift
 
 internal import Backend
+internal import Bcrypt
 internal import BoltFile
 internal import Bytes
-internal import Crypt
 internal import Disk
 internal import EtcdAPI
 internal import EventLoop

@@ -10,8 +10,8 @@
 // READ NEXT  DefaultHost.swift
 
 internal import Backend
+internal import Bcrypt
 internal import Bytes
-internal import Crypt
 internal import EtcdAPI
 internal import EventLoop
 internal import Files

@@ -5,8 +5,8 @@
 //
 // READ NEXT  NetworkDecoders.swift: HTTP and gRPC.
 
+import Bcrypt
 import Bytes
-import Crypt
 import GzipCoding
 import YAML
 

@@ -6,8 +6,8 @@
 //
 // READ NEXT  TraceChecks.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 /// The signs that a member's process died without logging why.
 private struct ProcessDeath {
@@ -198,7 +198,7 @@ extension Diagnosis {
                     citations: leaderless.map { [$0.fact] },
                     basis: .inferred("The status shows no leader."),
                     missingEvidence: missingEvidence,
-                    steps: Catalogue["no-majority"].advice))
+                    steps: KnownMessages["no-majority"].advice))
         }
 
         for status in evidence.statuses {

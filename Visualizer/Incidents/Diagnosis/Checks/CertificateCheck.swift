@@ -11,8 +11,8 @@
 //
 // READ NEXT  ClockDriftCheck.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 private struct Certificate: Hashable, Comparable {
     /// A member presents a peer certificate to other members, and a server certificate to clients.
@@ -78,8 +78,8 @@ extension Diagnosis {
     }
 
     private func reportRejection(of certificate: Certificate, errors: [Fact]) {
-        // The errors can match several catalogue entries. The highest-ranked one gives the most specific reason.
-        let entries = Catalogue.ranked.filter { $0.name.hasPrefix("certificate-") }
+        // The errors can match several catalog entries. The highest-ranked one gives the most specific reason.
+        let entries = KnownMessages.ranked.filter { $0.name.hasPrefix("certificate-") }
         let bestEntry = entries.first { entry in errors.contains { $0.entry === entry } }
         guard let entry = bestEntry, entry.subjectPlaceholder == "certificate" else { return }
         let specificErrors = errors.filter { $0.entry === entry }

@@ -12,8 +12,8 @@
 //
 // READ NEXT  LastCopyCheck.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 /// A difference between two members' data.
 struct DataDivergence {
@@ -37,7 +37,7 @@ extension Diagnosis {
         let divergences = self.divergences
         let mismatches = hashMismatches
         let outlier = divergedMember
-        guard !divergences.isEmpty || !mismatches.isEmpty, !isReported(Catalogue["different-data"]) else { return }
+        guard !divergences.isEmpty || !mismatches.isEmpty, !isReported(KnownMessages["different-data"]) else { return }
 
         // A hash mismatch is conclusive, so then we don't need any more evidence.
         let divergence = divergences.first { $0.member == outlier } ?? divergences.first
@@ -59,7 +59,7 @@ extension Diagnosis {
                 missingEvidence: missingEvidence,
                 steps: [.command("etcdctl endpoint hashkv --cluster -w json")],
                 remedy: .replaceDiverged(outlier ?? ""),
-                entry: Catalogue["different-data"],
+                entry: KnownMessages["different-data"],
                 topic: outlier == nil ? MessageTopic() : nil))
     }
 

@@ -1,8 +1,8 @@
-// KnownMessageChecks.swift: findings for log messages that the catalogue already explains.
+// KnownMessageChecks.swift: findings for log messages that the catalog already explains.
 //
-// Many faults need no detective work, because a message such as "address already in use" says what's wrong. `Catalogue`
-// has an entry for each known message, and these checks turn matching lines into findings. An entry's rank determines
-// when in the diagnosis we consider it:
+// Many faults need no detective work, because a message such as "address already in use" says what's wrong.
+// `KnownMessages` has an entry for each known message, and these checks turn matching lines into findings. An entry's
+// rank determines when in the diagnosis we consider it:
 //
 //     a cause that ended a process or shows in its files    early, since the other members' warnings follow from it
 //     any other cause                                       after the checks that compare members
@@ -13,10 +13,10 @@
 //
 // READ NEXT  MembershipChecks.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
-/// What a known message is about. Lines with the same catalogue entry and topic are repeats of one problem.
+/// What a known message is about. Lines with the same catalog entry and topic are repeats of one problem.
 struct MessageTopic: Hashable, Comparable {
     /// A member or host. Nil if the entry isn't about one, or the line doesn't say which.
     var subject: String?
@@ -27,7 +27,7 @@ struct MessageTopic: Hashable, Comparable {
     }
 }
 
-/// Log lines that have the same catalogue entry and topic.
+/// Log lines that have the same catalog entry and topic.
 private struct MessageGroup {
     let entry: KnownMessage
     let facts: [Fact]
@@ -60,7 +60,7 @@ extension Diagnosis {
     private func underlyingCause(of failure: Fact) -> KnownMessage? {
         // etcd mistakes some corruption for a torn write and truncates the WAL. Then it fails on the missing entries.
         if failure.entry?.name == "lost-entries", !evidence[.walRepaired].of(failure.member).isEmpty {
-            return Catalogue["log-damaged"]
+            return KnownMessages["log-damaged"]
         }
 
         // An older etcd fails in many ways on a newer version's data. So we suspect a downgrade, unless the error
@@ -69,7 +69,7 @@ extension Diagnosis {
         let startups = (evidence[.configured] + evidence[.launched]).sortedByTime.between(0, failure.time)
         let minorVersions = startups.of(failure.member).compactMap { $0["etcd-version"]?.number(after: ".") }
         let wasDowngraded = minorVersions.last != minorVersions.max()
-        return wasDowngraded ? Catalogue["downgrade"] : failure.entry
+        return wasDowngraded ? KnownMessages["downgrade"] : failure.entry
     }
 
     // MARK: - Warnings
@@ -146,7 +146,7 @@ extension Diagnosis {
     /// Groups lines in the order of their entries' ranks. Within an entry, groups that have a subject come first.
     private func messageGroups(in facts: [Fact]) -> [MessageGroup] {
         let factsByEntry = Dictionary(grouping: facts) { $0.entry?.name }
-        return Catalogue.ranked.flatMap { entry in
+        return KnownMessages.ranked.flatMap { entry in
             let matches = factsByEntry[entry.name] ?? []
             let groups = matches.grouped { topic(of: entry, for: $0) }.map { group in
                 MessageGroup(entry: entry, facts: group.facts, subject: group.key.subject)
@@ -190,7 +190,7 @@ extension Diagnosis {
 
     // MARK: - Building the finding
 
-    /// Reports what a catalogue entry says about `facts`. If the problem stopped a member, that's `failedMember`.
+    /// Reports what a catalog entry says about `facts`. If the problem stopped a member, that's `failedMember`.
     func report(_ entry: KnownMessage, citing facts: [Fact], failedMember: String? = nil) {
         let topic = topic(of: entry, for: facts[0])
         let subjectName = topic.subject.map(evidence.name(of:))

@@ -13,8 +13,8 @@
 //
 // READ NEXT  NewClusterChecks.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 /// How up to date one member's data is, according to its data directory or a status.
 private struct ReplicaPosition {
@@ -72,7 +72,7 @@ extension Diagnosis {
                             + "they're gone, you'll have to rebuild the cluster from \(holder)'s data, as you would "
                             + "after losing quorum."),
                 ],
-                entry: Catalogue["different-data"]))
+                entry: KnownMessages["different-data"]))
     }
 
     // MARK: - Comparing revisions

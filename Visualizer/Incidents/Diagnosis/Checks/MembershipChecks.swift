@@ -9,8 +9,8 @@
 //
 // READ NEXT  AvailabilityChecks.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 extension Diagnosis {
     // MARK: - Identity
@@ -70,7 +70,7 @@ extension Diagnosis {
     func findSeveralClusters() {
         let clusters = statusesByCluster
         guard clusters.count > 1 else { return }
-        guard !isReported(Catalogue["other-cluster"]), !isReported(Catalogue["different-data"]) else { return }
+        guard !isReported(KnownMessages["other-cluster"]), !isReported(KnownMessages["different-data"]) else { return }
 
         var steps: [Advice] = [.text("List each cluster's members separately:")]
         let firstOfEachCluster = evidence.statuses.filter { status in clusters.contains { $0[0] === status.fact } }
@@ -86,7 +86,7 @@ extension Diagnosis {
                 citations: clusters,
                 basis: .stated("Each endpoint reported its cluster or its leader."),
                 steps: steps,
-                entry: Catalogue["other-cluster"]))
+                entry: KnownMessages["other-cluster"]))
     }
 
     /// Reports a member whose cluster ID differs from its peers'.
@@ -118,7 +118,7 @@ extension Diagnosis {
                 basis: .stated("The members compare their cluster IDs."),
                 missingEvidence: clusterOverview.missingEvidence,
                 remedy: .replace(member),
-                entry: Catalogue["other-cluster"]))
+                entry: KnownMessages["other-cluster"]))
     }
 
     /// Both sides log a mismatch, so we look for the only member that disagrees with several others. Nil if none does.
@@ -159,7 +159,8 @@ extension Diagnosis {
         }
 
         guard !demotions.isEmpty || !failedStarts.isEmpty else { return }
-        report(Catalogue["demoted-voters"], citing: demotions + failedStarts, failedMember: failedStarts.first?.member)
+        report(
+            KnownMessages["demoted-voters"], citing: demotions + failedStarts, failedMember: failedStarts.first?.member)
     }
 
     /// Reports the disconnected member that made etcd reject a new one.

@@ -10,8 +10,8 @@
 //
 // READ NEXT  QuorumLossChecks.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 /// A revision that the cluster is known to have reached, and the line that shows it.
 private struct ObservedRevision {
@@ -98,8 +98,8 @@ extension Diagnosis {
 
     /// Whether an earlier check has reported this cluster as one stray member, or as a majority that lost its data.
     private func isAlreadyReported(_ start: ClusterStart) -> Bool {
-        if start.founders[0].origin == .empty, isReported(Catalogue["different-data"]) { return true }
-        return findings.contains { $0.entry === Catalogue["other-cluster"] && $0.members == start.founders.members }
+        if start.founders[0].origin == .empty, isReported(KnownMessages["different-data"]) { return true }
+        return findings.contains { $0.entry === KnownMessages["other-cluster"] && $0.members == start.founders.members }
     }
 
     private func report(_ start: ClusterStart, as description: StartDescription) {

@@ -9,8 +9,8 @@
 //
 // READ NEXT  WatchAndLeaseChecks.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 /// Where a member's Raft log ends, and the evidence for that.
 struct LastLogPosition {
@@ -80,7 +80,7 @@ extension Diagnosis {
                 missingEvidence: missingEvidence,
                 steps: [Self.quorumAdvice],
                 remedy: .forceNewCluster(newestMember ?? ""),
-                entry: Catalogue["no-majority"]))
+                entry: KnownMessages["no-majority"]))
     }
 
     private static let quorumAdvice = Advice.text(
@@ -153,7 +153,7 @@ extension Diagnosis {
                     "They keep starting elections. Either their messages are lost or delayed, or they lack a quorum.",
                 citations: intervals.map(\.facts),
                 basis: .inferred("No source shows them with a leader since then."),
-                steps: Catalogue["no-majority"].advice))
+                steps: KnownMessages["no-majority"].advice))
     }
 
     /// The survivor with the most up-to-date Raft log, or nil if we can't tell.

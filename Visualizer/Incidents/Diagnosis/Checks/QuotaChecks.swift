@@ -8,7 +8,7 @@
 //     free pages        space that compaction has released        defragment
 //
 // We report whichever is largest. A database file lets us measure all three, while metrics give us the free pages and
-// an estimate of the rest. With only logs, this check finds nothing, and the catalogue lists all three possibilities.
+// an estimate of the rest. With only logs, this check finds nothing, and the catalog lists all three possibilities.
 //
 // READ NEXT  DivergenceChecks.swift
 

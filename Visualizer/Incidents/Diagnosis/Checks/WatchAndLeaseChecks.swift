@@ -6,8 +6,8 @@
 //
 // READ NEXT  LatencyChecks.swift
 
-import Catalogue
 import Evidence
+import KnownMessages
 
 private enum MetricName {
     static let slowWatchers = "etcd_debugging_mvcc_slow_watcher_total"
@@ -42,7 +42,7 @@ extension Diagnosis {
                 continue
             }
             let facts = Array(scrape.cite(MetricName.slowWatchers, MetricName.pendingEvents).joined())
-            report(Catalogue["slow-watchers"], citing: facts)
+            report(KnownMessages["slow-watchers"], citing: facts)
         }
     }
 

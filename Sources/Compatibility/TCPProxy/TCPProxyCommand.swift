@@ -1,4 +1,4 @@
-// GatewayCommand.swift: parses the flags of `etcd gateway start` and runs the gateway.
+// TCPProxyCommand.swift: parses the flags of `etcd gateway start` and runs the TCP proxy.
 //
 // The members to forward to are either listed explicitly or discovered through DNS SRV records:
 //
@@ -14,7 +14,7 @@ internal import EventLoop
 internal import Files
 internal import TLS
 
-package struct GatewayCommand {
+package struct TCPProxyCommand {
     private static let startFlags = [
         Flag("endpoints", .list, initial: "127.0.0.1:2379", "the members' endpoints"),
         Flag("listen-addr", .text, initial: "127.0.0.1:23790", "the address for clients"),
@@ -30,7 +30,7 @@ package struct GatewayCommand {
         let start = Command(
             "start", "Runs the gateway", flags: startFlags,
             example: "etcd gateway start --endpoints=10.0.0.1:2379,10.0.0.2:2379 --listen-addr=127.0.0.1:23790"
-        ) { (invocation) throws(CommandFailure) in try GatewayCommand(flags: invocation).start() }
+        ) { (invocation) throws(CommandFailure) in try TCPProxyCommand(flags: invocation).start() }
         let tool = Tool(
             "etcd", "A member of a cluster", version: "etcd Version: \(EtcdVersion.text)\n", variablePrefix: "",
             hasFormats: false, flags: [],
@@ -40,7 +40,7 @@ package struct GatewayCommand {
 
     private let flags: Invocation
 
-    /// Runs the gateway until the process is killed.
+    /// Runs the proxy until the process is killed.
     private func start() throws(CommandFailure) {
         // Each client takes two file descriptors, so the usual soft limit would only allow about 500.
         _ = ThisProcess.raiseFileLimit()
@@ -51,15 +51,15 @@ package struct GatewayCommand {
             throw CommandFailure("failed to validate listen address: \(flags["listen-addr"])")
         }
 
-        // A gateway that forwarded to itself would open connections in an endless loop.
+        // A proxy that forwarded to itself would open connections in an endless loop.
         for target in targets where (try? target.endpoint.resolve())?.contains(address) == true {
             throw CommandFailure(
                 "endpoint \(target.endpoint) should not resolve to the gateway listen addr (\(endpoint))")
         }
         let loop = EventLoop()
-        let gateway = Gateway(to: targets, retryDelay: flags.duration("retry-delay"), on: loop, log: log)
+        let proxy = TCPProxy(to: targets, retryDelay: flags.duration("retry-delay"), on: loop, log: log)
         do throws(SystemError) {
-            let listener = try Listener(at: address, on: loop) { gateway.forward($0) }
+            let listener = try Listener(at: address, on: loop) { proxy.forward($0) }
             log.info("ready to proxy client requests") { $0.texts("endpoints", targets.map { "\($0.endpoint)" }) }
             ThisProcess.reportReady()
             loop.run()
@@ -68,7 +68,7 @@ package struct GatewayCommand {
     }
 
     /// The members to forward to, from DNS or `--endpoints`. The port defaults to etcd's client port, 2379.
-    private func targets(_ log: ServerLog) throws(CommandFailure) -> [Gateway.Target] {
+    private func targets(_ log: ServerLog) throws(CommandFailure) -> [TCPProxy.Target] {
         var endpoints = flags.list("endpoints").map { DNSEndpoint(url: $0, priority: 0) }
         if !flags["discovery-srv"].isEmpty {
             do throws(ClientSettingsError) {
@@ -77,13 +77,13 @@ package struct GatewayCommand {
             if !flags.isOn("insecure-discovery") { endpoints = endpoints.filter { isTrusted($0.url, log) } }
         }
         guard !endpoints.isEmpty else { throw CommandFailure("no endpoints found") }
-        var targets: [Gateway.Target] = []
+        var targets: [TCPProxy.Target] = []
         for endpoint in endpoints {
             let hostAndPort = ClientSettings.split(endpoint.url).address
             guard let parsed = Endpoint(hostAndPort) ?? Endpoint(hostAndPort + ":2379") else {
                 throw CommandFailure("error parsing endpoint \"\(endpoint.url)\"")
             }
-            targets.append(Gateway.Target(endpoint: parsed, priority: endpoint.priority))
+            targets.append(TCPProxy.Target(endpoint: parsed, priority: endpoint.priority))
         }
         return targets
     }

@@ -1,6 +1,6 @@
 // PhraseMatcher.swift: searches a log line for hundreds of phrases at once.
 //
-// The catalogue recognizes an error by its phrases (Catalogue.swift has their syntax). Searching for each phrase in
+// The catalog recognizes an error by its phrases (KnownMessages.swift has their syntax). Searching for each phrase in
 // turn would scan every log line hundreds of times. Instead, we put the phrases in a hash table keyed by their first
 // four bytes, and slide a four-byte window over the line once. At each position, only the phrases in the window's
 // bucket can match, and most buckets are empty. Matching ignores ASCII case.

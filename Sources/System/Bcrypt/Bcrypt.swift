@@ -1,4 +1,4 @@
-// Crypt.swift: hashing passwords with bcrypt.
+// Bcrypt.swift: hashing passwords with bcrypt.
 //
 // etcd stores password hashes instead of the passwords themselves. An attacker who steals the hashes can still try
 // common passwords one by one, so the hash function is deliberately slow. bcrypt's cost is adjustable: cost c means 2^c
@@ -13,11 +13,11 @@
 // Never hash a password on an event loop, where it would stall every client. Use `EventLoop.offload` to run it on
 // another thread.
 //
-// RULES    Crypt-Y1  The caller provides the salt. This module doesn't generate random numbers.
-//          Crypt-Y2  Hashes are compared in constant time, so timing doesn't reveal where they differ.
+// RULES    Bcrypt-Y1  The caller provides the salt. This module doesn't generate random numbers.
+//          Bcrypt-Y2  Hashes are compared in constant time, so timing doesn't reveal where they differ.
 
 package import Bytes
-internal import CCrypt
+internal import CBcrypt
 
 /// The bcrypt function of the system library libxcrypt.
 package enum Bcrypt {
@@ -31,7 +31,7 @@ package enum Bcrypt {
     /// The length of the text shown above, including the version, cost and salt.
     private static let storedHashBytes = 60
 
-    /// The hash of a password in the format shown above. `salt` must be 16 random bytes (Crypt-Y1). Returns nil if the
+    /// The hash of a password in the format shown above. `salt` must be 16 random bytes (Bcrypt-Y1). Returns nil if the
     /// cost or the salt is invalid, or if the password contains a zero byte, which C strings cannot represent.
     package static func hash(_ password: ByteView, cost: Int, salt: ByteView) -> String? {
         guard (minimumCost...maximumCost).contains(cost), salt.count == saltBytes else { return nil }
@@ -54,7 +54,7 @@ package enum Bcrypt {
         let storedBytes = Array(stored.utf8)
         guard computedBytes.count == storedBytes.count else { return false }
 
-        // Look at every byte instead of stopping at the first difference (Crypt-Y2).
+        // Look at every byte instead of stopping at the first difference (Bcrypt-Y2).
         var difference: UInt8 = 0
         for (computedByte, storedByte) in zip(computedBytes, storedBytes) { difference |= computedByte ^ storedByte }
         return difference == 0

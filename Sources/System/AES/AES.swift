@@ -1,4 +1,4 @@
-// Ciphers.swift: AES decryption for values that Kubernetes encrypted at rest. START HERE.
+// AES.swift: AES decryption for values that Kubernetes encrypted at rest. START HERE.
 //
 // Kubernetes can encrypt values such as Secrets before storing them in etcd. This module wraps OpenSSL so that etcdutl
 // can decrypt them, given the key (EncryptionKeys.swift). It supports two AES modes:
@@ -10,7 +10,7 @@
 // wrong key, the padding still looks valid about one time in 256, so the caller must validate the plaintext.
 
 package import Bytes
-internal import CCiphers
+internal import CAES
 
 package enum AES {
     private static let blockBytes = 16

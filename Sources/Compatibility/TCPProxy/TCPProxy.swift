@@ -1,16 +1,18 @@
-// Gateway.swift: a TCP proxy that gives the whole cluster a single endpoint. START HERE.
+// TCPProxy.swift: a TCP proxy that gives the whole cluster a single endpoint. START HERE.
 //
-// An application that knows only one endpoint loses access to etcd when that member fails. Running a gateway next to it
-// adds failover without changing the application. The gateway listens on a fixed address and forwards each connection
+// An application that knows only one endpoint loses access to etcd when that member fails. Running a proxy next to it
+// adds failover without changing the application. The proxy listens on a fixed address and forwards each connection
 // to a member that's up:
 //
 //     application --> 127.0.0.1:23790 --> 10.0.0.1:2379     can't connect: avoided for a minute (--retry-delay)
 //                                 '-----> 10.0.0.2:2379     the next member in round-robin order
 //
-// The gateway copies bytes without interpreting them, so TLS works end to end between the application and the member.
+// The proxy copies bytes without interpreting them, so TLS works end to end between the application and the member.
 // If a member fails, its connections close, and the application reaches another member when it reconnects.
 //
-// READ NEXT  GatewayCommand.swift, which parses the command line
+// etcd calls this command `etcd gateway`. It has nothing to do with the JSON gateway (GatewayCall.swift).
+//
+// READ NEXT  TCPProxyCommand.swift, which parses the command line
 
 internal import Bytes
 internal import EtcdServer
@@ -18,7 +20,7 @@ internal import EventLoop
 internal import HTTP
 internal import ServerSettings
 
-final class Gateway {
+final class TCPProxy {
     /// A member that we can forward connections to.
     struct Target {
         let endpoint: Endpoint

@@ -1,4 +1,4 @@
-// Catalogue.swift: what etcd's errors and warnings mean. START HERE.
+// KnownMessages.swift: what etcd's errors and warnings mean. START HERE.
 //
 // An error message rarely tells an operator what caused it or what to check next. We keep that knowledge as data, in
 // Messages.txt. The `explain` command looks up each log line there, and a reference page is generated from the same
@@ -128,7 +128,7 @@ package final class KnownMessage: Sendable {
 }
 
 /// All known messages, which can be looked up by name or by log line.
-package enum Catalogue {
+package enum KnownMessages {
     /// The entries in file order. Blank lines divide the file into blocks: section headings, comments and entries.
     static let entries: [KnownMessage] = {
         let text = embeddedFile("Messages.txt")

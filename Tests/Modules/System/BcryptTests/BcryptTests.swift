@@ -1,7 +1,7 @@
 // BcryptTests.swift: published hashes, our own hashes, and invalid input.
 
+import Bcrypt
 import Bytes
-import Crypt
 import Testing
 
 @Suite("bcrypt")
@@ -49,7 +49,7 @@ struct BcryptTests {
         #expect(!Bcrypt.matches(long.view.prefix(71), stored: stored))
     }
 
-    @Test("Crypt-Y2: none of 500 wrong passwords matches")
+    @Test("Bcrypt-Y2: none of 500 wrong passwords matches")
     func wrongPasswords() throws {
         let salt = ByteSlice([UInt8](repeating: 7, count: 16))
         let stored = try #require(Bcrypt.hash(ByteView("secret"), cost: 4, salt: salt.view))

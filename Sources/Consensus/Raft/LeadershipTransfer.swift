@@ -1,4 +1,4 @@
-// Transfer.swift: handing leadership to another member with almost no downtime.
+// LeadershipTransfer.swift: handing leadership to another member with almost no downtime.
 //
 // Suppose the leader's machine needs a reboot. If the leader simply stopped, the cluster would be leaderless for an
 // election timeout. Instead, it brings another member, the transferee, up to date and tells it to campaign right away

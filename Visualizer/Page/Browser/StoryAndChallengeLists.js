@@ -1,4 +1,4 @@
-// Catalog.js: draws the list of stories and the list of challenges.
+// StoryAndChallengeLists.js: draws the list of stories and the list of challenges.
 //
 // Both lists consist of numbered cards in colored groups. A final card suggests where to go next: from the stories to
 // the challenges, and from there to the sandbox.
