@@ -11,7 +11,7 @@
 // This works because the compiler cannot know the type of the value in an `any Sendable`. It passes such a property by
 // address, and also every struct that contains one.
 //
-// COST     40 unused bytes per struct.
+// COST     32 unused bytes per struct.
 // READ NEXT  Retained.swift.
 
 /// Add a property of this type to a large struct, and Swift passes the struct by address.

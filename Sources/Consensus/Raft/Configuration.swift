@@ -19,7 +19,7 @@
 // just a joint one whose outgoing half is empty, so the same code handles both.
 //
 // IN ETCD    quorum/joint.go in the raft library: JointConfig.
-// READ NEXT  ConfigurationChanges.swift
+// READ NEXT  ProgressTracker.swift
 
 package import Identifiers
 package import RaftMessages

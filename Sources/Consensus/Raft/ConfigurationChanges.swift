@@ -56,166 +56,92 @@ extension Raft {
             }
         }
     }
+}
 
-    /// A configuration and each member's replication progress, kept together so they always list the same members.
-    package struct ProgressTracker: Sendable {
-        package private(set) var configuration: Configuration
-        /// The configuration's voters and learners, sorted by ID. The leader loops over them for every append.
-        private(set) var members: [MemberID] = []
-        /// What the leader knows about each member's log, in the same order.
-        package private(set) var progress: [Progress] = []
-        /// The initial `Progress.inflights` for every member: empty, but with the flow control limits set.
-        private let emptyInflights: Inflights
+// Each of these changes works on a copy of the configuration, so it has no effect if it throws.
+extension Raft.ProgressTracker {
+    /// Applies changes that add or remove at most one voter. `last` is the last index in this member's log.
+    package mutating func applySimple(_ changes: [ConfChangeSingle], last: LogIndex) throws(Raft.ChangeError) {
+        guard !configuration.voters.isJoint else { throw .simpleWhileJoint }
 
-        /// Starts tracking a configuration's members, knowing nothing about their logs yet.
-        package init(_ state: ConfState, next: LogIndex, emptyInflights: Inflights) throws(ChangeError) {
-            configuration = Configuration(state)
-            self.emptyInflights = emptyInflights
-            reset(next: next)
-            if !state.voters.isEmpty { try validate() }
-        }
+        var changed = configuration
+        try changed.apply(changes)
 
-        /// Resets every member's progress. The leader will start probing their logs at `next`.
-        mutating func reset(next: LogIndex) {
-            members = configuration.allMembers
-            progress = members.map { Progress(member: $0, next: next, inflights: emptyInflights) }
-        }
+        // If the voters differ by only one, old and new majorities always overlap, so it doesn't matter when each
+        // member switches. Going from three voters to four, separate majorities would take 2 + 3 members, and there
+        // are only four. Replacing a voter counts as two differences.
+        let before = Set(configuration.voters.incoming.members)
+        let difference = before.symmetricDifference(changed.voters.incoming.members).count
+        guard difference <= 1 else { throw .changesSeveralVoters(difference) }
+        try adopt(changed, last: last)
+    }
 
-        /// Whether this member is in the configuration.
-        @inline(__always)
-        func contains(_ member: MemberID) -> Bool { members.contains(member) }
+    /// Enters a joint configuration, which can change any number of voters.
+    package mutating func enterJoint(
+        _ changes: [ConfChangeSingle], autoLeave: Bool, last: LogIndex
+    ) throws(Raft.ChangeError) {
+        guard !configuration.voters.isJoint else { throw .alreadyJoint }
+        guard !configuration.voters.incoming.isEmpty else { throw .noVoters }
 
-        /// The progress of a member, which must be in the configuration. With three to seven members, a linear search
-        /// is faster than hashing. `_modify` lets the caller change the element in place, without copying it.
-        subscript(member: MemberID) -> Progress {
-            @inline(__always) get { progress[members.firstIndex(of: member)!] }
-            @inline(__always) _modify { yield &progress[members.firstIndex(of: member)!] }
-        }
+        // Both halves start out as the current voters, and only the incoming one is changed. Every quorum still
+        // includes a majority of the old voters, so members that haven't switched yet can't form a separate one.
+        var changed = configuration
+        changed.voters.outgoing = configuration.voters.incoming
+        try changed.apply(changes)
+        changed.autoLeave = autoLeave
+        try adopt(changed, last: last)
+    }
 
-        /// Returns a member's match index, the last of the leader's entries it has acknowledged. Zero for a non-member.
-        @inline(__always)
-        package func match(of member: MemberID) -> LogIndex { contains(member) ? self[member].match : .zero }
+    /// Leaves the joint configuration. From now on, the incoming voters decide alone.
+    package mutating func leaveJoint() throws(Raft.ChangeError) {
+        guard configuration.voters.isJoint else { throw .notJoint }
 
-        /// Applies changes that add or remove at most one voter. `last` is the last index in this member's log.
-        package mutating func applySimple(_ changes: [ConfChangeSingle], last: LogIndex) throws(ChangeError) {
-            guard !configuration.voters.isJoint else { throw .simpleWhileJoint }
+        // The outgoing voters are no longer needed. Those being demoted can finally become learners, and any others
+        // that aren't in the incoming half drop out of the cluster.
+        var changed = configuration
+        changed.learners = Raft.Majority(changed.learners.members + changed.learnersNext.members)
+        changed.learnersNext = Raft.Majority()
+        changed.voters.outgoing = Raft.Majority()
+        changed.autoLeave = false
 
-            // Work on a copy, so that an invalid change has no effect.
-            var changed = self
-            try changed.apply(changes, last: last)
+        // Nobody joins here, so no progress depends on `last`.
+        try adopt(changed, last: .zero)
+    }
+}
 
-            // If the voters differ by only one, old and new majorities always overlap, so it doesn't matter when each
-            // member switches. Going from three voters to four, separate majorities would take 2 + 3 members, and there
-            // are only four. Replacing a voter counts as two differences.
-            let before = Set(configuration.voters.incoming.members)
-            let difference = before.symmetricDifference(changed.configuration.voters.incoming.members).count
-            guard difference <= 1 else { throw .changesSeveralVoters(difference) }
-            try changed.validate()
-            self = changed
-        }
+extension Raft.Configuration {
+    /// Applies changes to the incoming voters and the learners.
+    fileprivate mutating func apply(_ changes: [ConfChangeSingle]) throws(Raft.ChangeError) {
+        // Apply the changes in order. A committed change can't be taken out of the log, so the state machine
+        // rejects one by setting its member ID to `.none`, and we skip it here.
+        for change in changes where change.nodeID != .none {
+            let member = change.nodeID
+            switch change.type {
+            case .addNode:
+                // Adding an existing learner promotes it, and it keeps its replication progress.
+                remove(member)
+                voters.incoming.insert(member)
+            case .addLearnerNode where !learners.contains(member):
+                remove(member)
 
-        /// Enters a joint configuration, which can change any number of voters. Has no effect if it throws.
-        package mutating func enterJoint(
-            _ changes: [ConfChangeSingle], autoLeave: Bool, last: LogIndex
-        ) throws(ChangeError) {
-            guard !configuration.voters.isJoint else { throw .alreadyJoint }
-            guard !configuration.voters.incoming.isEmpty else { throw .noVoters }
-
-            // Both halves start out as the current voters, and only the incoming one is changed. Every quorum still
-            // includes a majority of the old voters, so members that haven't switched yet can't form a separate one.
-            var changed = self
-            changed.configuration.voters.outgoing = configuration.voters.incoming
-            try changed.apply(changes, last: last)
-            changed.configuration.autoLeave = autoLeave
-            try changed.validate()
-            self = changed
-        }
-
-        /// Leaves the joint configuration. From now on, the incoming voters decide alone.
-        package mutating func leaveJoint() throws(ChangeError) {
-            guard configuration.voters.isJoint else { throw .notJoint }
-
-            // The outgoing voters are no longer needed. Those being demoted can finally become learners, and any others
-            // that aren't in the incoming half drop out of the cluster.
-            configuration.learners = Majority(configuration.learners.members + configuration.learnersNext.members)
-            configuration.learnersNext = Majority()
-            configuration.voters.outgoing = Majority()
-            configuration.autoLeave = false
-
-            // Nobody joins here, so no progress depends on `last`.
-            updateMembers(last: .zero)
-            try validate()
-        }
-
-        /// Applies changes to the incoming voters and the learners, and updates `progress` to match.
-        private mutating func apply(_ changes: [ConfChangeSingle], last: LogIndex) throws(ChangeError) {
-            // Apply the changes in order. A committed change can't be taken out of the log, so the state machine
-            // rejects one by setting its member ID to `.none`, and we skip it here.
-            for change in changes where change.nodeID != .none {
-                let member = change.nodeID
-                switch change.type {
-                case .addNode:
-                    // Adding an existing learner promotes it, and it keeps its replication progress.
-                    remove(member)
-                    configuration.voters.incoming.insert(member)
-                case .addLearnerNode where !configuration.learners.contains(member):
-                    remove(member)
-
-                    // An outgoing voter keeps its vote as long as the configuration is joint. It can't be a learner at
-                    // the same time (Raft-C1), so it waits in `learnersNext` until `leaveJoint`.
-                    if configuration.voters.outgoing.contains(member) {
-                        configuration.learnersNext.insert(member)
-                    } else {
-                        configuration.learners.insert(member)
-                    }
-                case .removeNode: remove(member)
-                case .addLearnerNode, .updateNode, .unrecognized: break
+                // An outgoing voter keeps its vote as long as the configuration is joint. It can't be a learner at
+                // the same time (Raft-C1), so it waits in `learnersNext` until `leaveJoint`.
+                if voters.outgoing.contains(member) {
+                    learnersNext.insert(member)
+                } else {
+                    learners.insert(member)
                 }
-            }
-            guard !configuration.voters.incoming.isEmpty else { throw .removesAllVoters }
-            updateMembers(last: last)
-        }
-
-        /// Removes a member from every set except the outgoing half, where it still counts toward the quorum.
-        private mutating func remove(_ member: MemberID) {
-            configuration.voters.incoming.remove(member)
-            configuration.learners.remove(member)
-            configuration.learnersNext.remove(member)
-        }
-
-        /// After a configuration change, stops tracking the members that are gone and starts tracking the new ones.
-        private mutating func updateMembers(last: LogIndex) {
-            let newMembers = configuration.allMembers
-            progress = newMembers.map { member in
-                if contains(member) { return self[member] }
-
-                // The leader doesn't know what a new member has, so it probes from the end of its own log. If the
-                // member is behind, its rejection says where its log ends. It starts out active so that `checkQuorum`
-                // doesn't count it as down before it has had a chance to reply.
-                return Progress(member: member, next: max(last, 1), inflights: emptyInflights, isActive: true)
-            }
-            members = newMembers
-        }
-
-        /// Checks that the configuration has a voter, doesn't contradict itself and matches `progress` (Raft-C1).
-        package func validate() throws(ChangeError) {
-            let voters = configuration.voters
-            let learners = configuration.learners
-            guard !voters.incoming.isEmpty else { throw .removesAllVoters }
-            for learner in learners.members where voters.contains(learner) {
-                throw .inconsistent("\(learner) is both a voter and a learner")
-            }
-            for next in configuration.learnersNext.members
-            where !voters.outgoing.contains(next) || voters.incoming.contains(next) {
-                throw .inconsistent("\(next) waits to become a learner, but is not only an outgoing voter")
-            }
-            if !voters.isJoint, configuration.autoLeave {
-                throw .inconsistent("there is no joint configuration to leave automatically")
-            }
-            let tracked = progress.map(\.member)
-            guard tracked == configuration.allMembers else {
-                throw .inconsistent("the leader tracks \(tracked), the members are \(configuration.allMembers)")
+            case .removeNode: remove(member)
+            case .addLearnerNode, .updateNode, .unrecognized: break
             }
         }
+        guard !voters.incoming.isEmpty else { throw .removesAllVoters }
+    }
+
+    /// Removes a member from every set except the outgoing half, where it still counts toward the quorum.
+    private mutating func remove(_ member: MemberID) {
+        voters.incoming.remove(member)
+        learners.remove(member)
+        learnersNext.remove(member)
     }
 }

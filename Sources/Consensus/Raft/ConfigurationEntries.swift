@@ -76,17 +76,17 @@ extension Raft {
     mutating func screenChanges(in entries: inout [Entry], from: MemberID?, into output: inout Output) {
         // Fast path: most batches have no membership change, and the loop below would copy the array.
         guard let first = entries.firstIndex(where: \.isChange) else { return }
-        for position in first..<entries.count where entries[position].isChange {
-            let change = Change(entries[position])?.asV2
+        for offset in first..<entries.count where entries[offset].isChange {
+            let change = Change(entries[offset])?.asV2
             if let rejection = rejection(of: change) {
                 // Like etcd, append an empty entry instead and let the rest of the batch go ahead. The client is told
                 // why, unless another member forwarded the proposal.
-                reject([entries[position]], rejection, from: from, into: &output)
-                entries[position] = Entry()
+                reject([entries[offset]], rejection, from: from, into: &output)
+                entries[offset] = Entry()
             } else {
                 // Remember the index this entry is about to get. Until it's applied, the leader rejects other changes,
                 // including later ones in this batch.
-                leaderState.pendingChange = log.last.index + (position + 1)
+                leaderState.pendingChange = log.last.index + (offset + 1)
                 trace.emit(changeProposed(change ?? ConfChangeV2()))
             }
         }

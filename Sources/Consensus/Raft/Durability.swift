@@ -85,8 +85,8 @@ extension Raft {
         package mutating func truncate(from index: LogIndex) {
             // Suppose a write of entries 5 to 7 is in flight when a new leader overwrites 6 and 7. When that write
             // completes, the disk holds the old 6 and 7, so the log we have now is only durable through 5.
-            for position in inProgress.indices where inProgress[position].last >= index {
-                inProgress[position].last = index.previous
+            for offset in inProgress.indices where inProgress[offset].last >= index {
+                inProgress[offset].last = index.previous
             }
         }
 

@@ -122,8 +122,8 @@ extension Raft {
 
     /// Skips the entries at indexes that the follower already has, even if they conflict with its own.
     func flawedFirstToAppend(of entries: [Entry]) -> Int? {
-        guard let position = entries.firstIndex(where: { $0.index > log.last.index }) else { return nil }
-        if entries[position].term >= log.last.term { return position }
+        guard let offset = entries.firstIndex(where: { $0.index > log.last.index }) else { return nil }
+        if entries[offset].term >= log.last.term { return offset }
 
         // Appending here would make the log's terms decrease, and `Log` would crash the process before a test could
         // report anything. Fall back on the correct behavior.

@@ -59,7 +59,7 @@ final class NodeTrace: TraceSink {
     func takeLines(at nanoseconds: Int64) -> [UInt8] {
         defer { records = [] }
         let time = TraceTime(monotonic: UInt64(clamping: nanoseconds), wall: nanoseconds)
-        for position in records.indices { records[position].time = time }
+        for offset in records.indices { records[offset].time = time }
         let lines = LineTranscoder.lines(records)
         return lines.view.array
     }

@@ -130,22 +130,22 @@ extension Raft {
     mutating func appendOwn(_ proposed: consuming [Entry]) {
         var entries = consume proposed
         var bytes = 0
-        for position in entries.indices {
-            bytes += entries[position].data.count
-            entries[position].term = term
-            entries[position].index = log.last.index + (position + 1)
+        for offset in entries.indices {
+            bytes += entries[offset].data.count
+            entries[offset].term = term
+            entries[offset].index = log.last.index + (offset + 1)
         }
         leaderState.uncommittedBytes += bytes
         leaderState.latest = LatestBatch(entries: entries, bytes: bytes)
         append(entries)
     }
 
-    /// Appends `entries[position...]` to the in-memory log, and queues them for this step's write to the write-ahead
+    /// Appends `entries[offset...]` to the in-memory log, and queues them for this step's write to the write-ahead
     /// log (Durability.swift).
-    mutating func append(_ entries: [Entry], from position: Int = 0) {
-        log.append(entries, from: position)
-        if unwritten.isEmpty, position == 0 { unwritten = entries } else { unwritten += entries[position...] }
-        if trace.isOn { traceAppended(entries, from: position) }
+    mutating func append(_ entries: [Entry], from offset: Int = 0) {
+        log.append(entries, from: offset)
+        if unwritten.isEmpty, offset == 0 { unwritten = entries } else { unwritten += entries[offset...] }
+        if trace.isOn { traceAppended(entries, from: offset) }
     }
 
     /// Advances the applied index once the state machine has applied entries or restored a snapshot.

@@ -61,6 +61,7 @@ package import Trace
 ///
 /// We use etcd's messages, so this member can join a cluster of etcd members.
 package struct Raft {
+    /// A compiler hint that has nothing to do with Raft. It avoids copying this large struct (PassedByAddress.swift).
     private let passedByAddress = PassedByAddress()
 
     package let id: MemberID

@@ -67,9 +67,9 @@ public struct RaftNode {
     private var output = Raft.Output()
     /// After a restart, the action that restores the saved snapshot, until the application takes it.
     private var initialRestore: Action?
-    /// The work queue. The steps before `position` have already been taken.
+    /// The work queue. The steps before `nextStep` have already been taken.
     private var steps: [Step] = []
-    private var position = 0
+    private var nextStep = 0
     /// The latest snapshot, kept for followers that need compacted entries.
     private var snapshot = Snapshot()
     /// The term, vote and commit index to put in the next record.
@@ -267,12 +267,12 @@ public struct RaftNode {
             }
 
             // Otherwise, work through the queue until a step needs the application. A step may queue more steps.
-            guard position < steps.count else { break }
-            position += 1
-            if let action = take(steps[position - 1]) { return action }
+            guard nextStep < steps.count else { break }
+            nextStep += 1
+            if let action = take(steps[nextStep - 1]) { return action }
         }
         steps.removeAll(keepingCapacity: true)
-        position = 0
+        nextStep = 0
         return nil
     }
 

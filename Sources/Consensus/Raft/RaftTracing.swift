@@ -66,13 +66,13 @@ extension Raft {
         return event
     }
 
-    /// Emits an event for the entries that were just appended to the log: those in `batch` from `position` on.
+    /// Emits an event for the entries that were just appended to the log: those in `batch` from `offset` on.
     @inline(never)
-    mutating func traceAppended(_ batch: [Entry], from position: Int) {
+    mutating func traceAppended(_ batch: [Entry], from offset: Int) {
         // Reuse the array, since a new one would allocate kilobytes for every batch.
         tracedEntries.removeAll(keepingCapacity: true)
-        for position in position..<batch.count { tracedEntries.append(TraceEntry(batch[position])) }
-        trace.emit(EntriesAppended(first: batch[position].index, last: log.last.index, entries: tracedEntries))
+        for entry in batch[offset...] { tracedEntries.append(TraceEntry(entry)) }
+        trace.emit(EntriesAppended(first: batch[offset].index, last: log.last.index, entries: tracedEntries))
     }
 
     func changeProposed(_ change: ConfChangeV2) -> ChangeProposed {

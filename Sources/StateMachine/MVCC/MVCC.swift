@@ -115,6 +115,7 @@ package struct OperationCounts: Sendable {
 ///
 /// The index exists only in memory and is rebuilt on every startup (IndexRestore.swift).
 package struct Store: ~Copyable {
+    /// A compiler hint (PassedByAddress.swift).
     private let passedByAddress = PassedByAddress()
 
     /// The current revision. A new store starts at 1, so the first write gets revision 2.

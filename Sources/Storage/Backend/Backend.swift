@@ -33,6 +33,7 @@ package import Work
 /// A member's database. It doesn't write to disk itself: a commit returns a batch of pages, and the caller reports back
 /// with `becameDurable` once it has written and fsynced them.
 package struct Backend: ~Copyable {
+    /// A compiler hint (PassedByAddress.swift).
     private let passedByAddress = PassedByAddress()
 
     /// Controls when a batch is committed and how far the disk may fall behind.

@@ -41,6 +41,7 @@ import Work
 ///                                                                      |                         |
 ///     put, delete --> [ transaction T+1 begins immediately ] <---------+   becameDurable(T) <----+
 package struct BoltFile: ~Copyable {
+    /// A compiler hint (PassedByAddress.swift).
     private let passedByAddress = PassedByAddress()
 
     /// The file's memory mapping. It extends past the end of the file, so it never has to move as the file grows
