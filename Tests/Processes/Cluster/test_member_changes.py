@@ -130,11 +130,17 @@ def count(server):
 @pytest.mark.etcd
 def test_after_these_changes_one_member_continues_alone_with_this_server_and_then_with_etcd(changed):
     cluster, _ = changed
-    for number in range(50):
+    for number in range(49):
         assert put(cluster.members[number % 3], b"%d" % number) == "ok"
-    for member in cluster.members:
+
+    # A forced cluster only keeps what's on the survivor's disk, but any two disks are enough to acknowledge a write.
+    # With the other follower down, the last write can't succeed until it's on that disk, along with all earlier ones.
+    survivor, other = cluster.followers()
+    other.kill()
+    assert put(survivor, b"last") == "ok"
+    for member in cluster.running:
         member.kill()
-    survivor = cluster.members[1]
+
     for kind, flags, keys in (("ours", ["--force-new-cluster"], "50"), ("real", [], "51")):
         survivor.flags = flags
         survivor.become(kind).wait_until_ready()

@@ -9,7 +9,7 @@
 //     log before    1 ... 40 | 41 42                                       members 1 2 3
 //     log after     1 ... 40   41 42   43: remove 2   44: remove 3 |       member 1
 //
-// This bypasses Raft's safety guarantees: any committed write that never reached this member is lost.
+// This bypasses Raft's safety guarantees: any committed write that isn't on this member's disk is lost.
 //
 // READ NEXT  RebuiltSnapshot.swift
 // SHOWN BY   ForcedClusterTests
