@@ -1,6 +1,7 @@
 // MemberOptions.swift: a member's configuration.
 //
-// The options are fixed at startup, and the defaults follow etcd 3.5. These are the ones to know first:
+// The options are fixed at startup. The values here follow etcd 3.5, and are what tests and simulations use. A server
+// replaces those that have a flag (MemberSettings.swift). These are the ones to know first:
 //
 //     tickMilliseconds (100)    the length of a Raft tick                           --heartbeat-interval
 //     raft.electionTicks (10)   wait at least 1 s for a leader before campaigning   --election-timeout, in ticks

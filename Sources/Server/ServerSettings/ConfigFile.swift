@@ -32,7 +32,7 @@ struct ConfigFile {
 
     /// Settings that etcd accepts in a file, but not on the command line.
     private static var fileOnlyFlags: [Flag] {
-        [Flag("client-cert-allowed-cn", .list(\.allowedCommonNames), "", "The common names that clients may have.")]
+        [Flag("client-cert-allowed-cn", .list(\.allowedCommonNames), "The common names that clients may have.")]
     }
 
     /// etcd's sections, with the flag that each of their keys stands for. A dot separates nested sections.

@@ -183,7 +183,7 @@ extension Settings {
         case .boolean(let keyPath): self[keyPath: keyPath] = try require(GoValues.boolean(text))
         case .duration(let keyPath): self[keyPath: keyPath] = try require(GoValues.duration(text))
         case .urls(let keyPath):
-            self[keyPath: keyPath] = text.isEmpty && flag.defaultValue.isEmpty ? [] : try Self.urls(text)
+            self[keyPath: keyPath] = text.isEmpty && flag.defaultText.isEmpty ? [] : try Self.urls(text)
         case .list(let keyPath):
             let items = text.split(separator: ",").map(\.trimmingWhitespace).filter { !$0.isEmpty }
             self[keyPath: keyPath] = text.isEmpty ? [] : try flag.checked(items: items)
@@ -211,8 +211,8 @@ extension Settings {
             guard let flag = FlagTable.all[name] else { return nil }
             let isDefault: Bool =
                 switch flag.value {
-                case .anyDuration: GoValues.duration(text) == GoValues.duration(flag.defaultValue)
-                default: text == flag.defaultValue
+                case .anyDuration(let nanoseconds): GoValues.duration(text) == nanoseconds
+                default: text == flag.defaultText
                 }
             return isDefault ? nil : (flag, text)
         }

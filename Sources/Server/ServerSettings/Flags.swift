@@ -1,7 +1,8 @@
 // Flags.swift: the table of every flag in etcd 3.4 to 3.7, plus our own.
 //
-// The table drives both parsing and `--help`. A row gives a flag's name, the `Settings` property that stores it, its
-// default and its help text. Existing scripts may use any of etcd's flags, so each row also has a support level:
+// The table drives both parsing and `--help`. A row gives a flag's name, the `Settings` property that stores it and its
+// help text. The property's initial value is the flag's default. Existing scripts may use any of etcd's flags, so each
+// row also has a support level:
 //
 //     works       It does what it does in etcd.
 //     noEffect    It controls something this server doesn't have, such as bbolt's choice of freelist type. A
@@ -36,8 +37,12 @@ package struct Flag: Sendable {
         case gates
         /// A Boolean that sets a single feature gate.
         case gate(FeatureGate)
-        /// A value that the server doesn't use. We check its syntax and keep it in `Settings.unusedValues`.
-        case anyString, anyInteger, anyBoolean, anyDuration
+        /// A value that the server doesn't use. We check its syntax and keep it in `Settings.unusedValues`. With no
+        /// property to hold the default, the row has to give it.
+        case anyString(default: String)
+        case anyInteger(default: Int)
+        case anyBoolean(default: Bool)
+        case anyDuration(default: Int64)
     }
 
     /// How far this server supports the flag. See the file header.
@@ -52,8 +57,6 @@ package struct Flag: Sendable {
     let name: String
     let value: Value
     let support: Support
-    /// The default as `--help` shows it. The value that takes effect is the initial one in `Settings`.
-    let defaultValue: String
     /// One line for `--help`.
     let help: String
 
@@ -82,13 +85,34 @@ package struct Flag: Sendable {
     /// The name of the environment variable.
     var variable: String { "ETCD_" + GoText.variable(for: name) }
 
-    init(
-        _ name: String, _ value: Value, _ defaultValue: String = "", _ help: String = "",
-        _ support: Support = .works
-    ) {
+    /// The default, written as it would be on the command line.
+    var defaultText: String {
+        let defaults = Settings()
+
+        // These two properties start out empty, because their defaults depend on other flags.
+        if name == "data-dir" { return "${name}.etcd" }
+        if name == "initial-cluster" { return defaults.cluster }
+
+        return switch value {
+        case .string(let keyPath): defaults[keyPath: keyPath]
+        case .integer(let keyPath): String(defaults[keyPath: keyPath])
+        case .unsigned(let keyPath): String(defaults[keyPath: keyPath])
+        case .boolean(let keyPath): String(defaults[keyPath: keyPath])
+        case .duration(let keyPath): GoText.duration(defaults[keyPath: keyPath])
+        case .urls(let keyPath): defaults[keyPath: keyPath].map(\.description).joined(separator: ",")
+        case .list(let keyPath): defaults[keyPath: keyPath].joined(separator: ",")
+        case .gates: ""
+        case .gate(let gate): String(gate.isOnByDefault)
+        case .anyString(let text): text
+        case .anyInteger(let number): String(number)
+        case .anyBoolean(let isOn): String(isOn)
+        case .anyDuration(let nanoseconds): GoText.duration(nanoseconds)
+        }
+    }
+
+    init(_ name: String, _ value: Value, _ help: String = "", _ support: Support = .works) {
         self.name = name
         self.value = value
-        self.defaultValue = defaultValue
         self.help = help
         self.support = support
     }
@@ -112,402 +136,384 @@ enum FlagTable {
         uniqueKeysWithValues: groups.flatMap(\.flags).map { ($0.name, $0) })
 
     private static let member: [Flag] = [
-        Flag("name", .string(\.name), "default", "The name of this member. It must be unique in the cluster."),
+        Flag("name", .string(\.name), "The name of this member. It must be unique in the cluster."),
         Flag(
-            "data-dir", .string(\.dataDirectory), "${name}.etcd",
+            "data-dir", .string(\.dataDirectory),
             "The directory for the write-ahead log, the snapshots and the database."),
-        Flag("wal-dir", .string(\.logDirectory), "", "A separate directory for the write-ahead log."),
+        Flag("wal-dir", .string(\.logDirectory), "A separate directory for the write-ahead log."),
         Flag(
-            "config-file", .string(\.configFile), "",
+            "config-file", .string(\.configFile),
             "A YAML configuration file. All other flags and environment variables are then ignored."),
         Flag(
-            "snapshot-count", .unsigned(\.snapshotCount), "10000",
+            "snapshot-count", .unsigned(\.snapshotCount),
             "The number of applied log entries after which a snapshot is saved (100000 with --cluster-version=3.5)."),
         Flag(
-            "heartbeat-interval", .unsigned(\.heartbeatMilliseconds), "100",
+            "heartbeat-interval", .unsigned(\.heartbeatMilliseconds),
             "The interval between the leader's heartbeats, in milliseconds."),
         Flag(
-            "election-timeout", .unsigned(\.electionMilliseconds), "1000",
+            "election-timeout", .unsigned(\.electionMilliseconds),
             "How long a follower waits for a heartbeat before it starts an election, in milliseconds."),
         Flag(
-            "experimental-early-election", .boolean(\.electsEarly), "true",
+            "experimental-early-election", .boolean(\.electsEarly),
             "Do not wait that long if the leader disconnects and reconnecting fails. (Not in etcd.)"),
         Flag(
-            "listen-peer-urls", .urls(\.listenPeers), "http://localhost:2380",
+            "listen-peer-urls", .urls(\.listenPeers),
             "Comma-separated URLs on which to accept connections from other members."),
         Flag(
-            "listen-client-urls", .urls(\.listenClients), "http://localhost:2379",
+            "listen-client-urls", .urls(\.listenClients),
             "Comma-separated URLs on which to accept connections from clients."),
         Flag(
-            "listen-client-http-urls", .urls(\.listenHTTP), "",
+            "listen-client-http-urls", .urls(\.listenHTTP),
             "URLs for HTTP and JSON only. --listen-client-urls then accepts only gRPC."),
         Flag(
-            "socket-reuse-port", .boolean(\.sharesPorts), "false",
+            "socket-reuse-port", .boolean(\.sharesPorts),
             "Let several processes with this flag listen on the same port."),
         Flag(
-            "socket-reuse-address", .anyBoolean, "false",
+            "socket-reuse-address", .anyBoolean(default: false),
             "Listen on an address whose last connections have just closed. (This server always does.)"),
-        Flag("max-snapshots", .unsigned(\.maxSnapshots), "5", "The number of snapshot files to keep (0: no limit)."),
-        Flag("max-wals", .unsigned(\.maxLogs), "5", "The number of WAL segments to keep (0: no limit)."),
+        Flag("max-snapshots", .unsigned(\.maxSnapshots), "The number of snapshot files to keep (0: no limit)."),
+        Flag("max-wals", .unsigned(\.maxLogs), "The number of WAL segments to keep (0: no limit)."),
         Flag(
-            "quota-backend-bytes", .integer(\.quotaBytes), "0",
+            "quota-backend-bytes", .integer(\.quotaBytes),
             "The maximum size of the database in bytes (0: 2 GiB, negative: no limit)."),
         Flag(
-            "experimental-quota-counts-pages-in-use", .boolean(\.quotaCountsPagesInUse), "false",
+            "experimental-quota-counts-pages-in-use", .boolean(\.quotaCountsPagesInUse),
             "Compare only the pages in use with this size, and clear the alarm when enough space is free. "
                 + "(Not in etcd.)"
         ),
         Flag(
-            "auto-compaction-mode", .string(\.compactionMode), "periodic",
+            "auto-compaction-mode", .string(\.compactionMode),
             "What --auto-compaction-retention counts: 'periodic' for time, 'revision' for revisions."),
         Flag(
-            "auto-compaction-retention", .string(\.compactionRetention), "0",
+            "auto-compaction-retention", .string(\.compactionRetention),
             "How much of the history to keep: hours, a duration such as 30m, or a number of revisions "
                 + "(0: everything)."),
         Flag(
-            "experimental-background-defrag-threshold-megabytes", .unsigned(\.backgroundDefragMegabytes), "0",
+            "experimental-background-defrag-threshold-megabytes", .unsigned(\.backgroundDefragMegabytes),
             "After a compaction, defragment the database if this much is free (0: never). (Not in etcd.)"),
         Flag(
-            "bootstrap-defrag-threshold-megabytes", .unsigned(\.bootstrapDefragMegabytes), "0",
+            "bootstrap-defrag-threshold-megabytes", .unsigned(\.bootstrapDefragMegabytes),
             "At startup, defragment the database if this much is free (0: never)."),
         Flag(
-            "backend-batch-interval", .duration(\.batchInterval), "0s",
+            "backend-batch-interval", .duration(\.batchInterval),
             "The maximum time between backend commits (0: 100ms)."),
         Flag(
-            "backend-batch-limit", .integer(\.batchLimit), "0",
+            "backend-batch-limit", .integer(\.batchLimit),
             "The maximum number of changes in one backend commit (0: 10000)."),
-        Flag("max-txn-ops", .unsigned(\.maxTxnOperations), "128", "The maximum number of operations in a transaction."),
+        Flag("max-txn-ops", .unsigned(\.maxTxnOperations), "The maximum number of operations in a transaction."),
+        Flag("max-request-bytes", .unsigned(\.maxRequestBytes), "The maximum size of a client request in bytes."),
         Flag(
-            "max-request-bytes", .unsigned(\.maxRequestBytes), "1572864",
-            "The maximum size of a client request in bytes."),
-        Flag(
-            "max-client-memory-bytes", .unsigned(\.maxClientMemoryBytes), "1073741824",
+            "max-client-memory-bytes", .unsigned(\.maxClientMemoryBytes),
             "The memory limit for all clients' requests, responses and events combined. (Not in etcd.)"),
         Flag(
-            "max-concurrent-streams", .unsigned(\.maxConcurrentStreams), "4294967295",
+            "max-concurrent-streams", .unsigned(\.maxConcurrentStreams),
             "The maximum number of concurrent calls on a client connection. The default and 0 both allow 20000."),
         Flag(
-            "grpc-keepalive-min-time", .duration(\.keepaliveMinTime), "5s",
+            "grpc-keepalive-min-time", .duration(\.keepaliveMinTime),
             "The minimum interval between keepalive pings from a client."),
         Flag(
-            "grpc-keepalive-interval", .duration(\.keepaliveInterval), "2h0m0s",
+            "grpc-keepalive-interval", .duration(\.keepaliveInterval),
             "How long a client connection may be idle before the server sends a ping (0: no pings)."),
         Flag(
-            "grpc-keepalive-timeout", .duration(\.keepaliveTimeout), "20s",
+            "grpc-keepalive-timeout", .duration(\.keepaliveTimeout),
             "How long to wait for the response to a ping before closing the connection."),
+        Flag("raft-read-timeout", .duration(\.peerReadTimeout), "The read timeout for peer connections (at least 5s)."),
         Flag(
-            "raft-read-timeout", .duration(\.peerReadTimeout), "5s",
-            "The read timeout for peer connections (at least 5s)."),
-        Flag(
-            "raft-write-timeout", .duration(\.peerWriteTimeout), "5s",
+            "raft-write-timeout", .duration(\.peerWriteTimeout),
             "The write timeout for peer connections (at least 5s)."),
+        Flag("enable-grpc-gateway", .boolean(\.hasGateway), "Serve gRPC calls as JSON over HTTP, under /v3/."),
+        Flag("enable-v2", .boolean(\.hasV2), "Serve the v2 API, under /v2/."),
         Flag(
-            "enable-grpc-gateway", .boolean(\.hasGateway), "true",
-            "Serve gRPC calls as JSON over HTTP, under /v3/."),
-        Flag("enable-v2", .boolean(\.hasV2), "false", "Serve the v2 API, under /v2/."),
-        Flag(
-            "v2-deprecation", .string(\.v2Deprecation), "not-yet",
+            "v2-deprecation", .string(\.v2Deprecation),
             "With 'write-only' or 'gone', do not start with --enable-v2 or with v2 keys."),
+        Flag("memory-mlock", .boolean(\.locksMemory), "Keep the database in RAM, so that no read waits for the disk."),
         Flag(
-            "memory-mlock", .boolean(\.locksMemory), "false",
-            "Keep the database in RAM, so that no read waits for the disk."),
-        Flag(
-            "unsafe-no-fsync", .boolean(\.skipsSyncs), "false",
+            "unsafe-no-fsync", .boolean(\.skipsSyncs),
             "Disable fsync. A power failure can then destroy the data. Only for tests."),
         Flag(
-            "snapshot-catchup-entries", .unsigned(\.keptEntries), "5000",
+            "snapshot-catchup-entries", .unsigned(\.keptEntries),
             "The number of log entries to keep after a snapshot for followers that lag behind. Beyond 16 MiB, only a "
                 + "leader keeps them, and only those that a follower lacks."),
         Flag(
-            "snapshot-catchup-bytes", .unsigned(\.catchUpBytes), "268435456",
+            "snapshot-catchup-bytes", .unsigned(\.catchUpBytes),
             "The memory limit for the log entries that a leader keeps for followers that are down or lag behind. (Not "
                 + "in etcd.)"),
         Flag(
-            "watch-progress-notify-interval", .duration(\.watchProgressInterval), "10m0s",
+            "watch-progress-notify-interval", .duration(\.watchProgressInterval),
             "The interval between progress notifications to idle watchers."),
         Flag(
-            "wal-file-bytes", .unsigned(\.logFileBytes), "64000000",
+            "wal-file-bytes", .unsigned(\.logFileBytes),
             "The size of each WAL segment, which is preallocated; a multiple of 4096. (Not in etcd.)"),
         Flag(
-            "enable-fault-injection", .boolean(\.injectsFaults), "false",
+            "enable-fault-injection", .boolean(\.injectsFaults),
             "For experiments: clients can inject network and disk faults into this member at /debug/faults. (Not in "
                 + "etcd.)"
         ),
         Flag(
-            "unsafe-remote-fault-injection", .boolean(\.injectsRemoteFaults), "false",
+            "unsafe-remote-fault-injection", .boolean(\.injectsRemoteFaults),
             "Let clients on other machines do that, too. Anyone who can connect can stop the cluster. (Not in etcd.)"),
-        Flag("version", .boolean(\.showsVersion), "false", "Print the version and exit."),
+        Flag("version", .boolean(\.showsVersion), "Print the version and exit."),
     ]
 
     private static let clustering: [Flag] = [
         Flag(
-            "initial-advertise-peer-urls", .urls(\.advertisePeers), "http://localhost:2380",
+            "initial-advertise-peer-urls", .urls(\.advertisePeers),
             "Comma-separated URLs at which other members can reach this member."),
+        Flag("initial-cluster", .string(\.initialCluster), "The initial members of the cluster, as NAME=URL,NAME=URL."),
         Flag(
-            "initial-cluster", .string(\.initialCluster), "default=http://localhost:2380",
-            "The initial members of the cluster, as NAME=URL,NAME=URL."),
-        Flag(
-            "initial-cluster-state", .string(\.initialClusterState), "new",
+            "initial-cluster-state", .string(\.initialClusterState),
             "'new' to create a cluster, 'existing' to join one."),
         Flag(
-            "initial-cluster-token", .string(\.initialClusterToken), "etcd-cluster",
+            "initial-cluster-token", .string(\.initialClusterToken),
             "A name for the new cluster. Clusters with different tokens get different cluster and member IDs."),
         Flag(
-            "advertise-client-urls", .urls(\.advertiseClients), "http://localhost:2379",
+            "advertise-client-urls", .urls(\.advertiseClients),
             "Comma-separated URLs at which clients can reach this member."),
         Flag(
-            "force-new-cluster", .boolean(\.forceNewCluster), "false",
+            "force-new-cluster", .boolean(\.forceNewCluster),
             "Remove all other members and continue as a cluster of one. Use this only after a permanent loss of quorum."
         ),
         Flag(
-            "initial-election-tick-advance", .boolean(\.shortensFirstElection), "true",
+            "initial-election-tick-advance", .boolean(\.shortensFirstElection),
             "At startup, do not wait for a whole election timeout before an election."),
         Flag(
-            "pre-vote", .boolean(\.preVote), "true",
+            "pre-vote", .boolean(\.preVote),
             "Before an election, check whether this member could win it. This avoids unnecessary elections."),
         Flag(
-            "strict-reconfig-check", .boolean(\.strictReconfigCheck), "true",
+            "strict-reconfig-check", .boolean(\.strictReconfigCheck),
             "Reject membership changes that could cause a loss of quorum."),
         Flag(
-            "max-learners", .integer(\.maxLearners), "1",
+            "max-learners", .integer(\.maxLearners),
             "How many learners a cluster of 3.6 or later may have. All members need the same value."),
         Flag(
-            "cluster-version", .string(\.versionText), "",
+            "cluster-version", .string(\.versionText),
             "3.5, 3.6 or 3.7, to start lower or to upgrade. Otherwise a cluster keeps its version. (Not in etcd.)"),
         Flag(
-            "downgrade-check-time", .duration(\.downgradeCheckInterval), "5s",
+            "downgrade-check-time", .duration(\.downgradeCheckInterval),
             "The interval at which the leader checks whether a downgrade is complete (0: never)."),
         Flag(
-            "corrupt-check-time", .duration(\.dataCheckInterval), "0s",
+            "corrupt-check-time", .duration(\.dataCheckInterval),
             "The interval at which the leader compares the data of all members (0: never)."),
         Flag(
-            "compact-hash-check-time", .duration(\.compactionCheckInterval), "1m0s",
+            "compact-hash-check-time", .duration(\.compactionCheckInterval),
             "The interval between hash comparisons when the CompactHashCheck feature gate is on."),
         Flag(
-            "feature-gates", .gates, "",
+            "feature-gates", .gates,
             "Comma-separated gates from the list below, such as InitialCorruptCheck=true,CompactHashCheck=true."),
     ]
 
     private static let discovery: [Flag] = [
         Flag(
-            "discovery", .string(\.discovery.url), "",
+            "discovery", .string(\.discovery.url),
             "Removed: use --discovery-token. A member with data ignores it, and a new one does not start."),
         Flag(
-            "discovery-srv", .string(\.discovery.domain), "",
+            "discovery-srv", .string(\.discovery.domain),
             "The domain whose SRV records list the initial members, instead of --initial-cluster."),
         Flag(
-            "discovery-srv-name", .string(\.discovery.serviceName), "",
+            "discovery-srv-name", .string(\.discovery.serviceName),
             "A suffix for the names of these records, as in _etcd-server-NAME._tcp."),
         Flag(
-            "discovery-token", .string(\.discovery.token), "",
+            "discovery-token", .string(\.discovery.token),
             "The token with which the initial members find each other through another etcd cluster."),
-        Flag("discovery-endpoints", .list(\.discovery.endpoints), "", "Comma-separated endpoints of that cluster."),
+        Flag("discovery-endpoints", .list(\.discovery.endpoints), "Comma-separated endpoints of that cluster."),
         Flag(
-            "discovery-dial-timeout", .duration(\.discovery.dialTimeout), "2s",
+            "discovery-dial-timeout", .duration(\.discovery.dialTimeout),
             "The timeout for connecting to that cluster."),
         Flag(
-            "discovery-request-timeout", .duration(\.discovery.requestTimeout), "5s",
+            "discovery-request-timeout", .duration(\.discovery.requestTimeout),
             "The timeout for a discovery request."),
         Flag(
-            "discovery-keepalive-time", .duration(\.discovery.keepaliveTime), "2s",
+            "discovery-keepalive-time", .duration(\.discovery.keepaliveTime),
             "The interval between pings on an idle connection. Less than 10s counts as 10s."),
         Flag(
-            "discovery-keepalive-timeout", .duration(\.discovery.keepaliveTimeout), "6s",
+            "discovery-keepalive-timeout", .duration(\.discovery.keepaliveTimeout),
             "How long to wait for the response to a ping before closing the connection."),
         Flag(
-            "discovery-insecure-transport", .boolean(\.discovery.usesPlainText), "true",
+            "discovery-insecure-transport", .boolean(\.discovery.usesPlainText),
             "Connect without TLS to endpoints without a scheme."),
         Flag(
-            "discovery-insecure-skip-tls-verify", .boolean(\.discovery.skipsVerification), "false",
+            "discovery-insecure-skip-tls-verify", .boolean(\.discovery.skipsVerification),
             "Accept any certificate. Only for tests."),
-        Flag("discovery-cert", .string(\.discovery.certificate), "", "The client certificate for these connections."),
-        Flag("discovery-key", .string(\.discovery.key), "", "The private key for --discovery-cert."),
-        Flag("discovery-cacert", .string(\.discovery.trustedCA), "", "The CA certificates that the endpoints use."),
-        Flag("discovery-user", .string(\.discovery.user), "", "A user name for that cluster, or NAME:PASSWORD."),
-        Flag("discovery-password", .string(\.discovery.password), "", "That user's password."),
+        Flag("discovery-cert", .string(\.discovery.certificate), "The client certificate for these connections."),
+        Flag("discovery-key", .string(\.discovery.key), "The private key for --discovery-cert."),
+        Flag("discovery-cacert", .string(\.discovery.trustedCA), "The CA certificates that the endpoints use."),
+        Flag("discovery-user", .string(\.discovery.user), "A user name for that cluster, or NAME:PASSWORD."),
+        Flag("discovery-password", .string(\.discovery.password), "That user's password."),
     ]
 
     private static let security: [Flag] = [
-        Flag("cert-file", .string(\.certificate), "", "The server certificate for client connections."),
-        Flag("key-file", .string(\.key), "", "The private key for --cert-file."),
-        Flag("client-cert-auth", .boolean(\.clientCertAuth), "false", "Require a valid certificate from clients."),
+        Flag("cert-file", .string(\.certificate), "The server certificate for client connections."),
+        Flag("key-file", .string(\.key), "The private key for --cert-file."),
+        Flag("client-cert-auth", .boolean(\.clientCertAuth), "Require a valid certificate from clients."),
+        Flag("trusted-ca-file", .string(\.trustedCA), "The CA certificates used to verify client certificates."),
+        Flag("auto-tls", .boolean(\.autoTLS), "Create a certificate for client connections if --cert-file is not set."),
+        Flag("client-crl-file", .string(\.revocationList), "The list of revoked client certificates (CRL)."),
         Flag(
-            "trusted-ca-file", .string(\.trustedCA), "",
-            "The CA certificates used to verify client certificates."),
-        Flag(
-            "auto-tls", .boolean(\.autoTLS), "false",
-            "Create a certificate for client connections if --cert-file is not set."),
-        Flag("client-crl-file", .string(\.revocationList), "", "The list of revoked client certificates (CRL)."),
-        Flag(
-            "client-cert-allowed-hostname", .list(\.allowedHostNames), "",
+            "client-cert-allowed-hostname", .list(\.allowedHostNames),
             "Comma-separated host names. A client certificate must be valid for one of them."),
         Flag(
-            "cipher-suites", .list(\.cipherSuites), "",
+            "cipher-suites", .list(\.cipherSuites),
             "Comma-separated cipher suites for TLS 1.2 (empty: the same as in Go etcd)."),
-        Flag("tls-min-version", .string(\.tlsMinimum), "TLS1.2", "The minimum TLS version: TLS1.2 or TLS1.3."),
+        Flag("tls-min-version", .string(\.tlsMinimum), "The minimum TLS version: TLS1.2 or TLS1.3."),
+        Flag("tls-max-version", .string(\.tlsMaximum), "The maximum TLS version: TLS1.2 or TLS1.3 (empty: no limit)."),
         Flag(
-            "tls-max-version", .string(\.tlsMaximum), "",
-            "The maximum TLS version: TLS1.2 or TLS1.3 (empty: no limit)."),
-        Flag(
-            "auth-token", .string(\.authToken), "simple",
+            "auth-token", .string(\.authToken),
             "The type of auth token: 'simple', or 'jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=TIME'."
         ),
-        Flag("auth-token-ttl", .unsigned(\.tokenSeconds), "300", "Seconds until an unused simple token expires."),
-        Flag("bcrypt-cost", .integer(\.bcryptCost), "10", "The bcrypt cost for hashing passwords, 4 to 31."),
+        Flag("auth-token-ttl", .unsigned(\.tokenSeconds), "Seconds until an unused simple token expires."),
+        Flag("bcrypt-cost", .integer(\.bcryptCost), "The bcrypt cost for hashing passwords, 4 to 31."),
         Flag(
-            "host-whitelist", .list(\.allowedHosts), "*",
+            "host-whitelist", .list(\.allowedHosts),
             "Comma-separated host names that HTTP clients without TLS may use for this server (*: all)."),
         Flag(
-            "cors", .list(\.cors), "*",
+            "cors", .list(\.cors),
             "Comma-separated origins whose pages may read responses and open WebSockets (*: all)."),
-        Flag("peer-cert-file", .string(\.peerTLS.certificate), "", "The certificate for connections between members."),
-        Flag("peer-key-file", .string(\.peerTLS.key), "", "The private key for --peer-cert-file."),
+        Flag("peer-cert-file", .string(\.peerTLS.certificate), "The certificate for connections between members."),
+        Flag("peer-key-file", .string(\.peerTLS.key), "The private key for --peer-cert-file."),
         Flag(
-            "peer-client-cert-file", .string(\.peerTLS.clientCertificate), "",
+            "peer-client-cert-file", .string(\.peerTLS.clientCertificate),
             "The client certificate for connections to other members (empty: --peer-cert-file)."),
-        Flag("peer-client-key-file", .string(\.peerTLS.clientKey), "", "The private key for --peer-client-cert-file."),
+        Flag("peer-client-key-file", .string(\.peerTLS.clientKey), "The private key for --peer-client-cert-file."),
         Flag(
-            "peer-client-cert-auth", .boolean(\.peerTLS.clientCertAuth), "false",
+            "peer-client-cert-auth", .boolean(\.peerTLS.clientCertAuth),
             "Require a valid certificate from other members."),
         Flag(
-            "peer-trusted-ca-file", .string(\.peerTLS.trustedCA), "",
+            "peer-trusted-ca-file", .string(\.peerTLS.trustedCA),
             "The CA certificates used to verify peer certificates."),
         Flag(
-            "peer-auto-tls", .boolean(\.peerTLS.isAutomatic), "false",
+            "peer-auto-tls", .boolean(\.peerTLS.isAutomatic),
             "Create a certificate for connections between members if --peer-cert-file is not set. All members need "
                 + "this flag, because they then accept any certificate."),
         Flag(
-            "self-signed-cert-validity", .unsigned(\.selfSignedYears), "1",
+            "self-signed-cert-validity", .unsigned(\.selfSignedYears),
             "How many years the certificates from --auto-tls and --peer-auto-tls are valid."),
-        Flag("peer-crl-file", .string(\.peerTLS.revocationList), "", "The list of revoked member certificates (CRL)."),
+        Flag("peer-crl-file", .string(\.peerTLS.revocationList), "The list of revoked member certificates (CRL)."),
         Flag(
-            "peer-cert-allowed-cn", .list(\.peerTLS.allowedCommonNames), "",
+            "peer-cert-allowed-cn", .list(\.peerTLS.allowedCommonNames),
             "Comma-separated common names. A peer's certificate must have one of them."),
         Flag(
-            "peer-cert-allowed-hostname", .list(\.peerTLS.allowedHostNames), "",
+            "peer-cert-allowed-hostname", .list(\.peerTLS.allowedHostNames),
             "Comma-separated host names. A peer's certificate must be valid for one of them."),
         Flag(
-            "peer-skip-client-san-verification", .boolean(\.peerTLS.acceptsAnyAddress), "false",
+            "peer-skip-client-san-verification", .boolean(\.peerTLS.acceptsAnyAddress),
             "Other members may connect from addresses for which their certificates are not valid."),
     ]
 
     private static let logging: [Flag] = [
         Flag(
-            "log-level", .string(\.logLevel), "info",
+            "log-level", .string(\.logLevel),
             "The minimum level of log messages: debug, info, warn, error, panic or fatal."),
         Flag(
-            "log-outputs", .list(\.logOutputs), "default",
+            "log-outputs", .list(\.logOutputs),
             "Comma-separated log outputs: stderr (or default), stdout, systemd/journal, or file paths."),
-        Flag("log-format", .string(\.logFormat), "json", "'json', or 'console' for human-readable logs."),
-        Flag("logger", .string(\.logger), "zap", "'zap', or etcd 3.4's 'capnslog', which has no effect."),
+        Flag("log-format", .string(\.logFormat), "'json', or 'console' for human-readable logs."),
+        Flag("logger", .string(\.logger), "'zap', or etcd 3.4's 'capnslog', which has no effect."),
         Flag(
-            "enable-log-rotation", .boolean(\.rotatesLog), "false",
+            "enable-log-rotation", .boolean(\.rotatesLog),
             "Start a new log file when the current one is large. --log-outputs must then name one file."),
         Flag(
-            "log-rotation-config-json", .string(\.logRotation), LogRotation.defaultText,
+            "log-rotation-config-json", .string(\.logRotation),
             "Log files: maxsize in MiB, maxage in days, maxbackups (0: no limit), localtime and compress."),
         Flag(
-            "warning-unary-request-duration", .duration(\.slowRequest), "300ms",
+            "warning-unary-request-duration", .duration(\.slowRequest),
             "Log a warning if a request takes longer than this."),
         Flag(
-            "warning-apply-duration", .duration(\.slowApply), "100ms",
+            "warning-apply-duration", .duration(\.slowApply),
             "Log a warning if applying requests delays all others for longer than this."),
         Flag(
-            "listen-metrics-urls", .urls(\.listenMetrics), "",
+            "listen-metrics-urls", .urls(\.listenMetrics),
             "Comma-separated URLs that serve only /metrics, /health, /livez and /readyz."),
+        Flag("metrics", .string(\.metrics), "'extensive' adds latency histograms for all gRPC calls to /metrics."),
         Flag(
-            "metrics", .string(\.metrics), "basic",
-            "'extensive' adds latency histograms for all gRPC calls to /metrics."),
-        Flag(
-            "trace-dir", .string(\.traceDirectory), "",
+            "trace-dir", .string(\.traceDirectory),
             "The directory for trace files. If empty, no trace is recorded. (Not in etcd.)"),
         Flag(
-            "trace-file-bytes", .unsigned(\.traceFileBytes), "67108864",
+            "trace-file-bytes", .unsigned(\.traceFileBytes),
             "The size in bytes at which a new trace file is started. (Not in etcd.)"),
         Flag(
-            "trace-total-bytes", .unsigned(\.traceTotalBytes), "1073741824",
+            "trace-total-bytes", .unsigned(\.traceTotalBytes),
             "The total size in bytes above which the oldest trace files are deleted. (Not in etcd.)"),
         Flag(
-            "trace-thin-idle", .boolean(\.thinsIdleTraces), "false",
+            "trace-thin-idle", .boolean(\.thinsIdleTraces),
             "Remove the heartbeats from old trace files that contain little else. (Not in etcd.)"),
         Flag(
-            "enable-trace-page", .boolean(\.servesTrace), "false",
+            "enable-trace-page", .boolean(\.servesTrace),
             "Let clients read the trace at /debug/trace while it is recorded. It contains keys and parts of values. "
                 + "(Not in etcd.)"),
         Flag(
-            "unsafe-remote-trace-page", .boolean(\.servesTraceRemotely), "false",
+            "unsafe-remote-trace-page", .boolean(\.servesTraceRemotely),
             "Let clients on other machines do that, too, without logging in. (Not in etcd.)"),
     ]
 
     private static let spans = [
         Flag(
-            "enable-distributed-tracing", .boolean(\.spans.isOn), "false",
+            "enable-distributed-tracing", .boolean(\.spans.isOn),
             "Export spans for traced requests to an OpenTelemetry collector."),
         Flag(
-            "distributed-tracing-address", .string(\.spans.collector), "localhost:4317",
+            "distributed-tracing-address", .string(\.spans.collector),
             "The address of the collector, which must accept OTLP over gRPC without TLS."),
         Flag(
-            "distributed-tracing-service-name", .string(\.spans.service), "etcd",
+            "distributed-tracing-service-name", .string(\.spans.service),
             "The name of the service, the same on all members."),
         Flag(
-            "distributed-tracing-instance-id", .string(\.spans.instance), "",
+            "distributed-tracing-instance-id", .string(\.spans.instance),
             "A name for this member, different on each of them."),
         Flag(
-            "distributed-tracing-sampling-rate", .integer(\.spans.perMillion), "0",
+            "distributed-tracing-sampling-rate", .integer(\.spans.perMillion),
             "How many requests per million to trace if their client does not decide."),
     ]
 
     // MARK: Unsupported flags
 
     /// Builds rows that share a support level, whose explanation doubles as their help text.
-    private static func rows(
-        _ support: Flag.Support, _ rows: (name: String, value: Flag.Value, defaultValue: String)...
-    ) -> [Flag] {
+    private static func rows(_ support: Flag.Support, _ rows: (name: String, value: Flag.Value)...) -> [Flag] {
         let help: String =
             switch support {
             case .noEffect(let reason), .missing(let reason): reason
             case .works, .obsolete: ""
             }
-        return rows.map { Flag($0.name, $0.value, $0.defaultValue, help, support) }
+        return rows.map { Flag($0.name, $0.value, help, support) }
     }
 
     private static let withoutEffect =
         rows(
             .noEffect("Compactions never delay other requests, because they work in small steps."),
-            ("compaction-batch-limit", .anyInteger, "1000"), ("compaction-sleep-interval", .anyDuration, "10ms"))
+            ("compaction-batch-limit", .anyInteger(default: 1000)),
+            ("compaction-sleep-interval", .anyDuration(default: 10_000_000)))
         + rows(
             .noEffect("The server never connects to itself, so it needs no client certificate."),
-            ("client-cert-file", .anyString, ""), ("client-key-file", .anyString, ""))
+            ("client-cert-file", .anyString(default: "")), ("client-key-file", .anyString(default: "")))
         + rows(
             .noEffect("Free pages are always kept in the form that 'map' stands for. The file is the same."),
-            ("backend-bbolt-freelist-type", .anyString, "map"),
-            ("experimental-backend-bbolt-freelist-type", .anyString, "map"))
+            ("backend-bbolt-freelist-type", .anyString(default: "map")),
+            ("experimental-backend-bbolt-freelist-type", .anyString(default: "map")))
         + rows(
             .noEffect("If discovery fails, the server exits, because there is no v2 proxy."),
-            ("discovery-fallback", .anyString, "exit"))
+            ("discovery-fallback", .anyString(default: "exit")))
         + rows(
             .noEffect("Use --log-level, which replaced it in etcd 3.5."),
-            ("debug", .anyBoolean, "false"), ("log-package-levels", .anyString, ""))
+            ("debug", .anyBoolean(default: false)), ("log-package-levels", .anyString(default: "")))
         + rows(
             .noEffect("pprof profiles programs written in Go. Use `perf record -g -p PID` instead."),
-            ("enable-pprof", .anyBoolean, "false"))
+            ("enable-pprof", .anyBoolean(default: false)))
 
     private static let missing =
         rows(
             .missing("Use --enable-v2, which keeps the v2 keys in the v3 store, under /_v2/."),
-            ("experimental-enable-v2v3", .anyString, ""))
+            ("experimental-enable-v2v3", .anyString(default: "")))
         + rows(
             .missing("Discovery by URL was removed. Use --discovery-token and --discovery-endpoints."),
-            ("discovery-proxy", .anyString, ""))
+            ("discovery-proxy", .anyString(default: "")))
         + rows(
-            .missing("The v2 proxy was removed in etcd 3.6. Use `etcd gateway start`."), ("proxy", .anyString, "off"),
-            ("proxy-failure-wait", .anyInteger, "5000"), ("proxy-refresh-interval", .anyInteger, "30000"),
-            ("proxy-dial-timeout", .anyInteger, "1000"), ("proxy-write-timeout", .anyInteger, "5000"),
-            ("proxy-read-timeout", .anyInteger, "0"))
+            .missing("The v2 proxy was removed in etcd 3.6. Use `etcd gateway start`."),
+            ("proxy", .anyString(default: "off")),
+            ("proxy-failure-wait", .anyInteger(default: 5000)), ("proxy-refresh-interval", .anyInteger(default: 30000)),
+            ("proxy-dial-timeout", .anyInteger(default: 1000)), ("proxy-write-timeout", .anyInteger(default: 5000)),
+            ("proxy-read-timeout", .anyInteger(default: 0)))
 
     private static let obsolete = [
         "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config", "force", "max-result-buffer",
         "max-retry-attempts", "peer-heartbeat-interval", "peer-election-timeout", "retry-interval", "snapshot", "v",
         "vv",
-    ].map { Flag($0, .anyString, "", "", .obsolete) }
+    ].map { Flag($0, .anyString(default: ""), "", .obsolete) }
 }

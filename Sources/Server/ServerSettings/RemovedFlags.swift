@@ -42,11 +42,11 @@ enum RemovedFlags {
         var aliases: [Flag] = []
         for flag in flags where renamed.contains(flag.name) {
             let advice = "Use --\(flag.name) instead."
-            aliases.append(Flag("experimental-" + flag.name, flag.value, flag.defaultValue, advice, flag.support))
+            aliases.append(Flag("experimental-" + flag.name, flag.value, advice, flag.support))
         }
         for (name, gate) in gated {
             let advice = "Use --feature-gates=\(gate.rawValue)=\(!gate.isOnByDefault) instead."
-            aliases.append(Flag("experimental-" + name, .gate(gate), "\(gate.isOnByDefault)", advice))
+            aliases.append(Flag("experimental-" + name, .gate(gate), advice))
         }
         return aliases
     }

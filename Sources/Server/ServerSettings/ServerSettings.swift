@@ -8,7 +8,9 @@
 //
 // READ NEXT  Flags.swift
 
+internal import Bcrypt
 package import Membership
+internal import WriteAheadLog
 
 /// Everything an operator can configure. Each property's initial value is its default.
 package struct Settings: Sendable {
@@ -97,7 +99,7 @@ package struct Settings: Sendable {
     /// How long a simple token is valid after its last use, in seconds.
     package var tokenSeconds: UInt64 = 300
     /// The cost of hashing a password: 2^cost rounds.
-    package var bcryptCost = 10
+    package var bcryptCost = Bcrypt.defaultCost
 
     // MARK: Limits
     /// The maximum size of the database; 0 means 2 GiB, a negative value no limit.
@@ -113,8 +115,8 @@ package struct Settings: Sendable {
     /// The same threshold, for defragmenting at startup.
     package var bootstrapDefragMegabytes: UInt64 = 0
     package var maxTxnOperations: UInt64 = 128
-    /// The maximum size of a request. The default is 1.5 MiB.
-    package var maxRequestBytes: UInt64 = 1_572_864
+    /// The maximum size of a request.
+    package var maxRequestBytes: UInt64 = 1536 << 10
     package var maxClientMemoryBytes: UInt64 = 1 << 30
     /// `maxClientMemoryBytes`, raised if necessary to fit a few of the largest requests and their responses.
     package var clientMemoryBytes: Int {
@@ -221,7 +223,7 @@ package struct Settings: Sendable {
 
     // MARK: Experiments
     /// The size of each WAL segment. Small segments let many clusters share one disk.
-    package var logFileBytes: UInt64 = 64_000_000
+    package var logFileBytes = UInt64(SegmentSize.defaultBytes)
     /// Whether clients may inject network and disk faults (HTTPEndpoints/FaultEndpoint.swift).
     package var injectsFaults = false
     /// Whether clients on other machines may do so, too.

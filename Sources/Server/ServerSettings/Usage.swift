@@ -27,7 +27,7 @@ package enum Usage {
         for group in FlagTable.groups {
             text += "\n\(group.title):\n"
             for (position, flag) in group.flags.enumerated() {
-                text += "  --\(flag.name) '\(flag.defaultValue)'\n"
+                text += "  --\(flag.name) '\(flag.defaultText)'\n"
 
                 // When consecutive flags share a help text, print it once, after the last of them.
                 let isRepeated = position + 1 < group.flags.count && group.flags[position + 1].help == flag.help

@@ -154,8 +154,7 @@ extension Settings {
     }
 
     private func configureAuth(_ options: inout Member.Options) {
-        let defaultTokenSeconds: UInt64 = 300
-        options.tokenMilliseconds = Int64(tokenSeconds == 0 ? defaultTokenSeconds : tokenSeconds) * 1000
+        options.tokenMilliseconds = Int64(tokenSeconds == 0 ? Settings().tokenSeconds : tokenSeconds) * 1000
         let cost = bcryptCost
         options.hashPassword = { ByteSlice(utf8: Bcrypt.hash($0, cost: cost) ?? "") }
     }
