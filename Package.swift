@@ -587,7 +587,9 @@ let tests: [Target] = [
     testSuite("Tests/Modules/System/GzipCodingTests", dependencies: ["Bytes", "GzipCoding", "TestSupport"]),
     testSuite("Tests/Modules/System/YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"]),
     testSuite("Tests/Modules/System/BcryptTests", dependencies: ["Bcrypt", "Bytes"]),
-    testSuite("Tests/Modules/System/EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files", "SystemLibc"]),
+    testSuite(
+        "Tests/Modules/System/EventLoopTests",
+        dependencies: ["Bytes", "EventLoop", "Files", "ServerProcess", "SystemLibc"]),
     testSuite("Tests/Modules/System/HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"]),
     testSuite(
         "Tests/Modules/System/TraceFilesTests",
@@ -596,10 +598,13 @@ let tests: [Target] = [
             "TraceFiles",
         ]),
     testSuite(
-        "Tests/Modules/Net/HTTPTests", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "TLS"]),
+        "Tests/Modules/Net/HTTPTests",
+        dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "ServerProcess", "TLS"]),
     testSuite(
         "Tests/Modules/Net/GRPCTests",
-        dependencies: ["Bytes", "EventLoop", "GRPC", "GzipCoding", "HTTP", "HTTP2Session", "RawClient"]),
+        dependencies: [
+            "Bytes", "EventLoop", "GRPC", "GzipCoding", "HTTP", "HTTP2Session", "RawClient", "ServerProcess",
+        ]),
     testSuite(
         "Tests/Modules/Net/PeersTests",
         dependencies: [

@@ -6,6 +6,7 @@ internal import GRPC
 internal import HTTP
 internal import HTTP2Session
 internal import RawClient
+internal import ServerProcess
 internal import Testing
 
 /// A handler on the server that records its events.
@@ -72,7 +73,7 @@ final class TestServer {
         limits(&httpLimits)
         grpc = GRPCServer(options)
         server = HTTPServer(on: loop, limits: httpLimits, memory: ClientMemory(limit: memory, on: loop), service: grpc)
-        address = try server.listen(at: Endpoint("127.0.0.1:0")!.resolve()[0])
+        address = try server.listen(at: FreePorts.takeAddress())
         var clientOptions = GRPCChannelOptions()
         clientOptions.backoff = Backoff(base: 20_000_000, limit: 100_000_000)
         client(&clientOptions)
@@ -502,7 +503,7 @@ final class SilentServer: SocketHandler {
     func balancesAcrossEndpoints() throws {
         let test = try TestServer()
         let second = HTTPServer(on: test.loop, service: test.grpc)
-        let other = try second.listen(at: Endpoint("127.0.0.1:0")!.resolve()[0])
+        let other = try second.listen(at: FreePorts.takeAddress())
         test.channel.setEndpoints([Endpoint("\(test.address)")!, Endpoint("\(other)")!])
         test.channel.connect()
         #expect(test.loop.run { test.channel.readyCount == 2 })

@@ -5,6 +5,7 @@ internal import EventLoop
 internal import HTTP
 internal import HTTP2Session
 internal import RawClient
+internal import ServerProcess
 internal import TLS
 internal import Testing
 
@@ -78,8 +79,7 @@ final class TestServer {
         var limits = HTTPLimits()
         configure(&limits)
         server = HTTPServer(on: loop, limits: limits, memory: ClientMemory(limit: memory, on: loop), service: service)
-        address = try server.listen(
-            at: Endpoint("127.0.0.1:0")!.resolve()[0], tls: tls, acceptsPlain: acceptsPlain)
+        address = try server.listen(at: FreePorts.takeAddress(), tls: tls, acceptsPlain: acceptsPlain)
         server.report = { [unowned self] in events.append($0) }
     }
 

@@ -2,6 +2,7 @@
 
 internal import Bytes
 internal import EventLoop
+internal import ServerProcess
 internal import Testing
 
 /// Sends back what it receives, or what the test provides.
@@ -209,9 +210,7 @@ private final class EchoHandler: SocketHandler {
     @Test("if no server is listening, the error names the call, the address and a remedy")
     func connectionRefused() throws {
         let loop = EventLoop()
-        let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { $0.close() }
-        let address = listener.address
-        listener.close()
+        let address = try FreePorts.takeAddress()
         let client = EchoHandler()
         _ = Socket.connect(to: address, on: loop, handler: client)
         run(loop) { client.closeCount == 1 }
