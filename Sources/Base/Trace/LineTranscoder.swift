@@ -73,9 +73,9 @@ package struct LineTranscoder: ~Copyable {
     package mutating func line(_ record: ByteView, at time: TraceTime?) throws(TraceError) -> EventSequence {
         let start = buffer.count
         reader = CompactReader(record)
-        let header = reader.header()
-        guard let row = Event.table.row(header.number) else {
-            throw reader.error.map(TraceError.corrupt) ?? .unknownNumber(UInt64(header.number))
+        let header = reader.readHeader()
+        guard let row = Event.table.row(header.kind) else {
+            throw reader.error.map(TraceError.corrupt) ?? .unknownKind(UInt64(header.kind))
         }
 
         // Write the envelope: time, identity, causes and message.
@@ -83,9 +83,9 @@ package struct LineTranscoder: ~Copyable {
         buffer.reserve(record.count + estimatedOverheadBytes)
         begin(time)
         buffer.append(decimal: header.sequence.rawValue)
-        let causes = reader.causes(header.shape)
+        let causes = reader.readCauseCount(header.shape)
         if causes > 0 { append(causes: causes, of: header.sequence) }
-        if let message = reader.message(header.shape) { append(message) }
+        if let message = reader.readMessage(header.shape) { append(message) }
 
         // Write the event's name and fields. The row calls our visitor methods below, once per field.
         buffer.append(row.jsonField.view)
@@ -104,10 +104,10 @@ package struct LineTranscoder: ~Copyable {
 
     private mutating func append(causes: Int, of sequence: EventSequence) {
         buffer.append(literal: ",\"causes\":[")
-        buffer.append(decimal: reader.cause(of: sequence).rawValue)
+        buffer.append(decimal: reader.readCause(of: sequence).rawValue)
         for _ in 1..<causes {
             buffer.append(UInt8(ascii: ","))
-            buffer.append(decimal: reader.cause(of: sequence).rawValue)
+            buffer.append(decimal: reader.readCause(of: sequence).rawValue)
         }
         buffer.append(UInt8(ascii: "]"))
     }
@@ -245,7 +245,7 @@ extension LineTranscoder: FieldVisiting {
         begin(name)
         buffer.append(UInt8(ascii: "["))
         needsComma = false
-        for _ in 0..<reader.count() {
+        for _ in 0..<reader.readCount() {
             var placeholder = blank
             element(&placeholder, &self)
         }
@@ -266,11 +266,11 @@ extension LineTranscoder: FieldVisiting {
 // would not fit in the processor's instruction cache.
 extension LineTranscoder {
     @inline(never)
-    private mutating func appendUnsigned() { buffer.append(decimal: reader.number()) }
+    private mutating func appendUnsigned() { buffer.append(decimal: reader.readNumber()) }
 
     @inline(never)
     private mutating func appendSigned() {
-        let number = reader.zigzag()
+        let number = reader.readZigzag()
         if number < 0 { buffer.append(UInt8(ascii: "-")) }
         buffer.append(decimal: number.magnitude)
     }
@@ -278,13 +278,13 @@ extension LineTranscoder {
     @inline(never)
     private mutating func appendIdentifier() {
         buffer.append(UInt8(ascii: "\""))
-        buffer.append(hex: reader.fixed())
+        buffer.append(hex: reader.readFixed())
         buffer.append(UInt8(ascii: "\""))
     }
 
     @inline(never)
     private mutating func appendBool() {
-        if reader.byte() != 0 { buffer.append(literal: "true") } else { buffer.append(literal: "false") }
+        if reader.readByte() != 0 { buffer.append(literal: "true") } else { buffer.append(literal: "false") }
     }
 
     @inline(never)
@@ -298,7 +298,7 @@ extension LineTranscoder {
     private mutating func appendText() {
         // Strings are rare and can contain anything, so the general JSONWriter escapes them.
         var text = JSONWriter()
-        text.string(reader.byteString().lossyText)
+        text.string(reader.readByteString().lossyText)
         let written = text.finish()
         buffer.append(written.view)
     }
@@ -307,7 +307,7 @@ extension LineTranscoder {
     @inline(never)
     private mutating func appendEscaped() {
         buffer.append(UInt8(ascii: "\""))
-        let bytes = reader.byteString()
+        let bytes = reader.readByteString()
         buffer.reserve(bytes.count + 8)
         var position = 0
         // Most keys need no escaping, and eight such bytes can be copied at once.

@@ -219,7 +219,7 @@ public final class TraceRecorder {
         let second = extraCause == first ? .none : extraCause
         precondition(first < next && second < next, "Trace-E3: a cause comes before its effect")
         var cursor = CompactCursor(reserved)
-        cursor.begin(next, number, first, second, message)
+        cursor.begin(sequence: next, kind: number, firstCause: first, secondCause: second, message: message)
         return cursor
     }
 
@@ -231,8 +231,9 @@ public final class TraceRecorder {
         for extraCause in extraCauses where extraCause != .none && !causes.contains(extraCause) {
             causes.append(extraCause)
         }
+        let next = EventSequence(rawValue: sequence.rawValue + 1)
         var cursor = CompactCursor(reserved)
-        cursor.begin(EventSequence(rawValue: sequence.rawValue + 1), number, causes: causes, message: message)
+        cursor.begin(sequence: next, kind: number, causes: causes, message: message)
         return cursor
     }
 
