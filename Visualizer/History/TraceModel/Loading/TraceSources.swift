@@ -18,6 +18,16 @@ extension HistoryLoader {
     private static var maxInvalidLines: Int { 100 }
     private static var chunkBytes: Int { 1 << 20 }
 
+    /// Loads every event of a cluster, however long the files are.
+    package static func fullHistory(of cluster: ClusterChoice = .latest, in files: [String], on disk: some Disk)
+        throws(DiskError) -> CausalHistory
+    {
+        var loader = HistoryLoader()
+        loader.cluster = cluster
+        for file in files { try loader.load(file, on: disk) }
+        return loader.finish()
+    }
+
     /// Adds the records from a trace file, or from every trace file in a directory.
     package mutating func load(_ path: String, on disk: some Disk) throws(DiskError) {
         for file in try Self.files(at: path, on: disk) { try loadFile(file, on: disk) }
@@ -29,6 +39,23 @@ extension HistoryLoader {
         lines.feed(text)
         addCompleteLines(&lines, from: source)
         reportIncompleteLine(bytes: lines.unfinishedBytes, in: source)
+    }
+
+    /// Adds the records in part of a trace. `bytes` must start at a line boundary.
+    mutating func load(_ bytes: Range<Int>, of trace: TraceScanner, on disk: some Disk) throws(DiskError) {
+        for file in trace.files where file.bytes.overlaps(bytes) {
+            // Since the file was listed, a running member may have deleted it or removed its idle events.
+            let currentSize = try disk.status(of: file.path)?.size ?? 0
+            guard currentSize >= file.bytes.count else { continue }
+
+            let part = file.bytes.clamped(to: bytes)
+            let offset = part.lowerBound - file.bytes.lowerBound
+            var text = ByteBuffer()
+            _ = try disk.open(file.path, .reading).read(part.count, at: offset, into: &text)
+            var lines = TraceLines()
+            lines.feed(TraceScanner.completeLines(in: text.view, startsAtLine: true))
+            addCompleteLines(&lines, from: file.path)
+        }
     }
 
     /// Lists the trace files in a directory, sorted by name. Any other path is returned as it is.

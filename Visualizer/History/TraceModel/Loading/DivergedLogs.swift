@@ -1,0 +1,75 @@
+// DivergedLogs.swift: reading far enough back to show how a repaired Raft log came to differ from the leader's.
+//
+// A member that comes back from an outage lacks entries, or has some that were never committed. The leader repairs its
+// log (RepairEpisode.swift), and a diagram shows the logs side by side, with each entry's term:
+//
+//     index           5  6  7  8  9
+//     leader          1  1  2  2  2
+//     n3              1  1  1  1           diverges at index 7
+//
+//     n3's trace      --- appends 5 to 8 ---|======== unavailable ========|--[### repair ###]--->
+//                                                                                 window
+//
+// We only know an entry's term from the event that appended it, which may be minutes before the window that we read in
+// full (RunWindows.swift). So we estimate the index at which the logs diverge, and search backward for the appends.
+//
+// READ NEXT  RunExcerpts.swift
+
+import Disk
+import Identifiers
+import Trace
+
+extension RunReader {
+    /// Every member's append events, from just before the logs in `episode` diverged up to the start of `window`.
+    func appendsSinceDivergence(in episode: Episode, before window: ClosedRange<Int64>) -> [TraceRecord] {
+        guard let index = divergenceIndex(in: episode, during: window) else { return [] }
+        return traces.flatMap { appends(in: $0, from: index, before: window) }
+    }
+
+    /// Estimates where the log that `episode` repairs began to differ from the leader's. Nil if there's no evidence.
+    private func divergenceIndex(in episode: Episode, during window: ClosedRange<Int64>) -> LogIndex? {
+        let outageStart = episode.unavailableSince ?? episode.start
+        var candidates: [LogIndex] = []
+        for (trace, outline) in zip(traces, outlines) where outline.member == episode.members.first {
+            // A member that merely fell behind has the leader's log up to about its last append before the outage.
+            let outagePosition = trace.bytes(during: outageStart...outageStart, on: disk).lowerBound
+            let lastAppend = trace.last(of: [EntriesAppended.kind], before: outagePosition, on: disk)
+            candidates += lastAppend.compactMap { EntriesAppended.payload(of: $0.event)?.first }
+
+            // If it had to discard entries during the repair, the logs already differed at the first of those.
+            let recordsInWindow = outline.records.filter { record in
+                let moment = (record.time?.wall ?? 0) &+ trace.clockOffset
+                return window.contains(moment)
+            }
+            candidates += recordsInWindow.compactMap { EntriesTruncated.payload(of: $0.event)?.first }
+        }
+        return candidates.min()
+    }
+
+    /// One member's append events from just before a log index up to the start of `window`.
+    private func appends(in trace: TraceScanner, from index: LogIndex, before window: ClosedRange<Int64>)
+        -> [TraceRecord]
+    {
+        let end = trace.bytes(during: window, on: disk).lowerBound
+        var records: [TraceRecord] = []
+
+        // Work backward through the files, taking all their appends until we reach one that starts early enough.
+        for file in trace.files.reversed() where file.bytes.lowerBound < end {
+            let appends = trace.records(of: [EntriesAppended.kind], in: file.bytes.clamped(to: 0..<end), on: disk)
+            if let oldestNeeded = appends.lastIndex(where: { startsEarlyEnough($0, for: index) }) {
+                records += appends[oldestNeeded...]
+                break
+            }
+            records += appends
+        }
+        return records
+    }
+
+    /// Whether an append starts at least two entries before `index`: at 5 or lower in the example above. That
+    /// margin lets a diagram show entries on which the logs still agree, as well as those on which they differ.
+    private func startsEarlyEnough(_ append: TraceRecord, for index: LogIndex) -> Bool {
+        guard let appended = EntriesAppended.payload(of: append.event) else { return false }
+        let secondIndex = appended.first.after
+        return secondIndex < index
+    }
+}
