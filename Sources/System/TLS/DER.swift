@@ -4,6 +4,9 @@
 //
 //     30 06   87 04 7f 00 00 01      a list (30) of 6 bytes, with one IP address (87) of 4 bytes: 127.0.0.1
 //
+// Standards describe these structures in a notation called ASN.1. A field that it marks [n] has the tag 0x80 + n, or
+// 0xa0 + n if the field contains further values.
+//
 // OpenSSL's decoders refuse some extensions that Go can read, and repair others that it can't. So where our verdict
 // depends on what's in an extension, we read it ourselves.
 //
@@ -13,6 +16,8 @@
 struct DER: Hashable {
     /// Stands for bytes that aren't valid DER. No real value has this tag, so it fails any check of the tag.
     private static let malformed = DER(tag: 0, content: [])
+    /// The tag of an object identifier (OID).
+    static let identifierTag: UInt8 = 6
 
     let tag: UInt8
     let content: ArraySlice<UInt8>
@@ -31,7 +36,7 @@ struct DER: Hashable {
     }
 
     /// Whether this is an object identifier (OID), a sequence of numbers such as 2.5.29.17.
-    var isIdentifier: Bool { tag == 6 && !content.isEmpty }
+    var isIdentifier: Bool { tag == Self.identifierTag && !content.isEmpty }
 
     /// Whether this is an OID whose numbers fit in 31 bits. Each byte has 7 bits, and its top bit means "continued".
     var isSmallIdentifier: Bool {

@@ -3,7 +3,7 @@
 // Our members share clusters and CAs with Go etcd, so we should accept the certificates that it accepts, and never one
 // that it refuses. OpenSSL's defaults differ from Go's in both directions, so the work is divided:
 //
-//     1. limits       the peer sent few certificates, with keys that Go knows             ChainRules.swift
+//     1. limits       the peer sent few certificates, with keys that Go knows             KeyRules.swift
 //     2. chain        the signatures lead to a trusted certificate, and none has expired  OpenSSL
 //     3. Go's rules   the format is valid, the CAs may sign, this use is allowed          ChainRules.swift
 //     4. host         a server's certificate is valid for the host that we dialed         HostName.swift
