@@ -13,7 +13,7 @@ from pathlib import Path
 
 import grpc
 from piped_prompt import flat
-from timeline_rows import eventually
+from trace_polling import eventually
 
 from harness.api import METHODS, pb
 from harness.faults.network import Network

@@ -46,18 +46,18 @@ def named(text):
 
 
 def cuts(*sides):
-    """Returns a fault such as ("cut", "n1", "n2") for every link between members on different sides."""
+    """Returns every link between members on different sides, as a sorted pair such as ("n1", "n2")."""
     return {
-        ("cut", *sorted(link))
+        tuple(sorted(link))
         for pair in itertools.combinations(sides, 2)
         for link in itertools.product(*pair)
         if link[0] != link[1]
     }
 
 
-def is_healed(fault, reply):
-    """Whether `heal` ended a fault such as ("cut", "n1", "n2"): it must involve every member that the reply names."""
-    return set(named(reply)) <= set(fault)
+def is_healed(members, reply):
+    """Whether `heal` ended a fault that involves these members. They must include everyone the reply names."""
+    return set(named(reply)) <= set(members)
 
 
 def cuts_after(before, verb, reply, members):

@@ -17,7 +17,8 @@ from explanations import explain
 from faulty_clusters import Lab, Probe, outage_in
 from piped_prompt import flat
 from recorded_clusters import put, read_events
-from timeline_rows import eventually, parse
+from timeline_rows import parse
+from trace_polling import eventually
 
 from harness.api import pb
 from harness.members import STEADY, retry, wait_for

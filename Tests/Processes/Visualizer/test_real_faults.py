@@ -18,7 +18,7 @@ from explanations import HEALTHY, explain
 from faulty_clusters import Lab, Probe, outage_in
 from piped_prompt import flat
 from recorded_clusters import read_events
-from timeline_rows import eventually
+from trace_polling import eventually
 
 from harness.api import pb
 from harness.faults import injection

@@ -15,7 +15,12 @@ from pathlib import Path
 import pytest
 from piped_prompt import DELETED, MISSING, Prompt, flat
 from test_true_headlines import roles, settle, succeeds_quickly, written
-from timeline_rows import check_faults, check_requests, check_timeline, eventually, leaders, parse, read_rows
+from timeline_checks import check_timeline, leaders
+from timeline_faults import check_faults
+from timeline_requests import check_requests
+from timeline_rows import parse
+from timeline_zoom import read_rows
+from trace_polling import eventually
 
 from harness.members import PATIENCE, Cluster, wait_for
 from harness.servers import CHECKS_TIMING, program, work_directory

@@ -12,7 +12,7 @@ import time
 
 import pytest
 from piped_prompt import DELETED, MISSING, Prompt, flat
-from timeline_rows import check_timeline
+from timeline_checks import check_timeline
 
 from harness.members import PATIENCE, wait_for
 from harness.servers import wanted_seeds

@@ -12,7 +12,7 @@ import pytest
 from faulty_clusters import Lab
 from piped_prompt import Prompt, flat
 from recorded_clusters import read_events
-from timeline_rows import eventually
+from trace_polling import eventually
 
 from harness.api import pb
 from harness.faults import injection

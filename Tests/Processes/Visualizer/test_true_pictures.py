@@ -25,7 +25,7 @@ from playground_truth import CLOCK_ERROR, named
 from recorded_clusters import read_events
 from replay_facts import Facts, poor_sentences
 from test_true_headlines import roles, settle, written
-from timeline_rows import eventually
+from trace_polling import eventually
 
 from harness.members import PATIENCE, wait_for
 from harness.servers import IS_LONG, wanted_seeds, work_directory
@@ -570,7 +570,7 @@ def random_repair(choose, truth):
     """A command that ends the faults of a single member or link."""
     verbs = {"pause": "resume", "slow": "heal", "hang": "heal"}
     repairs = [f"{verbs[fault.kind]} {fault.member}" for fault in truth.faults if fault.kind in verbs]
-    return choose.choice(repairs + [f"heal {one} {other}" for _, one, other in sorted(truth.cuts)] or ["status"])
+    return choose.choice(repairs + [f"heal {one} {other}" for one, other in sorted(truth.cuts)] or ["status"])
 
 
 def random_run(seed, members):

@@ -1,0 +1,61 @@
+"""commanded_faults.py: works out which faults a timeline should show, from the commands typed at the playground.
+
+We read the members' names from each reply, because the command may only say `kill leader`.
+
+A test must heal a member's cut links before restarting it. We forget those cuts when the member goes down, but its
+peers keep blocking their ends, so after a restart the cluster would have cuts that we don't expect.
+"""
+
+import re
+
+from fault_sets import DOWN_KINDS, after_event, cut_links, with_cut_links, without_masked_faults
+from playground_truth import LINK_COMMANDS, cuts_after, is_healed, named
+
+#: The event that each command should cause on the timeline.
+EVENTS = {
+    "kill": "crashes",
+    "stop": "stopped",
+    "start": "restarts",
+    "pause": "paused",
+    "resume": "resumes",
+    "slow-disk": "disk slows",
+    "hang-disk": "disk hangs",
+}
+#: Lines that we skip when looking for names. An error can name a member that the command didn't affect.
+UNRELATED_LINE = re.compile(r"^(?:Error|load)\b.*\n", re.MULTILINE)
+
+
+def faults_after_each_command(prompt):
+    """Returns a (command, faults) pair for each command in the prompt's transcript that changed the faults."""
+    steps = []
+    faults = set()
+    members = set(prompt.names)
+    for command, reply in prompt.transcript:
+        verb = command.split()[0]
+        if verb == "add":
+            members.update(named(without_unrelated_lines(reply)))
+
+        before = faults
+        faults = without_masked_faults(after_command(faults, verb, reply, members))
+        if faults != before:
+            steps.append((command, faults))
+    return steps
+
+
+def after_command(faults, verb, reply, members):
+    """Returns the faults after one command. `members` names everyone in the cluster."""
+    succeeded = "Error:" not in reply
+    report = without_unrelated_lines(reply)
+    if verb in EVENTS:
+        return after_event(faults, EVENTS[verb], named(report))
+    if verb in LINK_COMMANDS and succeeded:
+        links = cuts_after(cut_links(faults), verb, report, members)
+        return with_cut_links(faults, links)
+    if verb == "heal":
+        # `heal` doesn't restart a member that is down.
+        return {fault for fault in faults if fault.kind in DOWN_KINDS or not is_healed(fault.members, report)}
+    return faults
+
+
+def without_unrelated_lines(reply):
+    return UNRELATED_LINE.sub("", reply)
