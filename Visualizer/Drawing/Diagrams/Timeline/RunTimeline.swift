@@ -30,7 +30,7 @@ extension Timeline {
         try self.init(run.phases, request.names, request.filter, hasSymptoms: hasSymptoms)
 
         // These notes come first, so that episodes can attach their numbers to them.
-        for event in run.pointFaults { addPointFault(at: event, in: run.history) }
+        for event in run.flaggedEvents { addEventFlag(at: event, in: run.history) }
         for election in run.elections { addTransfers(of: election, in: run.history) }
 
         let formatter = ElectionFormatter(request, run.phases)
@@ -98,8 +98,8 @@ extension Timeline {
 
     // MARK: - Faults and leadership transfers
 
-    /// Flags an injected fault that's reported as a single event rather than an interval, such as packet loss.
-    private mutating func addPointFault(at event: Int, in history: CausalHistory) {
+    /// Flags a single event, such as the start of packet loss, with its description from the event list.
+    private mutating func addEventFlag(at event: Int, in history: CausalHistory) {
         let member = history.member(at: event)
         let description = EventFormatter(names: names).sentence(at: event, in: history).text
         let text = Typography.printable("\(names[member]) \(description)")

@@ -58,7 +58,7 @@ extension Timeline {
         case .diskRecovered: "\(name)'s disk recovers"
         case .cut(let links): describe(cutting: links, change.after.value)
         case .restored(let links): describe(restoring: links, change.after.value)
-        // `addPointFault` reports a delay, together with any packet loss that came with it.
+        // `addEventFlag` reports a delay, together with any packet loss that came with it.
         case .delayed: nil
         }
     }

@@ -110,8 +110,8 @@ package struct RunSummary {
         addTruncations(to: &catchUps)
         let requestEpisodes = requests.individual.filter(\.value.isEpisode).compactMap(\.value.episode)
 
-        // Number the episodes in the order that the timeline marks them. An election is marked at its cause, which can be
-        // well before the first timeout. Those that are marked together keep the order they have here.
+        // Number the episodes in the order that the timeline marks them. An election is marked at its cause, which can
+        // be well before the first timeout. Those that are marked together keep the order they have here.
         let changes = history.changeSteps(in: phases)
         var unsorted = elections.map { (episode: $0.episode, moment: $0.markedMoment(changes)) }
         unsorted += (catchUps + requestEpisodes).map { (episode: $0, moment: $0.start) }
@@ -120,14 +120,19 @@ package struct RunSummary {
         for index in episodes.indices { episodes[index].number = index + 1 }
     }
 
-    /// The events of injected faults that the timeline shows as points rather than intervals, such as packet loss.
-    package var pointFaults: [Int] {
-        HistoryCursor(history, only: EventKinds(FaultInjected.kind)).remainingEvents.filter { event in
-            switch history.payload(FaultInjected.self, at: event)?.fault {
-            case .messagesDisturbed, .diskFails: true
-            case .messagesNormal: !isReplacedDelay(endingAt: event)
-            default: false
-            }
+    /// The events that the timeline flags one by one. To add a kind of event, list it here.
+    package var flaggedEvents: [Int] {
+        let kinds = EventKinds(FaultInjected.kind)
+        return HistoryCursor(history, only: kinds).remainingEvents.filter { !isShownAsInterval($0) }
+    }
+
+    /// Whether an event only starts or ends an injected fault that the timeline already shows, such as a cut link.
+    private func isShownAsInterval(_ event: Int) -> Bool {
+        guard let injected = history.payload(FaultInjected.self, at: event) else { return false }
+        return switch injected.fault {
+        case .messagesDisturbed, .diskFails: false
+        case .messagesNormal: isReplacedDelay(endingAt: event)
+        default: true
         }
     }
 
