@@ -57,7 +57,7 @@ struct CompactHeader {
 package struct CompactReader {
     private let record: ByteView
     private var position = 0
-    /// The first error.
+    /// The first error. It gives the position, but calls every kind of corruption `.truncated`.
     private(set) var error: ByteError?
 
     init(_ record: ByteView) { self.record = record }

@@ -4,7 +4,7 @@
 // record to JSON later. Compact records are never stored on disk, so the format may change with every version.
 //
 // Here's event 17, which reports that WAL write 7 is durable, and with it the Raft log through index 300. It has one
-// cause, meaning an earlier event that led to it:
+// cause, meaning an earlier event that led to it. The first row has its bytes, in hex:
 //
 //     sequence   kind            shape        causes        message   the event's fields, in order
 //     01 11      21              02           01 02                   01 07       02 2C 01
@@ -53,27 +53,27 @@ struct CompactShape {
 
 // MARK: - Writing everything before the fields
 
-/// Writes one record: first call `begin`, then let the event pass its fields to the cursor. It consists of two
-/// pointers, which stay in registers.
+/// Writes one record: first call `begin`, then let the event pass its fields to the cursor. It only wraps a
+/// `RecordCursor`, which is small enough to stay in registers.
 @frozen
 public struct CompactCursor {
-    @usableFromInline var fields: RecordCursor
+    @usableFromInline var output: RecordCursor
 
     @inlinable
-    init(_ fields: RecordCursor) { self.fields = fields }
+    init(_ output: RecordCursor) { self.output = output }
 
     /// Writes everything before the fields. The causes must be earlier events.
     @inline(never)
     mutating func begin(sequence: EventSequence, kind: UInt8, causes: [EventSequence], message: MessageName?) {
         precondition(causes.allSatisfy { $0 < sequence }, "Trace-E3: a cause comes before its effect")
         let shape = CompactShape(causeCount: causes.count, hasMessage: message != nil)
-        fields.append(number: sequence.rawValue)
-        fields.append(byte: kind)
-        fields.append(byte: shape.byte)
-        if shape.hasSeparateCount { fields.append(number: UInt64(causes.count)) }
+        output.append(number: sequence.rawValue)
+        output.append(byte: kind)
+        output.append(byte: shape.byte)
+        if shape.hasSeparateCount { output.append(number: UInt64(causes.count)) }
 
         // A cause is usually recent, so its distance takes fewer bytes than its sequence would.
-        for cause in causes { fields.append(number: sequence.rawValue - cause.rawValue) }
+        for cause in causes { output.append(number: sequence.rawValue - cause.rawValue) }
         if let message { append(message) }
     }
 
@@ -90,17 +90,17 @@ public struct CompactCursor {
         // Writing the sequence, kind and shape together takes one bounds check instead of three. The low byte is
         // stored first, so that's where the kind goes.
         let kindAndShape = UInt16(kind) | UInt16(shape.byte) << 8
-        fields.append(number: sequence.rawValue, bytes: kindAndShape)
+        output.append(number: sequence.rawValue, bytes: kindAndShape)
 
-        if firstCause != .none { fields.append(number: sequence.rawValue &- firstCause.rawValue) }
-        if secondCause != .none { fields.append(number: sequence.rawValue &- secondCause.rawValue) }
+        if firstCause != .none { output.append(number: sequence.rawValue &- firstCause.rawValue) }
+        if secondCause != .none { output.append(number: sequence.rawValue &- secondCause.rawValue) }
         if let message { append(message) }
     }
 
     @inline(__always)
     private mutating func append(_ message: MessageName) {
-        fields.append(fixed: message.connection.rawValue)
-        fields.append(number: message.ordinal)
+        output.append(fixed: message.connection.rawValue)
+        output.append(number: message.ordinal)
     }
 }
 
@@ -113,40 +113,40 @@ public struct CompactCursor {
 extension CompactCursor: FieldVisiting {
     /// Writes a number.
     @inlinable @inline(__always)
-    public mutating func unsigned(_ name: StaticString?, _ value: inout UInt64) { fields.append(number: value) }
+    public mutating func unsigned(_ name: StaticString?, _ value: inout UInt64) { output.append(number: value) }
 
     /// Writes a number in zigzag encoding: 0, -1, 1, -2 become 0, 1, 2, 3, so small negative values stay short too.
     @inlinable @inline(__always)
     public mutating func signed(_ name: StaticString?, _ value: inout Int64) {
         // The lowest bit holds the sign, and the other bits are inverted if the value is negative.
         let allOnesIfNegative = value >> 63
-        fields.append(number: UInt64(bitPattern: (value << 1) ^ allOnesIfNegative))
+        output.append(number: UInt64(bitPattern: (value << 1) ^ allOnesIfNegative))
     }
 
     /// Writes all eight bytes, because IDs and hashes are rarely small.
     @inlinable @inline(__always)
-    public mutating func identifier(_ name: StaticString?, _ value: inout UInt64) { fields.append(fixed: value) }
+    public mutating func identifier(_ name: StaticString?, _ value: inout UInt64) { output.append(fixed: value) }
 
     /// Writes one byte.
     @inlinable @inline(__always)
-    public mutating func bool(_ name: StaticString?, _ value: inout Bool) { fields.append(byte: value ? 1 : 0) }
+    public mutating func bool(_ name: StaticString?, _ value: inout Bool) { output.append(byte: value ? 1 : 0) }
 
     /// Writes the length as a number, followed by the bytes. So do `view` and `text`.
     @inlinable @inline(__always)
-    public mutating func data(_ name: StaticString?, _ value: inout TraceBytes) { value.append(to: &fields) }
+    public mutating func data(_ name: StaticString?, _ value: inout TraceBytes) { value.append(to: &output) }
 
     @inlinable @inline(__always)
-    public mutating func view(_ name: StaticString?, _ value: inout ByteView) { fields.append(value) }
+    public mutating func view(_ name: StaticString?, _ value: inout ByteView) { output.append(value) }
 
     public mutating func text(_ name: StaticString?, _ value: inout String) {
         let bytes = ByteSlice(utf8: value)
-        fields.append(bytes.view)
+        output.append(bytes.view)
     }
 
     /// Writes one byte. A "word" is an enum case, such as the role `leader`, which JSON spells out by name.
     @inlinable @inline(__always)
     public mutating func word<Word: TraceWord>(_ name: StaticString?, _ value: inout Word) {
-        fields.append(byte: value.rawValue)
+        output.append(byte: value.rawValue)
     }
 
     /// Writes the element count as a number, followed by the elements. Only readers need `blank`.
@@ -154,7 +154,7 @@ extension CompactCursor: FieldVisiting {
     public mutating func list<Element>(
         _ name: StaticString?, _ values: inout [Element], blank: Element, _ element: (inout Element, inout Self) -> Void
     ) {
-        fields.append(number: UInt64(values.count))
+        output.append(number: UInt64(values.count))
         // Visit a copy of each element. Visiting the elements in place would copy the whole array whenever it is
         // shared.
         for value in values {
@@ -170,7 +170,8 @@ extension CompactCursor: FieldVisiting {
 
 // MARK: - Writing a whole record
 
-/// Writes compact records, and owns the memory of one. Each record overwrites the previous one.
+/// Encodes existing records, such as those read from a trace file. Each overwrites the previous one. A running member
+/// doesn't use this type, and writes straight into its trace buffer with a cursor instead (Tracer.swift).
 public struct CompactWriter: ~Copyable {
     var block = RecordBlock(capacity: 512)
 
@@ -186,7 +187,7 @@ public struct CompactWriter: ~Copyable {
             cursor.begin(
                 sequence: record.sequence, kind: Payload.kind.number, causes: record.causes, message: record.message)
             payload.encode(into: &cursor)
-            if block.keep(cursor.fields) { return }
+            if block.keep(cursor.output) { return }
         }
     }
 

@@ -242,7 +242,7 @@ public final class TraceRecorder {
     @usableFromInline
     func end(_ cursor: CompactCursor) -> EventSequence {
         let next = EventSequence(rawValue: sequence.rawValue + 1)
-        guard let reserved = sink.commit(cursor.fields, sequence: next, from: origin, in: &block) else {
+        guard let reserved = sink.commit(cursor.output, sequence: next, from: origin, in: &block) else {
             reserved = block.cursor
             return .none
         }

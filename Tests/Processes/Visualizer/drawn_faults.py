@@ -54,12 +54,14 @@ def links_cut_by(row):
 
     n1 isolated, partition n2 n3 | n4 n5, link n4-n5 cut
     """
+    # If nobody is isolated, the first part comes out empty.
     isolated_part, _, other_parts = row.note.rpartition(" isolated")
     current_members = [name for name, cell in row.lanes.items() if cell]
     isolation_cuts = cuts(named(isolated_part), current_members)
 
-    sides = [named(side) for side in other_parts.split("|")]
-    partition_cuts = cuts(*sides)
+    partition = re.search(r"partition ([^,]+)", other_parts)
+    sides = partition[1].split("|") if partition else []
+    partition_cuts = cuts(*map(named, sides))
 
     return isolation_cuts | partition_cuts | listed_links(other_parts)
 
@@ -81,6 +83,7 @@ def check_lanes(row, next_row, faults):
     if is_last_row or next_row.clock != row.clock:
         check_member_symbols(row, faults)
 
+    # The marks for cut links are only spot-checked: where they can explain a slow request, and in the final state.
     if is_last_row or notes.ARRIVAL.fullmatch(row.note):
         check_cuts_are_marked(row, faults)
 

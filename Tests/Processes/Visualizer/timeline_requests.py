@@ -31,7 +31,7 @@ class Request:
 
 
 def check_requests(prompt, rows):
-    """Checks that every put, del, transaction and single-key get has its own row, and that no write is made up."""
+    """Checks that each request with a predictable result has its own row, and that no write is made up."""
     unclaimed = reply_notes(rows)
     for request in sent_requests(prompt):
         unclaimed.remove(find_note(request, unclaimed))
@@ -70,7 +70,7 @@ def expected_result(verb, reply):
     if "Error:" in reply:
         return notes.FAILURE
     if verb == "get":
-        # A get prints the key and then its value, or nothing if the key doesn't exist.
+        # The tests only get single keys. That prints the key and its value, or nothing if the key doesn't exist.
         return re.escape(reply.split()[-1]) if reply else "not found"
 
     # A put prints OK, and a del prints how many keys it deleted.
@@ -84,7 +84,7 @@ def expected_transaction_result(reply):
         return r"revision \d+|OK"
     if reply.startswith("FAILURE"):
         return "comparison failed"
-    # Without a reply, etcdctl was killed, and the transaction may have had any outcome.
+    # etcdctl reported an error or was killed, so the transaction may have had any outcome.
     return None
 
 

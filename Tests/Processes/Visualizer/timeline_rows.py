@@ -50,8 +50,8 @@ CELL = re.compile(
 #: The rest of a line after the lanes, such as "[3] ┌ put b 1 via n2".
 AFTER_LANES = re.compile(
     r"""
-    (?P<episodes> \[ [-\d,]+ \] )?
-    [ ┌├│└]*            # brackets
+    (?P<episodes> \[ [-\d,]+ \] )?      # [3], [3,4] or [3-5]
+    [ ┌├│└]*                            # the brackets that join requests to their replies
     (?P<note> .* )
     """,
     re.VERBOSE,
@@ -65,7 +65,7 @@ class Row:
     is_outage: bool
     #: Each member's cell by name, such as {"n1": "│", "n2": "(█)3"}.
     lanes: dict
-    #: The numbers in the episode label, such as ["3"].
+    #: The numbers printed in the episode label: ["3"] for [3], and only ["3", "5"] for [3-5].
     episodes: list
     note: str
 

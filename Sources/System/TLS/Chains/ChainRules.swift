@@ -14,6 +14,7 @@
 // rule is intricate and rarely matters, ours is simpler and stricter (Tutorials/reference/differences.md).
 //
 //     subject, issuer   the names of a certificate's owner, and of the CA that signed it
+//     self-issued       has the same subject and issuer, like a root or a CA that has replaced its own key
 //     extension         an optional field, such as the subject alternative names (SANs): the owner's hosts and IPs
 //     OID               object identifier: numbers such as 2.5.29.17 that name an extension, algorithm or policy
 //     NID               OpenSSL's own integer for an OID that it knows
@@ -27,7 +28,8 @@ import Bytes
 /// Each function returns the first reason to refuse, or nil.
 ///
 /// Certificates are public, so a stranger can send a trusted one along with any others. The peer only proves that it
-/// has the key after these checks, which is why they must take linear time.
+/// has the key after these checks, so they must be cheap. A peer can only send ten certificates, but each may hold
+/// thousands of names or extensions, and we must never compare all of those with each other.
 enum ChainRules {
     /// Checks the keys that a peer sent, before OpenSSL uses them. An unusual key can make a signature slow to verify.
     static func problem(withKeysOf sent: [Certificate]) -> String? {

@@ -72,7 +72,7 @@ extension Certificate {
             generalNames.contains { $0 != .other }
         case NID_name_constraints:
             // Go must know the type of every name, or it couldn't enforce them all.
-            NameConstraints(of: self)?.all.contains(.other) == false
+            NameConstraints(of: self)?.hasOnlyKnownNameTypes ?? false
         default:
             false
         }

@@ -22,7 +22,7 @@ extension Certificate {
     func nameConstraintProblem(_ below: [Certificate]) -> String? {
         guard let constraints = NameConstraints(of: self) else { return nil }
 
-        // OpenSSL exempts an intermediate CA that has its issuer's name, so nobody has checked that CA's SANs.
+        // OpenSSL exempts a self-issued intermediate CA, so nobody has checked that CA's SANs.
         let intermediates = below.dropFirst()
         if intermediates.contains(where: { $0.isSelfIssued && !$0.generalNames.isEmpty }) {
             return "has name constraints, which we can't apply to an intermediate CA with its issuer's name"
@@ -83,6 +83,8 @@ struct NameConstraints {
 
     /// Go requires at least one constraint, and must be able to parse them all.
     var isWellFormed: Bool { !all.isEmpty && all.allSatisfy(\.isValidConstraint) }
+
+    var hasOnlyKnownNameTypes: Bool { !all.contains(.other) }
 
     /// Go finds a range by binary search, which can miss one that's written as 10.0.0.5/8 if there are others.
     var hasAmbiguousRanges: Bool {

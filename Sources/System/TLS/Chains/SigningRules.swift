@@ -14,6 +14,7 @@ internal import COpenSSL
 extension Certificate {
     /// Whether the extended key usage allows this side to present the certificate. In a CA, it limits every certificate
     /// below. Go ignores the other extensions that restrict a peer's own certificate, keyUsage and nsCertType.
+    /// OpenSSL doesn't, so PeerVerification.swift turns its check off and calls this instead.
     func mayBeUsed(by side: TLSContext.Side) -> Bool {
         let wanted = side == .server ? XKU_SSL_SERVER : XKU_SSL_CLIENT
         // SAFETY: only reads the certificate. Without the extension, all bits are set.
@@ -27,7 +28,7 @@ extension Certificate {
         let isMarkedAsCA = unsafe X509_get_extension_flags(x509) & UInt32(EXFLAG_CA) != 0
         if isVersion3, !isMarkedAsCA { return "lacks basicConstraints=CA:TRUE" }
 
-        // OpenSSL doesn't count an intermediate CA that has its issuer's name. Go counts them all.
+        // OpenSSL doesn't count a self-issued intermediate CA. Go counts them all.
         let maxIntermediates = unsafe X509_get_pathlen(x509)
         let hasLimit = maxIntermediates >= 0
         let intermediateCount = below.count - 1

@@ -28,10 +28,12 @@ extension RunReader {
 
     /// Estimates where the log that `episode` repairs began to differ from the leader's. Nil if there's no evidence.
     private func divergenceIndex(in episode: Episode, during window: ClosedRange<Int64>) -> LogIndex? {
-        let outageStart = episode.unavailableSince ?? episode.start
+        // An episode lists the members that were repaired, and we go by the first one.
+        let repairedMember = episode.members.first
         var candidates: [LogIndex] = []
-        for (trace, outline) in zip(traces, outlines) where outline.member == episode.members.first {
+        for (trace, outline) in zip(traces, outlines) where outline.member == repairedMember {
             // A member that merely fell behind has the leader's log up to about its last append before the outage.
+            let outageStart = episode.unavailableSince ?? episode.start
             let outagePosition = trace.bytes(during: outageStart...outageStart, on: disk).lowerBound
             let lastAppend = trace.last(of: [EntriesAppended.kind], before: outagePosition, on: disk)
             candidates += lastAppend.compactMap { EntriesAppended.payload(of: $0.event)?.first }

@@ -108,20 +108,20 @@ package struct RunReader<D: Disk> {
             for trace in traces { try loader.load(0..<trace.size, of: trace, on: disk) }
         }
         var history = loader.finish()
-        addSkippedLoad(to: &history)
+        addBulkRequests(to: &history)
         return history
     }
 
     /// Adds the bulk requests of a load test, for which an outline keeps only a start, an end and an outcome.
-    private func addSkippedLoad(to history: inout CausalHistory) {
+    private func addBulkRequests(to history: inout CausalHistory) {
         let span = history.span
         for outline in outlines {
             guard let member = outline.member, history.members.contains(member) else { continue }
 
             // These requests aren't events, so the loader hasn't converted their wall-clock times to moments.
             let offset = history.clockOffset(of: member, at: span.upperBound)
-            let corrected = outline.load.map { Interval($0.start &+ offset, $0.end &+ offset, $0.value) }
-            history.skippedLoad += corrected.filter { $0.start >= span.lowerBound && $0.end <= span.upperBound }
+            let corrected = outline.bulkRequests.map { Interval($0.start &+ offset, $0.end &+ offset, $0.value) }
+            history.bulkRequests += corrected.filter { $0.start >= span.lowerBound && $0.end <= span.upperBound }
         }
     }
 

@@ -28,7 +28,7 @@ extension RunReader {
     }
 
     /// Returns the outline plus every event near the start and the end of `focus`, which is a period in `overview`.
-    /// `episode` is the one to be drawn.
+    /// `episode` is the one to be drawn, or nil if the focus isn't one of the timeline's episodes.
     package func history(around focus: ClosedRange<Int64>, for episode: Episode?, in overview: CausalHistory)
         throws(DiskError) -> CausalHistory
     {
@@ -62,14 +62,15 @@ extension RunReader {
             for record in appendsSinceDivergence(in: episode, before: lastWindow) { loader.add(record) }
         }
 
+        // This range spans both windows, so it includes any gap between them, of which we only have the outline.
         var history = loader.finish()
         history.detailedRange = firstWindow.lowerBound...max(firstWindow.upperBound, lastWindow.upperBound)
 
         // Tell the diagram if the outcome may lie beyond what we've read, so it doesn't conclude that there was none.
         // The outline shows how every election and individual request ended, but not how a log repair did.
-        let outlineHasOutcome = episode != nil && episode?.kind != .replication
+        let outcomeNeedsDetail = episode == nil || episode?.kind == .replication
         let runOutlastsWindows = history.detailedRange.upperBound < history.span.upperBound
-        history.mayContinue = !outlineHasOutcome && runOutlastsWindows
+        history.mayContinue = outcomeNeedsDetail && runOutlastsWindows
         return history
     }
 

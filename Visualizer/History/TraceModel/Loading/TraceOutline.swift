@@ -25,7 +25,7 @@ struct TraceOutline: Sendable {
     private enum PendingRequest {
         /// Its events are kept.
         case individual
-        /// It's summarized at this index in `load`.
+        /// It's summarized at this index in `bulkRequests`.
         case sampledLoad(index: Int)
         /// It's load that a bounded outline leaves out.
         case skippedLoad
@@ -48,7 +48,7 @@ struct TraceOutline: Sendable {
     private static let maxStoreEvents = 600
 
     /// The load requests, timed by the member's wall clock.
-    private(set) var load: [Interval<LoadRequest>] = []
+    private(set) var bulkRequests: [Interval<LoadRequest>] = []
     private(set) var problems = TraceProblems()
 
     private let isBounded: Bool
@@ -294,18 +294,18 @@ struct TraceOutline: Sendable {
         return burstLength > RunRequests.burst.count + 1
     }
 
-    /// Adds a request to `load`, unless the outline is bounded and already has a recent sample.
+    /// Adds a request to `bulkRequests`, unless the outline is bounded and already has a recent sample.
     private mutating func sampleLoad(_ request: RequestReceived, at time: Int64) -> PendingRequest {
         let isWrite = !request.isRead
         if isBounded {
             // A recent write can stand in for any request, but a recent read only for another read. So an interval has
             // at most two samples.
-            for sample in load.suffix(2) where time &- sample.start < Self.loadSamplingInterval {
+            for sample in bulkRequests.suffix(2) where time &- sample.start < Self.loadSamplingInterval {
                 if sample.value.isWrite || !isWrite { return .skippedLoad }
             }
         }
-        load.append(Interval(time, time, LoadRequest(isWrite: isWrite)))
-        return .sampledLoad(index: load.count - 1)
+        bulkRequests.append(Interval(time, time, LoadRequest(isWrite: isWrite)))
+        return .sampledLoad(index: bulkRequests.count - 1)
     }
 
     /// Records a request's outcome, and returns whether to keep the event that reported it.
@@ -313,8 +313,8 @@ struct TraceOutline: Sendable {
         switch pendingRequests.removeValue(forKey: request) {
         case .individual: return true
         case .sampledLoad(let index):
-            load[index].end = max(time, load[index].start)
-            load[index].value.reply = reply
+            bulkRequests[index].end = max(time, bulkRequests[index].start)
+            bulkRequests[index].value.reply = reply
             return false
         case .skippedLoad, nil: return false
         }

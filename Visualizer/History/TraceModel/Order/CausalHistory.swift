@@ -90,10 +90,10 @@ package struct CausalHistory: Sendable {
     package let isExcerpt: Bool
     /// Whether the traces may go on after that part, with an outcome that we haven't read.
     package internal(set) var mayContinue = false
-    /// The range of `moments` in which every event was read.
+    /// The range of `moments` in which events were read in full. It can have one unread gap (RunWindows.swift).
     package var detailedRange = Int64.min...Int64.max
     /// Bulk requests that were summarized instead of being loaded as events (TraceOutline.swift).
-    var skippedLoad: [Interval<LoadRequest>] = []
+    var bulkRequests: [Interval<LoadRequest>] = []
 
     // MARK: - Event storage
 

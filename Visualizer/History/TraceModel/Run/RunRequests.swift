@@ -102,7 +102,7 @@ package struct RunRequests {
     /// Collects the history's requests. Those that are still pending last until `end`.
     init(_ history: CausalHistory, _ store: StoreActivity, end: Int64) {
         self.history = history
-        load = history.skippedLoad
+        load = history.bulkRequests
         staleReads = StaleReadDetector(history)
 
         var bursts: [[Interval<RunRequest>]] = []
