@@ -32,17 +32,17 @@ extension ServerLog {
     /// Warns if `directory` doesn't look like a data directory. With the wrong `--data-dir`, the server would otherwise
     /// silently start as a new, empty member.
     func warnAboutUnexpectedFiles(in directory: String) {
-        let names = (try? FileSystem().list(directory)) ?? []
-        let expectedNames = ["member", "proxy", "fixtures", "lost+found"]
-        for name in names.sorted() where !expectedNames.contains(name) {
+        let files = (try? FileSystem().list(directory)) ?? []
+        let expectedFiles = ["member", "proxy", "fixtures", "lost+found"]
+        for file in files.sorted() where !expectedFiles.contains(file) {
             warn("found invalid file under data directory") {
-                $0.text("filename", name)
+                $0.text("filename", file)
                 $0.text("data-dir", directory)
             }
         }
 
         // An easy mistake is to pass <data-dir>/member, which we recognize by its name and its snap subdirectory.
-        guard names.contains("snap"), directory.split(separator: "/").last == "member" else { return }
+        guard files.contains("snap"), directory.split(separator: "/").last == "member" else { return }
         warn(
             "the data directory is one level too deep, so this server does not find its data. Stop it, and start it with "
                 + "--data-dir=\(parentPath(of: directory))")
