@@ -1,4 +1,4 @@
-"""test_flags.py: each flag of etcd 3.4 to 3.7 has its effect, or the server says why not.
+"""test_flags.py: each flag, ours or etcd's (3.4 to 3.7), has its effect, or the server says why not.
 
 The table in Sources/Server/ServerSettings/Flags.swift classifies each flag, and `etcd --help` prints it in these
 groups:
@@ -10,7 +10,7 @@ groups:
     obsolete    ignored without a warning, as in etcd
 
 A flag that works needs a test: a row in EFFECTS or ELSEWHERE, or a test in a file test_flags_of_*.py whose docstring
-names the flag.
+names the flag. For a row in EFFECTS, also pass the flag to the first server in `pair`.
 """
 
 import ast

@@ -3,6 +3,7 @@
 // `Settings` follows etcd's flags, where durations are usually in nanoseconds and 0 or a negative number often has a
 // special meaning. The member knows nothing about flags, so this file converts the units and fills in the defaults. It
 // also supplies what a deterministic member can't get by itself: a clock, random seeds and salted password hashes.
+// MemberLoader.swift then sets the options that depend on more than flags, such as `renewalConnections`.
 //
 // Many limits go through `threshold`, which in production just returns its first argument. The whole-server simulation
 // substitutes smaller values, so that a few keys exercise the code written for millions (Thresholds.swift).
