@@ -25,7 +25,7 @@ CHECKOUT = Path(__file__).resolve().parents[4]
 CORE_LAYERS = ["Consensus", "Storage", "StateMachine", "Member"]
 
 #: Invariants and assertions are tests themselves, flaws are deliberate bugs, and tracing only observes.
-IGNORED_FILES = re.compile(r"Invariants|Trac|Flaws|Generated")
+IGNORED_FILES = re.compile(r"Invariants|Trace|Tracing|Flaws|Generated")
 IGNORED_CODE = re.compile(r"\btrace\.|[Ff]law|\bhas\(\[?\.|Poison|precondition|fatalError")
 
 #: A line comment, a multiline string, or a one-line string whose interpolations may contain quotes and parentheses.
