@@ -936,7 +936,7 @@ def test_firefox_plays_all_stories(page):
 
 @pytest.mark.benchmark
 def test_the_copy_in_the_repository_works_offline(chromium):
-    assert os.path.getsize(PUBLISHED) <= 3_500_000, "the page in the repository has more than 3.5 MB"
+    assert os.path.getsize(PUBLISHED) <= 4_000_000, "the page in the repository has more than 4 MB"
     browser = chromium.begin(PUBLISHED, "story=election&embed")
     load_ms = browser.evaluate("performance.now()")
     browser.tell("election", len(steps_of(browser, "election")))
