@@ -84,25 +84,24 @@ struct ProofTests {
         ],
         .readOne: [
             "responses-sent", "member-started", "range-evaluated", "read-index-requested", "read-index-known",
-            "read-queued", "request-completed", "request-received", "revision-written",
+            "read-queued", "request-completed", "request-received",
         ],
         .readSerializable: [
             "responses-sent", "member-started", "range-evaluated", "request-completed", "request-received",
-            "revision-written",
         ],
         .readBehind: [
             "responses-sent", "entries-applied", "member-started", "range-evaluated", "read-index-requested",
-            "read-index-known", "read-queued", "request-completed", "request-received", "revision-written",
+            "read-index-known", "read-queued", "request-completed", "request-received",
         ],
         .readThree: [
             "member-started", "raft-message-received", "raft-message-sent", "range-evaluated", "read-index-known",
             "read-queued", "read-round-started", "read-round-confirmed", "request-completed", "request-received",
-            "revision-written", "role-changed",
+            "role-changed",
         ],
         .readFollower: [
             "responses-sent", "entries-applied", "member-started", "raft-message-received", "raft-message-sent",
             "range-evaluated", "read-index-known", "read-queued", "read-round-started", "read-round-confirmed",
-            "request-completed", "request-received", "revision-written", "role-changed",
+            "request-completed", "request-received", "role-changed",
         ],
         .readUnconfirmed: [
             "responses-sent", "member-started", "raft-message-received", "raft-message-sent", "read-queued",
@@ -145,7 +144,7 @@ struct ProofTests {
         ],
         .realRead: [
             "responses-sent", "member-started", "range-evaluated", "request-completed", "request-received",
-            "revision-written", "role-changed",
+            "role-changed",
         ],
         .realKeys: [
             "compaction-scheduled", "compaction-step", "member-started", "range-evaluated", "request-completed",
