@@ -103,6 +103,7 @@ package final class Diagnosis {
 
         // Fallbacks, for when we haven't found a cause.
         findHints()
+        findUnclearLeaderChange()
         findFailingElections()
         findStuckMembers()
         findSymptoms()

@@ -219,12 +219,10 @@ extension Diagnosis {
 
     /// Explains the remaining unplanned elections by what the old leader logged around that time.
     func findLeaderChanges() {
-        if hasCompleteTraces { return }
         var unclearElections: [Election] = []
-        for election in elections {
+        for election in elections where needsExplanation(election) {
             let time = election.time
-            guard let oldLeader = election.oldLeader, !isBlamed(oldLeader) else { continue }
-            guard !isExplained(election.fact), !isPlanned(time) else { continue }
+            guard let oldLeader = election.oldLeader else { continue }
 
             let stepDowns = evidence[.steppedDown].between(time - Timing.electionWindow, time + Timing.electionWindow)
             let wasReplaced = oldLeader != election.newLeader
@@ -238,6 +236,12 @@ extension Diagnosis {
             }
         }
         reportMissedHeartbeats(before: unclearElections)
+    }
+
+    /// Whether this is a change of leader that no trace, finding or planned operation accounts for.
+    private func needsExplanation(_ election: Election) -> Bool {
+        guard !hasCompleteTraces, let oldLeader = election.oldLeader else { return false }
+        return !isBlamed(oldLeader) && !isExplained(election.fact) && !isPlanned(election.time)
     }
 
     /// If the leader was silent for an election timeout on both sides of `time`, returns the next line it logged.
@@ -265,7 +269,7 @@ extension Diagnosis {
         let hasLogs = [oldLeader, first.newLeader].contains { leadershipHistory[$0] != nil }
         let hasCampaign = !evidence[.campaign].between(time - Timing.electionWindow, time).isEmpty
         let lostLeaderFirst = failures.contains { $0.time < time }
-        guard hasLogs || hasCampaign || lostLeaderFirst else { return reportUnclearChange(first, from: oldLeader) }
+        guard hasLogs || hasCampaign || lostLeaderFirst else { return }
 
         let likelyReason =
             if !lateHeartbeats.isEmpty {
@@ -293,7 +297,11 @@ extension Diagnosis {
                 ]))
     }
 
-    private func reportUnclearChange(_ election: Election, from oldLeader: String) {
+    /// Reports a change of leader that may have been a transfer. That says so little that any hint comes first.
+    func findUnclearLeaderChange() {
+        guard let election = elections.first(where: needsExplanation), let oldLeader = election.oldLeader else {
+            return
+        }
         report(
             Finding(
                 "The leader changed from \(oldLeader) to \(election.newLeader)",
