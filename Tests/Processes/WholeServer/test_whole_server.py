@@ -70,9 +70,16 @@ def test_a_cluster_keeps_up_with_a_steady_load_over_slow_links():
         run(seed, "--liveness")
 
 
-def test_a_lock_keeps_its_promises_to_clients_that_cancel_and_retry():
+@pytest.mark.parametrize(
+    "seeds",
+    [
+        pytest.param(range(FIRST, FIRST + 3), id="first"),
+        pytest.param(range(FIRST + 3, FIRST + (200 if IS_LONG else 20)), id="rest", marks=pytest.mark.prerelease),
+    ],
+)
+def test_a_lock_keeps_its_promises_to_clients_that_cancel_and_retry(seeds):
     """test_lock_checker.py shows that such runs find the bugs that locks used to have."""
-    for seed in range(FIRST, FIRST + (200 if IS_LONG else 20)):
+    for seed in seeds:
         run(seed, "--locks")
 
 
