@@ -11,7 +11,8 @@
 //                                                                                 window
 //
 // We only know an entry's term from the event that appended it, which may be minutes before the window that we read in
-// full (RunWindows.swift). So we estimate the index at which the logs diverge, and search backward for the appends.
+// full (RunWindows.swift). So we estimate the index at which the logs diverge, and search backward for the appends. The
+// reader's budget doesn't limit this search.
 //
 // READ NEXT  RunExcerpts.swift
 
@@ -28,11 +29,12 @@ extension RunReader {
 
     /// Estimates where the log that `episode` repairs began to differ from the leader's. Nil if there's no evidence.
     private func divergenceIndex(in episode: Episode, during window: ClosedRange<Int64>) -> LogIndex? {
-        // An episode lists the members that were repaired, and we go by the first one.
+        // The diagram is about the episode's first member (RepairEpisode.swift).
         let repairedMember = episode.members.first
         var candidates: [LogIndex] = []
         for (trace, outline) in zip(traces, outlines) where outline.member == repairedMember {
-            // A member that merely fell behind has the leader's log up to about its last append before the outage.
+            // If the member merely fell behind, the logs part ways somewhere around its last append before the outage.
+            // We take the index at which that append starts.
             let outageStart = episode.unavailableSince ?? episode.start
             let outagePosition = trace.bytes(during: outageStart...outageStart, on: disk).lowerBound
             let lastAppend = trace.last(of: [EntriesAppended.kind], before: outagePosition, on: disk)
@@ -45,17 +47,19 @@ extension RunReader {
             }
             candidates += recordsInWindow.compactMap { EntriesTruncated.payload(of: $0.event)?.first }
         }
+
+        // An early estimate only costs extra reading, while a late one would miss terms that the diagram needs.
         return candidates.min()
     }
 
-    /// One member's append events from just before a log index up to the start of `window`.
+    /// One member's append events from just before a log index up to the start of `window`, in no particular order.
     private func appends(in trace: TraceScanner, from index: LogIndex, before window: ClosedRange<Int64>)
         -> [TraceRecord]
     {
         let end = trace.bytes(during: window, on: disk).lowerBound
         var records: [TraceRecord] = []
 
-        // Work backward through the files, taking all their appends until we reach one that starts early enough.
+        // Work backward through the files, and stop at the newest append that starts early enough.
         for file in trace.files.reversed() where file.bytes.lowerBound < end {
             let appends = trace.records(of: [EntriesAppended.kind], in: file.bytes.clamped(to: 0..<end), on: disk)
             if let oldestNeeded = appends.lastIndex(where: { startsEarlyEnough($0, for: index) }) {
@@ -67,8 +71,8 @@ extension RunReader {
         return records
     }
 
-    /// Whether an append starts at least two entries before `index`: at 5 or lower in the example above. That
-    /// margin lets a diagram show entries on which the logs still agree, as well as those on which they differ.
+    /// Whether an append starts at least two entries before `index`, so at 5 or lower if `index` is 7. That margin lets
+    /// a diagram show entries on which the logs still agree, as well as those on which they differ.
     private func startsEarlyEnough(_ append: TraceRecord, for index: LogIndex) -> Bool {
         guard let appended = EntriesAppended.payload(of: append.event) else { return false }
         let secondIndex = appended.first.after

@@ -1,4 +1,4 @@
-// RunExcerpts.swift: reading a fixed amount of long traces, for the playground's live page.
+// RunExcerpts.swift: reading a fixed amount of long traces, for the playground's live page and its replays.
 //
 // The live page keeps one reader, calls `update` as the files grow, and asks for an excerpt at the time it's showing.
 // Every member gets an equal share of the excerpt's bytes. A busy member's share covers less time than a quiet one's,
@@ -64,12 +64,15 @@ extension RunReader {
 }
 
 extension RecentEventCache {
-    /// Finds enough events before an excerpt to draw the end of each Raft log, the election timers and the leader's
-    /// view of its followers.
+    /// Finds the last few events before an excerpt, which tell us what to draw when it starts.
     static var forExcerpts: RecentEventCache {
         let kinds = [
-            EntriesAppended.kind, WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind, EntryApplied.kind,
-            RevisionWritten.kind, ProgressChanged.kind, TimeoutDrawn.kind,
+            // The end of the Raft log, and how much of it is durable, committed and applied.
+            EntriesAppended.kind, WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind,
+            // What the latest entries did to the store.
+            EntryApplied.kind, RevisionWritten.kind,
+            // A leader's view of its followers, and the election timer.
+            ProgressChanged.kind, TimeoutDrawn.kind,
         ]
         return RecentEventCache(kinds: kinds, countPerKind: 8)
     }

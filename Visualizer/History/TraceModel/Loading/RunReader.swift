@@ -14,7 +14,7 @@
 //     entry point   adds every event                     used for
 //     `overview`    only if the traces are short         the timeline
 //     `history`     near an episode's start and end      a diagram of that episode (RunWindows.swift)
-//     `excerpt`     from a given time, or the newest     the playground's live page (RunExcerpts.swift)
+//     `excerpt`     from a given time, or the newest     the live page and replays (RunExcerpts.swift)
 //
 // Times are in nanoseconds, on one of two clocks. A trace file has its member's wall-clock times, but members' clocks
 // can disagree. A history has corrected times, called moments, that are comparable across members (DisplayOrder.swift):
@@ -29,10 +29,11 @@ import Trace
 
 /// Builds histories from the trace files of one run, however long it was.
 package struct RunReader<D: Disk> {
+    /// Which cluster to show if the run had several, as it does after a restore.
     package var cluster = ClusterChoice.latest
-    /// The names of the members that are known to be running.
+    /// The names of the members that are known to be running, so that we don't take their silence for a crash.
     package var running: Set<String> = []
-    /// See `HistoryLoader.runningCheckedAt`.
+    /// The wall-clock time at which `running` was checked. Nil unless the members are on this machine.
     package var runningCheckedAt: Int64?
 
     let disk: D
@@ -90,7 +91,7 @@ package struct RunReader<D: Disk> {
         for index in traces.indices { outlines[index].read(traces[index], on: disk) }
     }
 
-    /// The wall-clock time from which every member still has its trace, or nil if none has deleted its oldest files.
+    /// The wall-clock time up to which some member has deleted its trace. Nil if they all still have their first file.
     package var deletedUntil: Int64? {
         let trimmedTraces = traces.filter { trace in
             guard let oldest = trace.files.first else { return false }
@@ -125,7 +126,8 @@ package struct RunReader<D: Disk> {
         }
     }
 
-    /// Returns a loader that already contains the outlines, if there are any. Every entry point starts with this.
+    /// Returns a loader that already contains the outlines, if there are any. Every entry point starts with this. The
+    /// loader sorts its records and drops duplicates, so what we add may overlap the outlines and come in any order.
     func loaderWithOutlines() -> HistoryLoader {
         var loader = HistoryLoader()
         loader.cluster = cluster

@@ -6,8 +6,8 @@
 //     focus                  |-----------------------------------|
 //     windows          [#####|#####]                         [###|###]
 //
-// Each window is as wide as the reader's budget allows, so it's narrower where the cluster was busy. The focus and the
-// windows are ranges of moments, not of wall-clock times (RunReader.swift).
+// Each window gets the reader's whole budget and is as wide as that allows, so it's narrower where the cluster was
+// busy. The focus and the windows are ranges of moments, not of wall-clock times (RunReader.swift).
 //
 // READ NEXT  DivergedLogs.swift
 
@@ -20,7 +20,7 @@ extension RunReader {
     private static var minRadius: Int64 { 1 << 26 }
     /// The first step by which we try to widen a window: about 137 s.
     private static var maxRadiusStep: Int64 { 1 << 37 }
-    /// How far a window has to extend past the end of the focus. If it doesn't, the end gets a window of its own.
+    /// Unless the first window reaches this far past the end of the focus, the end gets a window of its own.
     private static var marginAfterFocus: Int64 { 200_000_000 }
     /// The events that say how much of a member's Raft log is written, durable, committed and applied.
     private static var logProgressKinds: [EventKind] {
@@ -28,7 +28,8 @@ extension RunReader {
     }
 
     /// Returns the outline plus every event near the start and the end of `focus`, which is a period in `overview`.
-    /// `episode` is the one to be drawn, or nil if the focus isn't one of the timeline's episodes.
+    /// `episode` is the one to be drawn, or nil if the focus isn't one of the timeline's episodes. Only call this if
+    /// `isOutlined`, since the overview of short traces already has every event.
     package func history(around focus: ClosedRange<Int64>, for episode: Episode?, in overview: CausalHistory)
         throws(DiskError) -> CausalHistory
     {
@@ -57,13 +58,14 @@ extension RunReader {
             if needsSecondWindow { try load(lastWindow, of: trace, into: &loader) }
         }
 
-        // When a leader repairs a follower's log, the two logs may have diverged long before the window.
+        // In a replication episode, a leader repairs a follower's log. The logs may have diverged long ago.
         if let episode, episode.kind == .replication {
             for record in appendsSinceDivergence(in: episode, before: lastWindow) { loader.add(record) }
         }
 
-        // This range spans both windows, so it includes any gap between them, of which we only have the outline.
         var history = loader.finish()
+
+        // This range spans both windows, so it includes any gap between them, of which we only have the outline.
         history.detailedRange = firstWindow.lowerBound...max(firstWindow.upperBound, lastWindow.upperBound)
 
         // Tell the diagram if the outcome may lie beyond what we've read, so it doesn't conclude that there was none.
