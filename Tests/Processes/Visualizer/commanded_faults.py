@@ -44,17 +44,27 @@ def faults_after_each_command(prompt):
 
 def after_command(faults, verb, reply, members):
     """Returns the faults after one command. `members` names everyone in the cluster."""
-    succeeded = "Error:" not in reply
-    report = without_unrelated_lines(reply)
+    relevant_lines = without_unrelated_lines(reply)
     if verb in EVENTS:
-        return after_event(faults, EVENTS[verb], named(report))
-    if verb in LINK_COMMANDS and succeeded:
-        links = cuts_after(cut_links(faults), verb, report, members)
+        # If the command failed, the remaining lines only name the members that it did affect.
+        return after_event(faults, EVENTS[verb], named(relevant_lines))
+    if verb in LINK_COMMANDS and "Error:" not in reply:
+        links = cuts_after(cut_links(faults), verb, relevant_lines, members)
         return with_cut_links(faults, links)
     if verb == "heal":
-        # `heal` doesn't restart a member that is down.
-        return {fault for fault in faults if fault.kind in DOWN_KINDS or not is_healed(fault.members, report)}
+        return after_heal(faults, relevant_lines)
     return faults
+
+
+def after_heal(faults, reply):
+    """`heal` ends every fault, `heal n1` those that involve n1, and `heal n1 n2` only the cut between those two.
+
+    None of them restarts a member that is down. A `heal` that failed names nobody, so it counts as ending every fault.
+    The test has to make that true with another `heal` before it injects anything new.
+    """
+    healed = {fault for fault in faults if is_healed(fault.members, reply)}
+    still_down = {fault for fault in faults if fault.kind in DOWN_KINDS}
+    return (faults - healed) | still_down
 
 
 def without_unrelated_lines(reply):

@@ -38,11 +38,12 @@ def after_note(faults, row):
     """Returns the faults after this row's note, or None if the note isn't about a fault or a repair."""
     if note := notes.MEMBER_FAULT.fullmatch(row.note):
         return after_event(faults, note["event"], [note["member"]])
+    if row.note == "network heals":
+        return with_cut_links(faults, set())
     if notes.NETWORK.fullmatch(row.note):
+        # Such a note only adds cuts. If a partition replaces earlier ones, a separate note says that those ended.
         new_cuts = links_cut_by(row)
-        if not new_cuts:
-            # The note is "network heals".
-            return with_cut_links(faults, set())
+        assert new_cuts, f"the note names no link: {row.note}"
         return with_cut_links(faults, cut_links(faults) | new_cuts)
     if notes.LINKS_RESTORED.fullmatch(row.note):
         return with_cut_links(faults, cut_links(faults) - listed_links(row.note))
@@ -76,15 +77,14 @@ def listed_links(text):
 
 def check_lanes(row, next_row, faults):
     """Checks a row's lanes against the faults after its note. `next_row` is None for the last row."""
-    is_last_row = next_row is None
     check_new_fault_is_shown(row)
 
     # Simultaneous notes share their lanes, so only the last of them has to show exactly the current faults.
-    if is_last_row or next_row.clock != row.clock:
+    if next_row is None or next_row.clock != row.clock:
         check_member_symbols(row, faults)
 
-    # The marks for cut links are only spot-checked: where they can explain a slow request, and in the final state.
-    if is_last_row or notes.ARRIVAL.fullmatch(row.note):
+    # The marks for cut links are only spot-checked, in the rows where they can explain a slow request.
+    if notes.ARRIVAL.fullmatch(row.note):
         check_cuts_are_marked(row, faults)
 
 

@@ -32,7 +32,7 @@ ROLE_SYMBOLS = {"leader": "█", "follower": "│", "learner": "┊", "-": "×"}
 
 
 def check_timeline(prompt):
-    """Checks the whole run, which must have been healed and have a quorum. Returns its rows."""
+    """Checks the whole run and returns its rows. A minority may still be down, but no other fault may remain."""
     try:
         return eventually(lambda: check_once(prompt))
     except AssertionError as error:

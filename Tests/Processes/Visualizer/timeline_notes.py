@@ -85,7 +85,7 @@ SYMPTOM = re.compile(
 )
 
 #: "n1 steps down", "n4 added as a learner"
-MEMBER_CHANGE = re.compile(
+OTHER_MEMBER_EVENT = re.compile(
     one_of(
         r"\S+ (?:starts|campaigns|steps down)",
         r"\S+ (?:hands|fails to hand) over to .+",
@@ -111,7 +111,7 @@ ALL_KINDS = [
     REPLY,
     LEADER,
     SYMPTOM,
-    MEMBER_CHANGE,
+    OTHER_MEMBER_EVENT,
     CLIENT_ACTIVITY,
     EMPTY,
 ]

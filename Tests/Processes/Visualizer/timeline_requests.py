@@ -31,7 +31,7 @@ class Request:
 
 
 def check_requests(prompt, rows):
-    """Checks that each request with a predictable result has its own row, and that no write is made up."""
+    """Checks that each request with a predictable result has its own row, and that no put or del is made up."""
     unclaimed = reply_notes(rows)
     for request in sent_requests(prompt):
         unclaimed.remove(find_note(request, unclaimed))
@@ -104,6 +104,8 @@ def find_note(request, unclaimed):
         f"no row says `{request.expected_result}` for `{request.command}`, whose reply was {request.reply!r}"
     )
 
+    # A client doesn't print its write's revision, so we only know the first and the last that it could have. A del that
+    # found no key has no revision, and doesn't count as acknowledged.
     write = request.write
     if write and write.is_acknowledged:
         candidates = [note for note in candidates if write.first <= revision_in(note) <= write.last]

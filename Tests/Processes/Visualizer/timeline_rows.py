@@ -11,14 +11,18 @@ Time runs down the page. Each member has a column, called its lane, and each row
     9.9 s   █   (░)   │
 
 A "!" means that writes were unavailable. [3] numbers an episode, a part of the run that has a diagram of its own, and
-the bracket ┌ └ joins a request to its reply. The last row has no note and shows the final state. In the lanes:
+the bracket ┌ │ └ joins a request to its reply. The last row has no note and shows the final state. In the lanes:
 
     roles      █ leader    │ follower    ▓ candidate    ░ knows no leader    ┊ learner
     states     × down      = paused      z stalled      - silent             ? unknown
     network    ( ) can't reach a quorum                 / link cut
     marks      ~ slow disk               # hung disk    * inferred
-    symptoms   d waiting for disk        a not applying                      > gets no replies
+    symptoms   d waiting for disk        a not applying entries              > gets no replies
     digits     a new term
+
+Symbols combine, so (█) is a leader that can't reach a quorum. A member is paused if we froze it on purpose, stalled
+if it reported that its event loop didn't run, and silent if others stopped hearing from it. An inferred state was
+deduced from the other members' traces.
 
 timeline_notes.py lists the possible notes, and timeline_checks.py compares the rows with what really happened.
 """
@@ -117,6 +121,7 @@ def find_columns(header):
 def parse_line(line, columns):
     clock = line[: columns.clock_end].strip()
     lanes = parse_lanes(line, columns)
+    # The "!" follows the time after one space. A line that continues a long note has neither.
     is_outage = bool(clock) and line[columns.clock_end + 1] == "!"
     rest = AFTER_LANES.fullmatch(line[columns.lanes_end :].rstrip())
     episodes = re.findall(r"\d+", rest["episodes"] or "")

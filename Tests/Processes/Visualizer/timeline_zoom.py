@@ -24,7 +24,8 @@ SCREEN_WIDTH = 400
 def read_rows(directory, start=0, end=None):
     """Returns one row per note, then one with the final state, and checks that we know the wording of every note.
 
-    `start` and `end` are in seconds, and cover the whole run by default.
+    `start` and `end` are in seconds, and cover the whole run by default. If the window starts later than the run, its
+    first row shows the initial state.
     """
     rows = draw_window(directory, start, end)
     if any(MERGED.search(row.note) for row in rows):
@@ -32,6 +33,7 @@ def read_rows(directory, start=0, end=None):
         first_half = read_rows(directory, start, middle)
         second_half = read_rows(directory, middle, end)
         # Where the halves meet, each has an extra row without a note that only shows the state at that time.
+        assert not first_half[-1].note and not second_half[0].note, f"a note would be lost at {middle} s"
         return first_half[:-1] + second_half[1:]
 
     for row in rows:
