@@ -49,7 +49,6 @@ def test_full_database(machines):
 
 
 @pytest.mark.etcd
-@pytest.mark.prerelease
 def test_upgrade(machines):
     def running_binaries():
         return {

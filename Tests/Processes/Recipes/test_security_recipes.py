@@ -36,7 +36,6 @@ def test_http_to_https(machines):
         assert '"MTA="' in cluster.run("admin", GATEWAY_CLIENT)
 
 
-@pytest.mark.prerelease
 def test_renew_certificates(machines):
     def served_serial():
         return cluster.run("n1", "openssl s_client -connect $HOST:2379 < /dev/null 2>&1 | openssl x509 -noout -serial")

@@ -112,15 +112,14 @@ def restored(tool="ours", writes=0, saved_writes=3):
     return Directory(cluster, state)
 
 
-GO_VARIANT = [pytest.mark.etcd, pytest.mark.prerelease]
 DIRECTORIES = [
     pytest.param(ordinary, id="ordinary"),
     pytest.param(purged, id="purged", marks=pytest.mark.prerelease),
     pytest.param(restored, id="restored"),
     pytest.param(lambda: restored(writes=3), id="restored-and-used", marks=pytest.mark.prerelease),
     pytest.param(lambda: restored(writes=45), id="restored-with-later-snapshots", marks=pytest.mark.prerelease),
-    pytest.param(lambda: restored("real", writes=3), id="restored-by-go", marks=GO_VARIANT),
-    pytest.param(lambda: ordinary("real", ["--snapshot-count=20"]), id="written-by-go", marks=GO_VARIANT),
+    pytest.param(lambda: restored("real", writes=3), id="restored-by-go", marks=pytest.mark.etcd),
+    pytest.param(lambda: ordinary("real", ["--snapshot-count=20"]), id="written-by-go", marks=pytest.mark.etcd),
 ]
 
 
@@ -157,7 +156,6 @@ def test_a_refusal_names_the_snapshot_file_that_nothing_can_replace():
     assert directory.files("*.snap") == paths
 
 
-@pytest.mark.prerelease
 def test_a_restored_member_passes_on_its_data_wherever_its_wal_is_cut():
     """The last records in this WAL are the only sign that it belongs to a restored database."""
     directory = restored()

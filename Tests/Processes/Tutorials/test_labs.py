@@ -17,19 +17,15 @@ pytestmark = pytest.mark.slow
 KUBERNETES_LABS = ["encrypt-secrets", "exam-address", "exam-restore", "join-control-plane"]
 LABS_WITHOUT_SERVERS = ["linearizable-or-not", "what-happened"]
 KUBERNETES_MARKS = [pytest.mark.kubernetes, pytest.mark.namespaces]
-
-
-def marks_of(lab):
-    # This one takes longer than any other, and CI already runs three labs on Kubernetes.
-    if lab == "join-control-plane":
-        return [*KUBERNETES_MARKS, pytest.mark.prerelease]
-
-    # A lab picks its own ports and could take one that another test has reserved. The Kubernetes labs already create a
-    # private network.
-    return KUBERNETES_MARKS if lab in KUBERNETES_LABS else pytest.mark.own_network
-
-
-each_lab = pytest.mark.parametrize("lab", [pytest.param(name, marks=marks_of(name)) for name in LABS])
+# A lab picks its own ports and could take one that another test has reserved. The Kubernetes labs already create a
+# private network.
+each_lab = pytest.mark.parametrize(
+    "lab",
+    [
+        pytest.param(name, marks=KUBERNETES_MARKS if name in KUBERNETES_LABS else pytest.mark.own_network)
+        for name in LABS
+    ],
+)
 
 
 def labs(*arguments, program=TUTORIALS / "labs/labs", folder="."):
