@@ -194,7 +194,8 @@ def test_a_trace_that_begins_during_an_outage_shows_it():
     put(first, b"color", b"red")
     client_outage = time.monotonic() - start
 
-    timeline = lab.drawn("timeline", "put color red")
+    # The put can reach its member's trace before the election reaches the new leader's, so we wait for both.
+    timeline = lab.drawn("timeline", "Writes were unavailable for.*put color red")
     assert 2 <= outage_in(timeline) <= client_outage + 0.1 and "at least" in timeline, timeline
     assert parse(timeline)[0].is_outage, timeline
 
