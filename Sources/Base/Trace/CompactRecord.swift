@@ -7,7 +7,7 @@
 // cause, meaning an earlier event that led to it. The first row has its bytes, in hex:
 //
 //     sequence   kind            shape        causes        message   the event's fields, in order
-//     01 11      21              02           01 02                   01 07       02 2C 01
+//     01 11      21              02           01 02         (absent)  01 07       02 2C 01
 //     17         write-durable   one cause,   17 - 2 = 15             ticket 7    index 300
 //                                no message
 //

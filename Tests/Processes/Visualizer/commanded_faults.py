@@ -1,6 +1,9 @@
 """commanded_faults.py: works out which faults a timeline should show, from the commands typed at the playground.
 
-We read the members' names from each reply, because the command may only say `kill leader`.
+We read the members' names from each reply, because the command may not have them:
+
+    command        reply             faults afterward (fault_sets.py)
+    kill leader    n2 was killed.    {Fault("crashes", ("n2",))}
 
 A test must heal a member's cut links before restarting it. We forget those cuts when the member goes down, but its
 peers keep blocking their ends, so after a restart the cluster would have cuts that we don't expect.
@@ -21,8 +24,8 @@ EVENTS = {
     "slow-disk": "disk slows",
     "hang-disk": "disk hangs",
 }
-#: Lines that we skip when looking for names. An error can name a member that the command didn't affect.
-UNRELATED_LINE = re.compile(r"^(?:Error|load)\b.*\n", re.MULTILINE)
+#: We skip errors when looking for names, because they can name a member that the command didn't affect.
+ERROR_LINE = re.compile(r"^Error\b.*\n", re.MULTILINE)
 
 
 def faults_after_each_command(prompt):
@@ -33,7 +36,7 @@ def faults_after_each_command(prompt):
     for command, reply in prompt.transcript:
         verb = command.split()[0]
         if verb == "add":
-            members.update(named(without_unrelated_lines(reply)))
+            members.update(named(without_errors(reply)))
 
         before = faults
         faults = without_masked_faults(after_command(faults, verb, reply, members))
@@ -44,7 +47,7 @@ def faults_after_each_command(prompt):
 
 def after_command(faults, verb, reply, members):
     """Returns the faults after one command. `members` names everyone in the cluster."""
-    relevant_lines = without_unrelated_lines(reply)
+    relevant_lines = without_errors(reply)
     if verb in EVENTS:
         # If the command failed, the remaining lines only name the members that it did affect.
         return after_event(faults, EVENTS[verb], named(relevant_lines))
@@ -59,13 +62,13 @@ def after_command(faults, verb, reply, members):
 def after_heal(faults, reply):
     """`heal` ends every fault, `heal n1` those that involve n1, and `heal n1 n2` only the cut between those two.
 
-    None of them restarts a member that is down. A `heal` that failed names nobody, so it counts as ending every fault.
-    The test has to make that true with another `heal` before it injects anything new.
+    So a fault ends if it involves everyone that the reply names, although a member that is down stays down. A `heal`
+    that failed names nobody, so it counts as ending every fault, and the test must repeat it before injecting another.
     """
     healed = {fault for fault in faults if is_healed(fault.members, reply)}
     still_down = {fault for fault in faults if fault.kind in DOWN_KINDS}
     return (faults - healed) | still_down
 
 
-def without_unrelated_lines(reply):
-    return UNRELATED_LINE.sub("", reply)
+def without_errors(reply):
+    return ERROR_LINE.sub("", reply)

@@ -11,7 +11,8 @@
 // etcd and most of its clients are written in Go, whose crypto/x509 knows fewer algorithms than OpenSSL and forgives
 // fewer mistakes. A certificate that only OpenSSL accepts would work here, and then fail on a Go member or client. The
 // rules in this directory narrow the gap, and a first-time reader can skip them. They can only refuse. Where Go's exact
-// rule is intricate and rarely matters, ours is simpler and stricter (Tutorials/reference/differences.md).
+// rule is intricate and rarely matters, ours is simpler and stricter (Tutorials/reference/differences.md). The rules
+// use these terms:
 //
 //     subject, issuer   the names of a certificate's owner, and of the CA that signed it
 //     self-issued       has the same subject and issuer, like a root or a CA that has replaced its own key
@@ -27,9 +28,9 @@ import Bytes
 
 /// Each function returns the first reason to refuse, or nil.
 ///
-/// Certificates are public, so a stranger can send a trusted one along with any others. The peer only proves that it
-/// has the key after these checks, so they must be cheap. A peer can only send ten certificates, but each may hold
-/// thousands of names or extensions, and we must never compare all of those with each other.
+/// These checks run before the peer has proved that it owns its certificate, so any stranger can trigger them and they
+/// must be cheap. A peer can only send ten certificates, but each may hold thousands of names or extensions, so the
+/// work must never be quadratic in those.
 enum ChainRules {
     /// Checks the keys that a peer sent, before OpenSSL uses them. An unusual key can make a signature slow to verify.
     static func problem(withKeysOf sent: [Certificate]) -> String? {

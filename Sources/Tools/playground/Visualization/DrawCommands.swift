@@ -189,8 +189,9 @@ extension Session {
     ) {
         sleepUnlessInterrupted(for: Self.replayFlushDelay)
 
-        // `isBounded` makes an outline forget old requests, so that even a very long run fits in a page.
-        var reader = try RunReader(cluster.traceFiles(), on: FileSystem(), budget: Self.replayBytes, isBounded: true)
+        // A bounded outline forgets old requests, so that even a very long run fits in a page.
+        var reader = try RunReader(
+            cluster.traceFiles(), on: FileSystem(), budget: Self.replayBytes, hasBoundedOutlines: true)
         reader.cluster = chosenCluster
         reader.running = cluster.runningMemberNames
         let overview = try reader.overview()

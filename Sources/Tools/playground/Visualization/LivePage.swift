@@ -103,7 +103,7 @@ final class LivePage: HTTPService {
         self.cluster = cluster
         self.publicHost = publicHost
         self.prompt = prompt
-        reader = try RunReader(cluster.traceFiles(), on: FileSystem(), budget: 0, isBounded: true)
+        reader = try RunReader(cluster.traceFiles(), on: FileSystem(), budget: 0, hasBoundedOutlines: true)
     }
 
     /// Starts listening, passes the page's URL to `onListening`, and runs the event loop forever.

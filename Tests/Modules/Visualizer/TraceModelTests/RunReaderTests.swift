@@ -116,7 +116,7 @@ struct RunReaderTests {
         let (directory, fullHistory) = try Self.files(of: traced)
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let paths = try HistoryLoader.files(at: directory, on: FileSystem())
-        let outline = try RunReader(paths, on: FileSystem(), budget: 0, isBounded: true).overview()
+        let outline = try RunReader(paths, on: FileSystem(), budget: 0, hasBoundedOutlines: true).overview()
         let outages = RunSummary(outline).phases.outages.map(\.length)
         #expect(fullHistory.faults.isEmpty && outages.contains { $0 > 800_000_000 })
         #expect(outages == RunSummary(fullHistory).phases.outages.map(\.length))
@@ -150,7 +150,8 @@ struct RunReaderTests {
         let (directory, fullHistory) = try Self.files(of: traced)
         defer { try? FileManager.default.removeItem(atPath: directory) }
         var reader = try RunReader(
-            HistoryLoader.files(at: directory, on: FileSystem()), on: FileSystem(), budget: 0, isBounded: true)
+            HistoryLoader.files(at: directory, on: FileSystem()), on: FileSystem(), budget: 0,
+            hasBoundedOutlines: true)
         let outline = try reader.overview()
         #expect(outline.count < 1600)
         #expect(RunSummary(outline).phases.map(\.value) == RunSummary(fullHistory).phases.map(\.value))

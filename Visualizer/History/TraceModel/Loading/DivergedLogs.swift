@@ -30,26 +30,37 @@ extension RunReader {
     /// Estimates where the log that `episode` repairs began to differ from the leader's. Nil if there's no evidence.
     private func divergenceIndex(in episode: Episode, during window: ClosedRange<Int64>) -> LogIndex? {
         // The diagram is about the episode's first member (RepairEpisode.swift).
-        let repairedMember = episode.members.first
-        var candidates: [LogIndex] = []
-        for (trace, outline) in zip(traces, outlines) where outline.member == repairedMember {
-            // If the member merely fell behind, the logs part ways somewhere around its last append before the outage.
-            // We take the index at which that append starts.
-            let outageStart = episode.unavailableSince ?? episode.start
-            let outagePosition = trace.bytes(during: outageStart...outageStart, on: disk).lowerBound
-            let lastAppend = trace.last(of: [EntriesAppended.kind], before: outagePosition, on: disk)
-            candidates += lastAppend.compactMap { EntriesAppended.payload(of: $0.event)?.first }
+        guard let member = outlines.firstIndex(where: { $0.member == episode.members.first }) else { return nil }
+        let trace = traces[member]
 
-            // If it had to discard entries during the repair, the logs already differed at the first of those.
-            let recordsInWindow = outline.records.filter { record in
-                let moment = (record.time?.wall ?? 0) &+ trace.clockOffset
-                return window.contains(moment)
-            }
-            candidates += recordsInWindow.compactMap { EntriesTruncated.payload(of: $0.event)?.first }
-        }
+        // If the member merely fell behind, the logs part ways around the start of its last append before the outage.
+        let outageStart = episode.unavailableSince ?? episode.start
+        let appendedIndex = lastAppend(in: trace, before: outageStart)?.first
+
+        // If it discarded entries within the window, the logs already differed at the first of those.
+        let discardedIndex = firstDiscardedIndex(in: outlines[member], during: window, clockOffset: trace.clockOffset)
 
         // An early estimate only costs extra reading, while a late one would miss terms that the diagram needs.
-        return candidates.min()
+        let estimates = [appendedIndex, discardedIndex].compactMap { $0 }
+        return estimates.min()
+    }
+
+    private func lastAppend(in trace: TraceScanner, before moment: Int64) -> EntriesAppended? {
+        let position = trace.bytes(during: moment...moment, on: disk).lowerBound
+        guard let record = trace.last(of: [EntriesAppended.kind], before: position, on: disk).last else { return nil }
+        return EntriesAppended.payload(of: record.event)
+    }
+
+    /// The lowest index that a member removed from its log during `window`, or nil if it removed nothing.
+    private func firstDiscardedIndex(in outline: TraceOutline, during window: ClosedRange<Int64>, clockOffset: Int64)
+        -> LogIndex?
+    {
+        let recordsInWindow = outline.records.filter { record in
+            let moment = (record.time?.wall ?? 0) &+ clockOffset
+            return window.contains(moment)
+        }
+        let truncations = recordsInWindow.compactMap { EntriesTruncated.payload(of: $0.event) }
+        return truncations.map { truncation in truncation.first }.min()
     }
 
     /// One member's append events from just before a log index up to the start of `window`, in no particular order.
@@ -75,7 +86,7 @@ extension RunReader {
     /// a diagram show entries on which the logs still agree, as well as those on which they differ.
     private func startsEarlyEnough(_ append: TraceRecord, for index: LogIndex) -> Bool {
         guard let appended = EntriesAppended.payload(of: append.event) else { return false }
-        let secondIndex = appended.first.after
-        return secondIndex < index
+        let twoAfterStart = appended.first.after.after
+        return twoAfterStart <= index
     }
 }

@@ -1,5 +1,6 @@
 // RunReader.swift: reading only as much of long traces as a diagram needs.
 //
+// A diagram is drawn from a history: the events in all members' traces, merged so that causes come before effects.
 // Thirty seconds of heavy load leave 80 MB of traces, and decoding them all takes longer than anyone wants to wait. So
 // we read long traces at two levels of detail:
 //
@@ -39,7 +40,8 @@ package struct RunReader<D: Disk> {
     let disk: D
     /// Roughly how many bytes we're willing to decode in full.
     let budget: Int
-    private let isBounded: Bool
+    /// Whether the outlines forget old requests, so that they stay small however long the run gets.
+    private let hasBoundedOutlines: Bool
 
     // These arrays have one element per member, except that `outlines` is empty while the traces fit the budget.
     private var members: [Substring] = []
@@ -54,12 +56,13 @@ package struct RunReader<D: Disk> {
 
     // MARK: - Opening the files
 
-    /// `paths` must have the names that members give their files (TraceFileName.swift). `budget` is roughly how many
-    /// bytes to decode in full. With `isBounded`, the outlines forget old requests to stay small.
-    package init(_ paths: [String], on disk: D, budget: Int = 6_000_000, isBounded: Bool = false) throws(DiskError) {
+    /// `paths` must have the names that members give their files (TraceFileName.swift).
+    package init(_ paths: [String], on disk: D, budget: Int = 6_000_000, hasBoundedOutlines: Bool = false)
+        throws(DiskError)
+    {
         self.disk = disk
         self.budget = budget
-        self.isBounded = isBounded
+        self.hasBoundedOutlines = hasBoundedOutlines
         try update(paths)
     }
 
@@ -87,7 +90,7 @@ package struct RunReader<D: Disk> {
         // Once the traces have outgrown the budget, we keep outlines for good. Each resumes where it left off.
         let totalSize = traces.reduce(0) { $0 + $1.size }
         guard isOutlined || totalSize > budget else { return }
-        while outlines.count < traces.count { outlines.append(TraceOutline(isBounded: isBounded)) }
+        while outlines.count < traces.count { outlines.append(TraceOutline(isBounded: hasBoundedOutlines)) }
         for index in traces.indices { outlines[index].read(traces[index], on: disk) }
     }
 
@@ -134,7 +137,7 @@ package struct RunReader<D: Disk> {
         loader.running = running
         loader.runningCheckedAt = runningCheckedAt
 
-        // An outline skips events on purpose, so the loader must not report them as lost.
+        // To the loader, any history that skips events on purpose is an excerpt. It won't report those events as lost.
         loader.isExcerpt = isOutlined
         for outline in outlines {
             for record in outline.records { loader.add(record) }

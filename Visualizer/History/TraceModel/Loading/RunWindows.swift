@@ -6,8 +6,8 @@
 //     focus                  |-----------------------------------|
 //     windows          [#####|#####]                         [###|###]
 //
-// Each window gets the reader's whole budget and is as wide as that allows, so it's narrower where the cluster was
-// busy. The focus and the windows are ranges of moments, not of wall-clock times (RunReader.swift).
+// Each window gets the reader's whole budget and is as wide as that allows, up to about nine minutes. So it's narrower
+// where the cluster was busy. The focus and the windows are ranges of moments, not wall-clock times (RunReader.swift).
 //
 // READ NEXT  DivergedLogs.swift
 
@@ -18,7 +18,7 @@ import Trace
 extension RunReader {
     /// How far a window extends to each side even if that exceeds the budget: about 67 ms.
     private static var minRadius: Int64 { 1 << 26 }
-    /// The first step by which we try to widen a window: about 137 s.
+    /// The first step by which we try to widen a window: about 137 s. All the steps add up to twice that.
     private static var maxRadiusStep: Int64 { 1 << 37 }
     /// Unless the first window reaches this far past the end of the focus, the end gets a window of its own.
     private static var marginAfterFocus: Int64 { 200_000_000 }
@@ -47,11 +47,12 @@ extension RunReader {
         return history
     }
 
+    /// Builds the history. Each trace's `clockOffset` must already be set for this focus.
     private func readWindows(around focus: ClosedRange<Int64>, for episode: Episode?) throws(DiskError) -> CausalHistory
     {
         var loader = loaderWithOutlines()
         let firstWindow = widestWindow(around: focus.lowerBound)
-        let needsSecondWindow = focus.upperBound > firstWindow.upperBound - Self.marginAfterFocus
+        let needsSecondWindow = firstWindow.upperBound < focus.upperBound + Self.marginAfterFocus
         let lastWindow = needsSecondWindow ? widestWindow(around: focus.upperBound) : firstWindow
         for trace in traces {
             try load(firstWindow, of: trace, into: &loader)
@@ -69,7 +70,8 @@ extension RunReader {
         history.detailedRange = firstWindow.lowerBound...max(firstWindow.upperBound, lastWindow.upperBound)
 
         // Tell the diagram if the outcome may lie beyond what we've read, so it doesn't conclude that there was none.
-        // The outline shows how every election and individual request ended, but not how a log repair did.
+        // The outline shows how every election and individual request ended, but not how a log repair did, and
+        // without an episode we don't know which outcome the diagram is looking for.
         let outcomeNeedsDetail = episode == nil || episode?.kind == .replication
         let runOutlastsWindows = history.detailedRange.upperBound < history.span.upperBound
         history.mayContinue = outcomeNeedsDetail && runOutlastsWindows
