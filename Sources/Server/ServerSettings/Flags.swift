@@ -146,7 +146,8 @@ enum FlagTable {
             "A YAML configuration file. All other flags and environment variables are then ignored."),
         Flag(
             "snapshot-count", .unsigned(\.snapshotCount),
-            "The number of applied log entries after which a snapshot is saved (100000 with --cluster-version=3.5)."),
+            "The number of applied log entries after which a snapshot is saved "
+                + "(\(Settings.snapshotCountAtVersion35) with --cluster-version=3.5)."),
         Flag(
             "heartbeat-interval", .unsigned(\.heartbeatMilliseconds),
             "The interval between the leader's heartbeats, in milliseconds."),

@@ -10,8 +10,9 @@ internal import JSON
 /// When to rotate the log file, and how to keep the rotated files.
 package struct LogRotation: Sendable {
     package static let defaultText =
-        #"{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#
+        #"{"maxsize": \#(defaultMegabytes), "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#
 
+    private static let defaultMegabytes = 100
     private static let bytesPerMegabyte = 1 << 20
 
     // The largest values we accept. These are sanity limits, far above any useful setting.
@@ -20,7 +21,7 @@ package struct LogRotation: Sendable {
     private static let fileLimit = 1 << 20
 
     /// The size at which the file is rotated.
-    package private(set) var maxBytes = 100 * bytesPerMegabyte
+    package private(set) var maxBytes = defaultMegabytes * bytesPerMegabyte
     /// How many days to keep rotated files; 0 means forever.
     package private(set) var maxDays = 0
     /// How many rotated files to keep; 0 means all.

@@ -32,6 +32,8 @@ package struct Settings: Sendable {
     package var configFile = ""
     /// How many log entries are applied between two snapshots.
     package var snapshotCount: UInt64 = 10_000
+    /// The default instead for a member that acts as etcd 3.5.
+    static let snapshotCountAtVersion35: UInt64 = 100_000
     /// How many log entries before a snapshot stay in memory, for followers that lag behind.
     package var keptEntries: UInt64 = 5_000
     /// The memory limit for the entries that a leader keeps for followers that are down or lagging.
@@ -252,10 +254,13 @@ package struct Settings: Sendable {
         let isOmitted = initialCluster.isEmpty && !invocationFlags.contains("initial-cluster")
 
         // Sample configurations spell out the default list, and operators often change only the name.
-        let isOnlyRenamed = initialCluster == "default=http://localhost:2380" && name != "default"
-        guard isOmitted || isOnlyRenamed else { return initialCluster }
-        return advertisePeers.map { "\(name)=\($0)" }.joined(separator: ",")
+        let defaults = Settings()
+        let isOnlyRenamed = initialCluster == defaults.singleMemberCluster && name != defaults.name
+        return isOmitted || isOnlyRenamed ? singleMemberCluster : initialCluster
     }
+
+    /// A member list that contains only this member.
+    private var singleMemberCluster: String { advertisePeers.map { "\(name)=\($0)" }.joined(separator: ",") }
 }
 
 /// How traced requests are reported to OpenTelemetry.

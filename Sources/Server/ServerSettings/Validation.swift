@@ -44,7 +44,7 @@ extension Settings {
         try validateClusterVersion()
 
         // A member that acts as etcd 3.5 uses that version's default.
-        if version == .v3_5, !explicitFlags.contains("snapshot-count") { snapshotCount = 100_000 }
+        if version == .v3_5, !explicitFlags.contains("snapshot-count") { snapshotCount = Self.snapshotCountAtVersion35 }
 
         try validateFeatures()
         try validateStorage()
