@@ -29,7 +29,7 @@ pytestmark = [pytest.mark.prerelease, pytest.mark.own_network, pytest.mark.progr
 #: A read that an election cannot disturb.
 PATIENT_READ = ["get", "large", "--consistency=s", f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s"]
 LARGE = "x" * 100_000
-GATEWAY = "127.0.0.1:23790"
+TCP_PROXY = "127.0.0.1:23790"
 
 
 def start(command, name):
@@ -64,8 +64,8 @@ def member(kind, name, address, *flags):
     return start([*command, *flags], name)
 
 
-def gateway(*flags):
-    return start([PROGRAMS["ours"], "gateway", "start", f"--listen-addr={GATEWAY}", *flags], "gateway")
+def tcp_proxy(*flags):
+    return start([PROGRAMS["ours"], "gateway", "start", f"--listen-addr={TCP_PROXY}", *flags], "gateway")
 
 
 def etcdctl(endpoints, *words):
@@ -142,20 +142,20 @@ def test_three_members_find_each_other_in_srv_records(members):
     )
 
 
-def reaches_each_member_through_the_gateway():
-    etcdctl(GATEWAY, "put", "large", LARGE)
+def reaches_each_member_through_the_tcp_proxy():
+    etcdctl(TCP_PROXY, "put", "large", LARGE)
     # Each command opens a new connection, which goes to the next member.
-    return all(etcdctl(GATEWAY, "get", "large", "--print-value-only") == LARGE + "\n" for _ in range(6))
+    return all(etcdctl(TCP_PROXY, "get", "large", "--print-value-only") == LARGE + "\n" for _ in range(6))
 
 
-def test_the_gateway_continues_when_a_member_fails_and_finds_members_in_dns(members):
-    # With a fixed list of endpoints, the gateway skips a dead member.
-    process = gateway("--endpoints=127.0.1.1:2379,127.0.1.2,http://127.0.1.3:2379")
-    assert reaches_each_member_through_the_gateway()
+def test_the_tcp_proxy_continues_when_a_member_fails_and_finds_members_in_dns(members):
+    # With a fixed list of endpoints, the proxy skips a dead member.
+    process = tcp_proxy("--endpoints=127.0.1.1:2379,127.0.1.2,http://127.0.1.3:2379")
+    assert reaches_each_member_through_the_tcp_proxy()
     kill(members[0])
     for _ in range(6):
         subprocess.run(
-            [ETCDCTL, f"--endpoints={GATEWAY}", *PATIENT_READ],
+            [ETCDCTL, f"--endpoints={TCP_PROXY}", *PATIENT_READ],
             check=True,
             capture_output=True,
             env={"ETCDCTL_API": "3"},
@@ -164,28 +164,28 @@ def test_the_gateway_continues_when_a_member_fails_and_finds_members_in_dns(memb
     kill(process)
 
     # SRV records work too, but these plaintext endpoints need --insecure-discovery.
-    process = gateway("--discovery-srv=cluster.test", "--discovery-srv-name", "blue", "--insecure-discovery")
-    assert reaches_each_member_through_the_gateway()
+    process = tcp_proxy("--discovery-srv=cluster.test", "--discovery-srv-name", "blue", "--insecure-discovery")
+    assert reaches_each_member_through_the_tcp_proxy()
     kill(process)
-    assert_fails(gateway("--discovery-srv=cluster.test", "--discovery-srv-name=blue"), "no endpoints found")
+    assert_fails(tcp_proxy("--discovery-srv=cluster.test", "--discovery-srv-name=blue"), "no endpoints found")
 
-    # If one address of a host name is dead, the gateway tries the other.
-    process = gateway("--endpoints=all.cluster.test:2379")
-    assert reaches_each_member_through_the_gateway()
-    assert "deactivated endpoint" not in text(process), "the gateway uses only one address of a host name"
+    # If one address of a host name is dead, the proxy tries the other.
+    process = tcp_proxy("--endpoints=all.cluster.test:2379")
+    assert reaches_each_member_through_the_tcp_proxy()
+    assert "deactivated endpoint" not in text(process), "the proxy uses only one address of a host name"
 
 
-def test_the_gateway_avoids_a_member_that_does_not_reply_to_a_connection(members):
+def test_the_tcp_proxy_avoids_a_member_that_does_not_reply_to_a_connection(members):
     busy = socket.create_server(("127.0.1.9", 2379), backlog=0)
     # These connections fill the listener's accept queue, so the kernel ignores any others.
     waiting = [socket.socket() for _ in range(4)]
     for client in waiting:
         client.setblocking(False)
         client.connect_ex(busy.getsockname())
-    process = gateway("--endpoints=127.0.1.9:2379,127.0.1.2:2379")
+    process = tcp_proxy("--endpoints=127.0.1.9:2379,127.0.1.2:2379")
     wait_for(
-        lambda: etcdctl(GATEWAY, "get", "large") and "it does not respond" in text(process),
-        "the gateway to avoid the member",
+        lambda: etcdctl(TCP_PROXY, "get", "large") and "it does not respond" in text(process),
+        "the proxy to avoid the member",
     )
 
 

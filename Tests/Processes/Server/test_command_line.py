@@ -36,7 +36,7 @@ def test_a_library_that_sets_a_variable_hides_no_argument(name):
 
 @pytest.mark.etcd
 @pytest.mark.parametrize("flag", ["--insecure-discovery=banana", "--retry-delay=banana", "--banana", "--endpoints"])
-def test_the_gateway_rejects_a_bad_flag_like_etcd(flag):
+def test_the_tcp_proxy_rejects_a_bad_flag_like_etcd(flag):
     def error(kind):
         done = subprocess.run([PROGRAMS[kind], "gateway", "start", flag], capture_output=True, text=True, timeout=10)
         return done.returncode, done.stderr.splitlines()[0]
@@ -44,11 +44,11 @@ def test_the_gateway_rejects_a_bad_flag_like_etcd(flag):
     assert error("ours") == error("real")
 
 
-def test_the_gateway_raises_its_limit_of_open_files():
+def test_the_tcp_proxy_raises_its_limit_of_open_files():
     command = [program("etcd"), "gateway", "start", f"--listen-addr=127.0.0.1:{free_ports(1)[0]}"]
-    with subprocess.Popen(["prlimit", "--nofile=100:1000", *command], stderr=subprocess.PIPE, text=True) as gateway:
-        first_log_line = gateway.stderr.readline()
-        limits = resource.prlimit(gateway.pid, resource.RLIMIT_NOFILE)
-        gateway.kill()
+    with subprocess.Popen(["prlimit", "--nofile=100:1000", *command], stderr=subprocess.PIPE, text=True) as proxy:
+        first_log_line = proxy.stderr.readline()
+        limits = resource.prlimit(proxy.pid, resource.RLIMIT_NOFILE)
+        proxy.kill()
     assert "ready to proxy" in first_log_line
     assert limits == (1000, 1000)

@@ -104,10 +104,10 @@ def test_metrics_can_have_a_port_of_their_own():
     """--listen-metrics-urls"""
     (port,) = free_ports(1)
     start(f"--listen-metrics-urls=http://127.0.0.1:{port}")
-    assert [request(port, page)[0] for page in ("/readyz", "/version")] == [200, 404]
+    assert [request(port, path)[0] for path in ("/readyz", "/version")] == [200, 404]
 
 
-def test_pages_can_have_a_port_of_their_own_without_the_gateway():
+def test_http_endpoints_can_have_a_port_of_their_own_without_the_gateway():
     """--listen-client-http-urls --enable-grpc-gateway"""
     (http_port,) = free_ports(1)
     server = start("--enable-grpc-gateway=false", f"--listen-client-http-urls=http://127.0.0.1:{http_port}")

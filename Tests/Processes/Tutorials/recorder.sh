@@ -20,7 +20,7 @@ mkdir -p "$record"/{traces,logs,calls}
 
 # The server replaces this process, because the pages find it by its name and its output.
 run_server() {
-    [[ ${1--} == -* ]] || exec "$binary" "$@" # a proxy or a gateway
+    [[ ${1--} == -* ]] || exec "$binary" "$@" # the gRPC proxy or the TCP proxy
     local log=$record/logs/$EPOCHREALTIME.log
 
     # A server with a configuration file ignores its flags.

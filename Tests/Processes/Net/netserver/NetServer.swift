@@ -31,7 +31,7 @@ func printAndFlush(_ text: String) {
 }
 
 /// Serves the requests that are not gRPC.
-final class Pages: HTTPService, HTTPReceiver {
+final class TestEndpoints: HTTPService, HTTPReceiver {
     static let ok = ImmortalHeaders {
         $0.append(":status", literal: "200")
         $0.append("content-type", literal: "text/plain")
@@ -166,13 +166,13 @@ struct NetServer {
         settings.read(Array(CommandLine.arguments.dropFirst()))
         let loop = EventLoop()
         let grpc = service(settings.grpc)
-        let pages = Pages()
-        grpc.fallback = pages
+        let endpoints = TestEndpoints()
+        grpc.fallback = endpoints
         let store = StubKV()
         store.register(in: grpc)
         let server = HTTPServer(
             on: loop, limits: settings.limits, memory: ClientMemory(limit: 128 << 20, on: loop), service: grpc)
-        pages.server = server
+        endpoints.server = server
         server.report = { printAndFlush("\($0)") }
 
         // Use TLS if a certificate was given, or if we're asked to generate one.

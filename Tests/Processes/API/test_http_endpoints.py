@@ -1,4 +1,4 @@
-"""test_http_pages.py: our server's HTTP endpoints respond exactly like etcd's.
+"""test_http_endpoints.py: our server's HTTP endpoints respond exactly like etcd's.
 
 Both servers get the same requests from curl. The status, the header fields and the body must be equal. DIFFERENCES
 lists what may differ, with the reasons. test_etcdctl_output.py compares the gateway with more requests.
@@ -120,7 +120,7 @@ DIFFERENCES = [
     (r'(?m)^"(cmdline|memstats)": .*\n', ""),
     # etcd 3.4 sends the fields of an error in another order.
     (r'"message":("[^"]*"),("code":\d+)', r'\2,"message":\1'),
-    # Debian builds etcd with a newer library for metrics, which adds this to the type of the page.
+    # Debian builds etcd with a newer library for metrics, which adds this to the content type.
     ("; escaping=underscores", ""),
     (r'"(term|commit|applied|match|next)":\d+', r'"\1":NUMBER'),
 ]
@@ -146,7 +146,7 @@ def ask(ports, port, path, arguments):
     return text
 
 
-def test_pages_and_the_gateway_respond_to_curl_as_in_etcd():
+def test_the_endpoints_and_the_gateway_respond_to_curl_as_in_etcd():
     """The order matters, because some requests write."""
     ports = []
     for kind in ("ours", "real"):
