@@ -26,6 +26,8 @@ from harness.servers import CHECKS_TIMING, work_directory
 from harness.ui.ladder import bands
 from harness.ui.visualizer import printed
 
+pytestmark = pytest.mark.slow
+
 #: Anything that says, or implies, that a client didn't get its OK.
 FAILURE = r"failed|got no reply|no reply before|still waiting|only heard of|anyway|gets no OK|gave up"
 

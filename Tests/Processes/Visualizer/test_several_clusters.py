@@ -19,6 +19,8 @@ from harness.servers import work_directory
 from harness.storage import snapshots
 from harness.ui.visualizer import printed, visualizer
 
+pytestmark = pytest.mark.slow
+
 DIAGRAMS = ["timeline", "election", "write", "read", "mvcc"]
 
 

@@ -26,6 +26,8 @@ from harness.members import PATIENCE, Cluster, wait_for
 from harness.servers import CHECKS_TIMING, program, work_directory
 from harness.ui.visualizer import printed, visualizer
 
+pytestmark = pytest.mark.slow
+
 SCREEN_LINES = 46
 #: Traces of this size are too long for a diagram to read in full.
 LONG_TRACE_BYTES = 7e6
