@@ -11,7 +11,7 @@ import pytest
 
 from harness.api import pb
 from harness.faults.injection import begin
-from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
+from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.workloads.expensive import call, fill, repeating
 
 #: A step is an RPC name and its request. `compare` fills in this one, which compacts at the current revision.
@@ -48,13 +48,20 @@ def compare(steps):
             ours.ask(name, pb.CompactionRequest(revision=revision, physical=True), PATIENCE)
             compacted = revision
 
-        def hash_of(member):
-            # A linearizable read makes the member catch up. etcd can only hash a compacted revision once it's done.
-            member.ask("Range", pb.RangeRequest(key=b"a"), PATIENCE)
-            reply = retry(lambda: hash_at(member, revision), "a hash")
-            return reply.compact_revision, reply.hash
+        latest_steps = [name for name, _ in steps[: number + 1]][-6:]
+        assert final_hash(ours, revision) == final_hash(theirs, revision), f"after {latest_steps}"
 
-        assert hash_of(ours) == hash_of(theirs), f"after {[name for name, _ in steps[: number + 1]][-6:]}"
+
+def final_hash(member, revision):
+    """Returns the compaction revision that a member's hash starts from, and the hash."""
+    # A linearizable read makes the member catch up.
+    member.ask("Range", pb.RangeRequest(key=b"a"), PATIENCE)
+
+    # While etcd is compacting at this revision, it reports a hash that starts there. When it's done, it reports the one
+    # that the compaction saved, which starts at the previous compaction.
+    wait_for(lambda: hash_at(member, revision).compact_revision < revision, "the compaction to finish")
+    reply = hash_at(member, revision)
+    return reply.compact_revision, reply.hash
 
 
 @pytest.mark.releases
