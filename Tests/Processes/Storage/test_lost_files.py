@@ -63,8 +63,11 @@ class Directory:
             return False
         self.member.wait_until_ready(PATIENCE)
         assert state_of(self.member) == self.state, "the member has lost data"
-        assert state_of(self.cluster.add("ours")) == self.state, "the new member has different data"
+        new_member = self.cluster.add("ours")
+        assert state_of(new_member) == self.state, "the new member has different data"
 
+        # Hand over the leadership first, or every restart would have to wait for an election timeout.
+        self.cluster.move_leader(new_member)
         self.member.kill()
         self.member.flags = []
         self.member.spawn()
