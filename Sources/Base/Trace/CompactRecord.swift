@@ -4,7 +4,7 @@
 // record to JSON later. Compact records are never stored on disk, so the format may change with every version.
 //
 // Here's event 17, which reports that WAL write 7 is durable, and with it the Raft log through index 300. It has one
-// cause, meaning an earlier event that led to it. The first row has its bytes, in hex:
+// cause, meaning an earlier event that led to it. Under each label are the bytes, in hex, and what they mean:
 //
 //     sequence   kind            shape        causes        message   the event's fields, in order
 //     01 11      21              02           01 02         (absent)  01 07       02 2C 01

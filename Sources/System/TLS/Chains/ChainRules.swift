@@ -62,7 +62,8 @@ enum ChainRules {
             if let problem { return "its CA \(authority.commonName) \(problem)" }
         }
 
-        // Finally, the certificates below the trusted one may have to share a policy (PolicyRules.swift).
+        // Finally, a certificate can name the rules it was issued under, called policies. A chain can require that all
+        // its certificates below the trusted one have a policy in common (PolicyRules.swift).
         return policyProblem(chain.dropLast())
     }
 }

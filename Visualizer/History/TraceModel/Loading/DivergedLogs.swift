@@ -21,7 +21,8 @@ import Identifiers
 import Trace
 
 extension RunReader {
-    /// Every member's append events, from just before the logs in `episode` diverged up to the start of `window`.
+    /// Every member's append events, from before the logs in `episode` diverged up to the start of `window`, which is
+    /// the last window that the caller has read in full.
     func appendsSinceDivergence(in episode: Episode, before window: ClosedRange<Int64>) -> [TraceRecord] {
         guard let index = divergenceIndex(in: episode, during: window) else { return [] }
         return traces.flatMap { appends(in: $0, from: index, before: window) }
@@ -30,25 +31,29 @@ extension RunReader {
     /// Estimates where the log that `episode` repairs began to differ from the leader's. Nil if there's no evidence.
     private func divergenceIndex(in episode: Episode, during window: ClosedRange<Int64>) -> LogIndex? {
         // The diagram is about the episode's first member (RepairEpisode.swift).
-        guard let member = outlines.firstIndex(where: { $0.member == episode.members.first }) else { return nil }
-        let trace = traces[member]
+        let repairedMember = episode.members.first
+        guard let position = outlines.firstIndex(where: { $0.member == repairedMember }) else { return nil }
+        let trace = traces[position]
+        let outline = outlines[position]
 
         // If the member merely fell behind, the logs part ways around the start of its last append before the outage.
         let outageStart = episode.unavailableSince ?? episode.start
-        let appendedIndex = lastAppend(in: trace, before: outageStart)?.first
+        let appendedIndex = startOfLastAppend(in: trace, before: outageStart)
 
         // If it discarded entries within the window, the logs already differed at the first of those.
-        let discardedIndex = firstDiscardedIndex(in: outlines[member], during: window, clockOffset: trace.clockOffset)
+        let discardedIndex = firstDiscardedIndex(in: outline, during: window, clockOffset: trace.clockOffset)
 
         // An early estimate only costs extra reading, while a late one would miss terms that the diagram needs.
         let estimates = [appendedIndex, discardedIndex].compactMap { $0 }
         return estimates.min()
     }
 
-    private func lastAppend(in trace: TraceScanner, before moment: Int64) -> EntriesAppended? {
-        let position = trace.bytes(during: moment...moment, on: disk).lowerBound
-        guard let record = trace.last(of: [EntriesAppended.kind], before: position, on: disk).last else { return nil }
-        return EntriesAppended.payload(of: record.event)
+    /// The index of the first entry in the last batch that a member appended before `moment`.
+    private func startOfLastAppend(in trace: TraceScanner, before moment: Int64) -> LogIndex? {
+        let offset = trace.bytes(during: moment...moment, on: disk).lowerBound
+        guard let record = trace.last(of: [EntriesAppended.kind], before: offset, on: disk).last else { return nil }
+        guard let appended = EntriesAppended.payload(of: record.event) else { return nil }
+        return appended.first
     }
 
     /// The lowest index that a member removed from its log during `window`, or nil if it removed nothing.
@@ -86,7 +91,7 @@ extension RunReader {
     /// a diagram show entries on which the logs still agree, as well as those on which they differ.
     private func startsEarlyEnough(_ append: TraceRecord, for index: LogIndex) -> Bool {
         guard let appended = EntriesAppended.payload(of: append.event) else { return false }
-        let twoAfterStart = appended.first.after.after
-        return twoAfterStart <= index
+        let entriesBeforeIndex = index - appended.first
+        return entriesBeforeIndex >= 2
     }
 }

@@ -1,26 +1,26 @@
 // RunReader.swift: reading only as much of long traces as a diagram needs.
 //
-// A diagram is drawn from a history: the events in all members' traces, merged so that causes come before effects.
-// Thirty seconds of heavy load leave 80 MB of traces, and decoding them all takes longer than anyone wants to wait. So
-// we read long traces at two levels of detail:
+// Every member writes a trace of what it does. To draw a diagram, we merge the traces into one list of events, called a
+// history. But thirty seconds of heavy load leave 80 MB of traces, and decoding them all takes longer than anyone wants
+// to wait. So when the traces exceed a budget, we read them at two levels of detail:
 //
-//     n1   |..|.......|....[#########]....|.....|.      |   the outline: roles, faults, requests and keys
-//     n2   |..|.......|....[#########]....|.....|.     [#]  a part in which we read every event
-//     n3   |..|.......|          [###]....|.....|.
+//     n1's trace   --o---o------o---[##########]---o-----o--->
+//     n2's trace   --o----o-----o---[##########]---o------o-->
 //
-// The outline (TraceOutline.swift) is enough to draw the timeline and list the run's episodes, such as elections and
-// writes. Every history that we build from long traces includes it, so a diagram knows about a fault that began minutes
-// earlier or a write that took effect minutes later. The three entry points differ in what they add to it:
+//     o       the outline: a few important events, such as role changes and faults (TraceOutline.swift)
+//     [###]   a period in which we read every event
 //
-//     entry point   adds every event                     used for
-//     `overview`    only if the traces are short         the timeline
-//     `history`     near an episode's start and end      a diagram of that episode (RunWindows.swift)
+// The outline covers the whole run, and every history that we build from long traces includes it. That's how a diagram
+// of one election can still mention a fault that began minutes earlier. The three entry points differ only in which
+// period they read in full:
+//
+//     entry point   reads in full                        used for
+//     `overview`    nothing, unless traces are short     the timeline of the whole run
+//     `history`     around the start and end of a span   a diagram of one election or request (RunWindows.swift)
 //     `excerpt`     from a given time, or the newest     the live page and replays (RunExcerpts.swift)
 //
-// Times are in nanoseconds, on one of two clocks. A trace file has its member's wall-clock times, but members' clocks
-// can disagree. A history has corrected times, called moments, that are comparable across members (DisplayOrder.swift):
-//
-//     moment = the member's wall-clock time + the member's clock offset
+// Times are in nanoseconds. A trace has its member's wall-clock times, but members' clocks can disagree, so a history
+// adds an offset to each member's times (DisplayOrder.swift). We call a corrected time a moment.
 //
 // READ NEXT  TraceFileName.swift
 
@@ -66,13 +66,15 @@ package struct RunReader<D: Disk> {
         try update(paths)
     }
 
-    /// Opens arbitrary trace files if they're long enough to outline. Nil if they aren't, or if their names aren't
-    /// enough to put them in order.
+    /// Opens the trace files that a user gave us. Nil if they're too short to need an outline or we can't make one, in
+    /// which case the caller should decode them in full.
     package static func outlining(_ files: [String], on disk: D) throws(DiskError) -> RunReader? {
+        // We put files in order by their names, which doesn't work if someone has renamed one or passed two copies.
         let names = files.map { TraceFileName(path: $0) }
-        let areOriginal = names.allSatisfy(\.isOriginal)
+        let areWellFormed = names.allSatisfy(\.isWellFormed)
         let areUnique = Set(names).count == names.count
-        guard areOriginal, areUnique else { return nil }
+        guard areWellFormed, areUnique else { return nil }
+
         let reader = try RunReader(files, on: disk)
         return reader.isOutlined ? reader : nil
     }
@@ -137,7 +139,7 @@ package struct RunReader<D: Disk> {
         loader.running = running
         loader.runningCheckedAt = runningCheckedAt
 
-        // To the loader, any history that skips events on purpose is an excerpt. It won't report those events as lost.
+        // An outline skips events on purpose. Without this flag, the loader would report them as lost.
         loader.isExcerpt = isOutlined
         for outline in outlines {
             for record in outline.records { loader.add(record) }

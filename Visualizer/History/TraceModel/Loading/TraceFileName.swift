@@ -17,7 +17,7 @@ struct TraceFileName: Hashable, Comparable {
     var member: Substring { text.prefix { $0 != "-" } }
 
     /// Whether the name has the form above. It may not if someone has renamed the file.
-    var isOriginal: Bool { text.contains(/[0-9a-f]-\d{6}-\d{6}\.ndjson$/) }
+    var isWellFormed: Bool { text.contains(/[0-9a-f]-\d{6}-\d{6}\.ndjson$/) }
 
     /// Whether this is the first file of the member's first boot.
     var isMembersFirstFile: Bool { text.hasSuffix("-000001-000001.ndjson") }
