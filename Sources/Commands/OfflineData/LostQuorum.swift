@@ -259,7 +259,9 @@ private struct LostQuorum {
         // A second voter would count toward quorum at once, so a typo in its URL would take the cluster down again.
         output.line(
             "3. Add one of the others as a learner. Start it with an empty directory and the flags that this prints:")
-        for other in others {
+
+        // List them by name. A member that was added later has an unpredictable ID, so that order would vary.
+        for other in others.sorted(by: { $0.name < $1.name }) {
             // A member without a name has never been started.
             let name = other.name.isEmpty ? "NAME" : other.name
             let urls = other.peerURLs.joined(separator: ",")
