@@ -94,8 +94,8 @@ package protocol DiskFile: AnyObject {
     ///
     /// If an fsync fails, the data may be lost even though you can still read it, and the next fsync may succeed
     /// without saving it. That's because Linux reports the error once and then treats its cached data as written. So
-    /// retrying isn't safe: after an error from `syncData` or `sync`, the caller must stop using the file. The
-    /// simulated disk behaves the same way.
+    /// retrying isn't safe: after an error from `syncData` or `sync`, the caller must stop using the file. Even a new
+    /// process has to write the data again before an fsync will save it. The simulated disk behaves the same way.
     func syncData() throws(DiskError)
 
     /// Like `syncData`, but also makes metadata such as the modification time durable (`fsync`).

@@ -35,6 +35,8 @@ package struct DatabaseFile<Store: Disk> {
     /// If the file is truncated and then extended again, we read zeros without a bus error. They're still rejected in a
     /// page header, but zeros inside a value can only be detected by comparing hashes between members.
     package let mapping: Store.File.Mapping
+    /// The latest commit when the file was opened. Nil if it's corrupt, or was only opened for reading.
+    var firstMeta: Meta?
 
     /// Opens the file, creating it if necessary. While open, it can grow to `reservation` bytes. A file that has
     /// already reached that size can double. Returns a failure if another process holds the lock, so the caller can
@@ -63,7 +65,27 @@ package struct DatabaseFile<Store: Disk> {
         // Map the file with room to grow. It may already exceed `reservation`, which is based on the quota: the quota
         // may have been lowered, or the file may have come from a leader with a larger one.
         let mapping = try file.map(reserving: size < reservation ? reservation : 2 * size)
-        return .success(DatabaseFile(file: file, mapping: mapping))
+        var database = DatabaseFile(file: file, mapping: mapping)
+        database.firstMeta = database.newestMeta
+        return .success(database)
+    }
+
+    private var newestMeta: Meta? { try? Meta.newest(in: mapping.reserved, fileLength: mapping.count) }
+
+    /// Makes sure that the commit we found in `open` is really on disk. Call it before the first commit.
+    func rewriteMetaPage() throws(DiskError) {
+        // If the previous process's fsync of the meta page failed, Linux treats the page as saved, so the fsync in
+        // `open` has skipped it. Writing the same bytes again is the way to save it. No other page needs this, because
+        // a meta page is only written once everything that it points to has been fsynced.
+        guard let meta = firstMeta else { return }
+        let offset = Int(meta.page) * meta.pageSize
+        var page = ByteBuffer()
+        _ = try file.read(meta.pageSize, at: offset, into: &page)
+
+        // Linux may have dropped the unsaved page in the meantime, and then we no longer know which commit we've read.
+        guard newestMeta == meta else { throw DiskError(.read, file.path, .inputOutput) }
+        try file.write(page.view, at: offset)
+        try file.syncData()
     }
 
     /// Creates an empty database, unless another process gets there first.
@@ -135,6 +157,7 @@ extension DatabaseFile {
         let batch: PageBatch?
         do { batch = try backend.commit() } catch { throw StorageError("\(error)", fault: .databaseCorrupt) }
         guard let batch else { return }
+        if batch.transaction - 1 == firstMeta?.transaction { try onDisk(rewriteMetaPage()) }
         for step in CommitStep.allCases { try execute(step, of: batch) }
         backend.becameDurable(batch.transaction)
     }

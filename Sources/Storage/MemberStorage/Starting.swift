@@ -147,6 +147,9 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         try inLog(
             log.prepareForAppending { report(.removedTornWrite(offset: $0.offset, reason: $0.row.meaning, copy: $1)) })
 
+        // After a failed fsync, the same can be true of the database's last commit.
+        try onDisk(database.rewriteMetaPage())
+
         // Finish installing a leader's snapshot if a crash interrupted that. This has to follow the fsync above, or a
         // power failure could keep the new database but lose the snapshot record, leaving the database ahead of the
         // WAL.

@@ -53,6 +53,8 @@ package struct LogEnd: Sendable {
     package let segment: SegmentName
     /// The byte offset just past the segment's last valid record.
     package let offset: Int
+    /// How far the segment had been fsynced according to its last sync mark, or 0 if it has none (SyncMarks.swift).
+    let syncedOffset: Int
     /// The segment's file size, including preallocated space.
     package let sizeBytes: Int
     /// The running checksum at `offset`.
@@ -130,10 +132,12 @@ package enum LogReader {
                 let file = try disk.open(joinPath(directory, segment.description), .reading)
                 return try SegmentScanner(file, continuing: checksum)
             }
+            var syncedOffset = 0
             file: while true {
                 switch try onDisk("reading \(segment)", { () throws(DiskError) in try scanner.next() }) {
                 case .record(let record):
                     records += 1
+                    if let marked = record.syncedOffset { syncedOffset = marked }
                     try visit(segment, record)
                 case .stop(let finding, let seen):
                     // This segment has no more valid records. The recovery table tells us whether that's a clean end, a
@@ -148,8 +152,8 @@ package enum LogReader {
                     // segment, we've reached the end of the WAL.
                     if position == .earlierFile { break file }
                     return LogEnd(
-                        segment: segment, offset: scanner.offset, sizeBytes: scanner.sizeBytes,
-                        checksum: scanner.checksum, row: row, records: records)
+                        segment: segment, offset: scanner.offset, syncedOffset: syncedOffset,
+                        sizeBytes: scanner.sizeBytes, checksum: scanner.checksum, row: row, records: records)
                 }
             }
             checksum = scanner.checksum

@@ -33,6 +33,23 @@ extension ByteBuffer {
     }
 }
 
+extension LogRecord {
+    /// If this is a sync mark, how much of the segment had been fsynced when it was written.
+    var syncedOffset: Int? {
+        guard type == .crc, let synced = syncedOffsetInMark(data, at: offset) else { return nil }
+
+        // No checksum covers a mark's data, so don't believe the impossible.
+        return synced <= UInt64(offset) ? Int(synced) : nil
+    }
+}
+
+/// Decodes the data of a `crc` record. Returns nil unless it's a sync mark that was written at `offset`.
+private func syncedOffsetInMark(_ data: ByteView, at offset: Int) -> UInt64? {
+    var cursor = ByteCursor(data)
+    guard (try? cursor.readVarint()) == UInt64(offset) else { return nil }
+    return try? cursor.readVarint()
+}
+
 /// What a segment contains after its last valid record.
 enum Remains: Equatable {
     /// Only zeros, or nothing at all.
@@ -113,8 +130,7 @@ private struct SyncEvidenceSearch {
         // offset it claims, or we'd be fooled by a client that stored a copy of a WAL as a value. A value crafted for
         // its exact offset can still fool us, but that only makes the member refuse to repair a torn write.
         if header.type == .crc {
-            var data = ByteCursor(header.data)
-            guard (try? data.readVarint()) == UInt64(offset), let synced = try? data.readVarint() else { return false }
+            guard let synced = syncedOffsetInMark(header.data, at: offset) else { return false }
             return synced > UInt64(hole)
         }
 

@@ -16,7 +16,7 @@
 // StorageThreads module does this with threads, and the simulator does it without them.
 //
 // A failed write or fsync stops the WAL for good. We can't know which bytes were saved, and a retried fsync may report
-// success without saving them. The member has to restart and read what's on disk.
+// success without saving them. The member has to restart, and then writes the doubtful records again.
 //
 // RULES     LogInvariants.swift lists this module's rules, which have names like WriteAheadLog-F1.
 // COST      An append takes one checksum pass, two copies of the data and one system call. Memory: the batch's size.
@@ -31,7 +31,7 @@ internal import RaftMessages
 
 /// A WAL that's open for writing. Its segments stay locked until they're released or this value is destroyed.
 package struct WriteAheadLog<Store: Disk>: ~Copyable {
-    /// Every write starts and ends on a multiple of this size.
+    /// Every append starts and ends on a multiple of this size.
     static var pageBytes: Int { 4096 }
 
     private let disk: Store
@@ -190,8 +190,30 @@ extension WriteAheadLog {
                 try disk.replace(copy, with: corrupt.view)
                 report(end, copy)
             }
+            try rewriteRecords(from: end.syncedOffset)
             try zeroAfterLastRecord()
         } catch { throw stop(error, "repairing \(end.segment)") }
+    }
+
+    /// Overwrites the newest segment's records from `start` on with the same bytes, so the next fsync has to save them.
+    private func rewriteRecords(from start: Int) throws(DiskError) {
+        // When an fsync fails, the member stops, but Linux keeps the unsaved pages readable and treats them as saved.
+        // After a restart without a reboot, we'd acknowledge those records and append more, and the next reboot would
+        // reveal a hole in the middle of the WAL. So we don't trust anything that no sync mark vouches for, which is
+        // usually just the last write. Older segments are safe, since `cut` only moves on after a successful fsync.
+        //
+        // Evicting the pages from the cache instead would also reveal the hole in time. But ext4 can then fail every
+        // read of them until it's mounted again, and the member couldn't start.
+        let newest = held[held.count - 1].file
+        var records = ByteBuffer()
+        _ = try newest.read(offset - start, at: start, into: &records)
+
+        // Linux may have dropped the unsaved pages by itself since `open` read them, so check that they're still valid.
+        var scanner = try SegmentScanner(newest, continuing: 0)
+        while scanner.offset < offset {
+            guard case .record = try scanner.next() else { throw DiskError(.read, newest.path, .inputOutput) }
+        }
+        try newest.write(records.view, at: start)
     }
 
     /// Zeroes everything after the last valid record, and makes everything up to there durable.

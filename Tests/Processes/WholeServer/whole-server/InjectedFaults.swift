@@ -90,14 +90,23 @@ extension Operator {
         kernel.sleep(server.machine.diskHangsUntil - kernel.now)
     }
 
-    /// Fails 30% of writes or fsyncs, which entitles the member to exit with code 1. Ends with a power cut, because
-    /// after a failed fsync, data can be readable without being durable.
+    /// Fails 30% of writes or fsyncs, which entitles the member to exit with code 1. Ends with a power cut, which
+    /// reveals any data that a failed fsync has left readable without being durable.
     private func breakDisk(_ server: Server) {
         server.expectedExitCodes = [1]
         let operation: DiskOperation = pick([.write, .sync])
         server.machine.disk.settings.errorsPerMille = [operation: 300]
         if operation == .write { server.hadWriteErrors = true }
         kernel.poll(upTo: randomDuration) { !server.isRunning }
+
+        // Often a service manager restarts the member first, on the same page cache, and it works for a while.
+        if operation == .sync, !server.isRunning, chance(700) {
+            server.machine.disk.settings.errorsPerMille = [:]
+            server.start()
+            kernel.sleep(randomDuration)
+            server.checkExit()
+            run.count("restarts after a failed fsync")
+        }
         kernel.cutPower(of: server.process)
     }
 
