@@ -342,6 +342,12 @@ package final class Peers {
         report(.inOtherCluster(member, cluster))
     }
 
+    /// Reports `wasRemoved`, unless the peer that says so has itself been removed. We keep dialing such a peer for a
+    /// moment (see `remove`), and by then it may be running a forced cluster that has removed everyone else.
+    func reportOwnRemoval(claimedBy member: MemberID) {
+        if !isRemoved(member) { report(.wasRemoved) }
+    }
+
     /// Queues a report until the end of the turn, so the delegate is never called reentrantly (Peers-D1).
     func report(_ report: PeerReport) {
         if case .unreachable = report, reports.contains(report) { return }

@@ -105,7 +105,7 @@ final class Pipeline {
         case .reply(let status, let head, let body):
             let rejection = PeerRejection(head: head, body: body.view)
             if rejection.provesRemoval(from: peer.transport.identity.cluster, head: head) {
-                return peer.transport.report(.wasRemoved)
+                return peer.transport.reportOwnRemoval(claimedBy: peer.id)
             }
             peer.transport.checkClusterID(of: peer.id, head)
             peer.recordFailure(address, because: "rejected a message with status \(status): \(rejection.reason)")

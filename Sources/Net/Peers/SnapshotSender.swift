@@ -140,7 +140,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
         guard !hasEnded else { return }
         let rejection = PeerRejection(head: responseHead, body: bytes)
         if rejection.provesRemoval(from: peer.transport.identity.cluster, head: responseHead) {
-            peer.transport.report(.wasRemoved)
+            peer.transport.reportOwnRemoval(claimedBy: peer.id)
         }
         end(failure: "rejected the snapshot with status \(rejection.status): \(rejection.reason)")
     }

@@ -181,7 +181,7 @@ final class StreamReader: HTTP1ResponseHandler {
 
         let rejection = PeerRejection(head: rejectionHead, body: rejectionBody.view)
         if rejection.provesRemoval(from: peer.transport.identity.cluster, head: rejectionHead) {
-            peer.transport.report(.wasRemoved)
+            peer.transport.reportOwnRemoval(claimedBy: peer.id)
             stop()
         } else {
             handleFailure("rejected the \(kind.name) stream with status \(rejection.status): \(rejection.reason)")

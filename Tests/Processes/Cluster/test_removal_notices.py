@@ -6,6 +6,7 @@ A mistyped peer URL makes the members talk to whatever listens there: a web serv
 import collections
 import contextlib
 import http.server
+import shutil
 import urllib.request
 from pathlib import Path
 
@@ -14,6 +15,7 @@ import pytest
 from harness.api import pb
 from harness.clients.web_server import serve
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
+from harness.workloads.expensive import put_all
 
 #: Lets a test change the membership without waiting until the members have been connected for five seconds.
 FLAGS = [*STEADY, "--strict-reconfig-check=false"]
@@ -232,3 +234,49 @@ def test_a_removed_member_stops_whichever_server_tells_it(kind, role, is_down):
     if is_down:
         member.spawn()
     assert_stops_as_removed(member)
+
+
+# ---- Forced clusters, whose Raft logs still begin with the old members
+
+
+def cluster_with_a_long_log():
+    """Three members, with enough entries that a restart is still replaying them when it first dials its peers."""
+    cluster = Cluster(["ours"] * 3, FLAGS).start()
+    put_all(cluster.leader(), lambda number: (b"key%d" % number, bytes(1000)), 3000, batch=1)
+    for member in cluster.members:
+        member.ask("Range", pb.RangeRequest(key=b"key0"), PATIENCE)
+    return cluster
+
+
+def force_and_restart(member):
+    """Starts the member with --force-new-cluster and then without, and checks that it dials nobody either time."""
+    for member.flags in (["--force-new-cluster"], []):
+        Path(member.log).write_text("")
+        member.spawn().wait_until_ready(PATIENCE)
+        assert_all_serve([member])
+        member.stop()
+        assert "remote-peer-id" not in log_of(member), log_of(member)
+
+
+def test_a_forced_member_does_not_believe_the_old_cluster_that_has_removed_it():
+    cluster = cluster_with_a_long_log()
+    member = cluster.followers()[0]
+    request = pb.MemberRemoveRequest(ID=cluster.identity(member))
+    member.stop()
+    cluster.ask("MemberRemove", request, already="etcdserver: member not found")
+    assert_all_serve(cluster.running)  # Both have now applied the removal.
+
+    # Nor do they believe the forced member, although they may still be dialing it.
+    force_and_restart(member)
+    assert_all_serve([other for other in cluster.members if other is not member])
+
+
+def test_a_forced_copy_does_not_dial_the_live_cluster_as_the_original():
+    cluster = cluster_with_a_long_log()
+    original = cluster.followers()[0]
+    copy = Cluster(["ours"], FLAGS).members[0]
+    original.stop()
+    shutil.copytree(original.directory, copy.directory, dirs_exist_ok=True)
+    original.start()
+    force_and_restart(copy)
+    assert_all_serve(cluster.members)
