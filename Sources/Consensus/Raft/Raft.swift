@@ -273,7 +273,7 @@ extension Raft {
 
     /// A problem that an operator should know about.
     package enum Alarm: Hashable, Sendable, CustomStringConvertible {
-        /// Entries that this member acknowledged to the leader are missing from its log, so fsynced data has been lost.
+        /// Entries that were acknowledged under this member's ID are missing from its log.
         case logLost(committedElsewhere: LogIndex, last: LogIndex, leader: MemberID)
         /// A committed membership change isn't valid for the current configuration.
         case badChange(ChangeError, at: LogIndex)
@@ -287,8 +287,11 @@ extension Raft {
             switch self {
             case .logLost(let committed, let last, let leader):
                 "leader \(leader) reports that entry \(committed) is committed and stored on this member, but the log "
-                    + "ends at \(last): the disk has lost synced data. Remove this member from the cluster and add it "
-                    + "again with an empty data directory; it must not vote with this one."
+                    + "ends at \(last). One possible cause is a duplicate member ID: another server may have run on a "
+                    + "copy of this data directory, such as in a cloned VM. If so, stop the clone for good, and "
+                    + "`etcdctl move-leader` will then clear this error. Otherwise, the disk has lost synced data. "
+                    + "Remove this member from the cluster and add it again with an empty data directory; it must not "
+                    + "vote with this one."
             case .badChange(let error, let index):
                 "the membership change at entry \(index) is invalid and was skipped: \(error)"
             case .badMessage(let type, let from, let why):

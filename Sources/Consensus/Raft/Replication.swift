@@ -208,8 +208,8 @@ extension Raft {
     /// that this follower has lost entries.
     mutating func receiveHeartbeat(_ message: Message, into output: inout Output) {
         // A heartbeat's commit index never exceeds what the follower has acknowledged. If it's past the end of the log,
-        // fsynced entries are gone, perhaps because of a faulty disk or a wiped data directory. Raft's safety depends
-        // on that never happening, so an operator has to step in.
+        // either fsynced entries are gone, or a second server with the same ID has acknowledged them. Raft's safety
+        // depends on neither happening, so an operator has to step in.
         if message.commit > log.last.index {
             output.effects.append(
                 .alarm(.logLost(committedElsewhere: message.commit, last: log.last.index, leader: message.from)))

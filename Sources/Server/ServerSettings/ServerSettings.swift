@@ -18,7 +18,7 @@ package struct Settings: Sendable {
     /// `initial-cluster` in a configuration file also counts.
     package var invocationFlags: Set<String> = []
     /// The flags that were given a value in any way, including by a configuration file.
-    var explicitFlags: Set<String> = []
+    package internal(set) var explicitFlags: Set<String> = []
     /// The values of flags that the server accepts but doesn't use, by flag name.
     package var unusedValues: [String: String] = [:]
 

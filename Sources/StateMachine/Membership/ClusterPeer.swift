@@ -45,7 +45,7 @@ package struct ClusterPeer: Hashable, Sendable {
 
     /// Whether the member has ever started, judging by whether it has a name. It may not be running now, and the
     /// cluster's initial members always count as started.
-    var hasStarted: Bool { !name.isEmpty }
+    package var hasStarted: Bool { !name.isEmpty }
 
     /// The member in the form that the `Cluster` gRPC service returns.
     package var message: ClusterMember {

@@ -80,6 +80,73 @@ def test_a_copy_of_another_members_directory_is_refused_unless_a_new_cluster_is_
     assert MISMATCH in Path(impostor.log).read_text()
 
 
+def clone_for_a_new_member(cluster, source):
+    """Adds a learner without starting it, and gives it a copy of the source's directory."""
+    clone = cluster.create("ours")
+    cluster.ask("MemberAdd", pb.MemberAddRequest(peerURLs=[clone.peer_url], isLearner=True))
+    cluster.introduce(clone, [*cluster.members, clone], "existing")
+    put_keys(source, b"key", 1)
+    source.stop()
+    shutil.copytree(source.directory, clone.directory, dirs_exist_ok=True)
+    return clone
+
+
+def test_a_clone_that_was_meant_to_be_a_newly_added_member_is_refused():
+    cluster = Cluster(["ours"]).start()
+    (source,) = cluster.members
+    clone = clone_for_a_new_member(cluster, source)
+    check_is_refused(clone, f"({source.name}), but --name", "never started", "needs empty data and WAL directories")
+    assert WRONG_FILES in explanation(clone.log)
+
+    # A member that only moves to that address keeps its name, and one that's only renamed keeps its address.
+    own_name = clone.name
+    clone.name = source.name
+    assert MISMATCH in log_of_start(clone)
+    source.name = own_name
+    assert MISMATCH in log_of_start(source)
+
+    clone.name = own_name
+    clone.flags = ["--force-new-cluster"]
+    assert MISMATCH in log_of_start(clone)
+
+
+def test_a_default_peer_url_is_no_evidence_of_a_clone():
+    cluster = Cluster(["ours"]).start()
+    (member,) = cluster.members
+    cluster.ask("MemberAdd", pb.MemberAddRequest(peerURLs=["http://localhost:2380"], isLearner=True))
+    member.stop()
+    member.name = "renamed"
+    command = [word for word in member.command() if not word.startswith("--initial-")]
+    member.command = lambda: command
+    assert MISMATCH in log_of_start(member)
+
+    command.append("--initial-advertise-peer-urls=http://localhost:2380")
+    check_is_refused(member, "never started")
+
+
+def test_moving_the_leader_lets_a_member_return_after_a_clone_has_used_its_id():
+    cluster = Cluster(["ours"] * 3).start()
+    member, other = cluster.followers()
+    leader = cluster.leader()
+
+    # A clone acknowledges entries that the member doesn't have. This one has all the same flags, so nothing stops it.
+    member.stop()
+    own_directory = member.directory
+    member.directory = shutil.copytree(own_directory, own_directory + "-clone")
+    member.start()
+    other.pause()
+    put_keys(leader, b"key", 10)
+    other.resume()
+    member.stop()
+
+    member.directory = own_directory
+    error = refusal(member)
+    assert "duplicate member ID" in error and "move-leader" in error, error
+    assert "has lost Raft log entries" in explanation(member.log)
+    cluster.move_leader(other)
+    assert len(keys_of(member.start())) == 10
+
+
 def test_a_member_can_be_renamed_or_moved_with_only_a_warning():
     member, other = stopped_cluster().members
     own_name = member.name
