@@ -42,9 +42,10 @@ extension Raft {
         guard mayLead else { return }
 
         // Hearing from the leader resets the timer (`follow`), so it only expires if the leader has gone quiet or an
-        // election has produced no winner. There are two shortcuts. First, if the leader has been reported as failed
-        // (`forgetLeader`), we only wait for the random part of the timeout.
-        let timeout = leaderHasFailed ? electionTimeout - options.electionTicks : electionTimeout
+        // election has produced no winner. There are two shortcuts. First, if the leader has been reported as failed,
+        // we only wait for the random part of the timeout (EarlyElections.swift).
+        let isEarly = earlyElection == .due
+        let timeout = isEarly ? electionTimeout - options.electionTicks : electionTimeout
 
         // Second, a sole voter campaigns immediately, since nobody else could be the leader. Once it's a candidate,
         // though, it waits as usual. Its own vote only counts after the fsync, and starting a new term on every tick
@@ -53,7 +54,8 @@ extension Raft {
 
         // Restart the timer, so we'll try again if this campaign goes nowhere. After an early attempt we leave it
         // running instead, and the retry comes when the normal timeout would have expired.
-        if leaderHasFailed { leaderHasFailed = false } else { electionElapsed = 0 }
+        if !isEarly { electionElapsed = 0 }
+        earlyElection = isEarly ? .underWay : nil
         trace.emit(TimeoutFired(term: term))
         campaign(into: &output)
     }
@@ -127,7 +129,6 @@ extension Raft {
         }
         role = newRole
         leader = .none
-        leaderHasFailed = false
         electionElapsed = 0
         drawTimeout()
 
@@ -143,6 +144,8 @@ extension Raft {
     }
 
     mutating func becomeFollower(in newTerm: Term, of newLeader: MemberID) {
+        // There's no hurry anymore if someone has won, or has started a later election that this member could disturb.
+        if newLeader != .none || newTerm != term { earlyElection = nil }
         changeRole(to: .follower, in: newTerm)
         leader = newLeader
         trace.emit(roleChanged)
@@ -174,6 +177,7 @@ extension Raft {
         // backs up for any follower that rejects an append (Replication.swift).
         changeRole(to: .leader, in: term)
         leader = id
+        earlyElection = nil
         if tracker.contains(id) {
             tracker[id].becomeReplicate()
             tracker[id].isActive = true
@@ -209,28 +213,10 @@ extension Raft {
         return true
     }
 
-    private mutating func noteLeader(_ newLeader: MemberID) {
+    mutating func noteLeader(_ newLeader: MemberID) {
         leader = newLeader
-        leaderHasFailed = false
+        earlyElection = nil
         trace.emit(LeaderKnown(leader: leader, term: term))
-    }
-
-    /// Handles a hint that the leader has failed, letting a follower vote for someone else right away and campaign
-    /// sooner. This only speeds up failover.
-    ///
-    /// The caller often finds out about a crash early, because the operating system closes the dead leader's
-    /// connections and refuses new ones.
-    mutating func forgetLeader() {
-        // Lease-based reads count on followers not electing anyone else for a full election timeout, so in that mode we
-        // have to ignore the hint.
-        guard role == .follower, options.readMode != .leaseBased, leader != .none else { return }
-        noteLeader(.none)
-
-        // A follower normally waits T to 2T ticks after it last heard from the leader (T is `electionTicks`), in case
-        // the leader is merely slow. Now it only waits 0 to T. If the hint was wrong, the others are still getting
-        // heartbeats, so with `checkQuorum` they ignore the pre-vote and no harm is done. Without pre-votes we can't
-        // take that chance, because the campaign would depose a live leader.
-        leaderHasFailed = options.preVote
     }
 
     // MARK: - Campaigning
@@ -401,6 +387,7 @@ extension Raft {
             electionElapsed = 0
             vote = request.from
         }
+        if isReal, role == .candidate { noteRivalCandidate() }
         trace.emit(
             VoteDecided(
                 candidate: request.from, term: term, vote: vote, granted: granted, pre: !isReal,

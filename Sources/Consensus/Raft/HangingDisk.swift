@@ -15,7 +15,7 @@
 // The old leader is harmless as a follower. Its acknowledgments and votes all wait for an fsync, so it never vouches
 // for anything it could lose. Its vote requests would wait too, so it doesn't campaign until the disk recovers.
 //
-// READ NEXT  RaftOptions.swift
+// READ NEXT  EarlyElections.swift
 
 import Identifiers
 import Trace

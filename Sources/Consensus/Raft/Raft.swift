@@ -90,8 +90,8 @@ package struct Raft {
     /// or became a follower or candidate. On a leader, it restarts when the leader is elected, checks its quorum,
     /// starts a leadership transfer or applies its own removal.
     var electionElapsed = 0
-    /// True if the caller has reported this follower's leader as failed and the follower has yet to campaign.
-    var leaderHasFailed = false
+    /// Nil unless the caller has reported the leader as failed, and this member is hurrying to replace it.
+    var earlyElection: EarlyElection?
     /// How many ticks a follower goes without hearing from a leader before it campaigns. The value is random, and is
     /// redrawn at least once per term. Tests may set it.
     package var electionTimeout: Int

@@ -222,7 +222,7 @@ package struct Member: ~Copyable {
     /// Reports that after losing every connection to a peer, we couldn't open a new one.
     package mutating func reconnectFailed(to peer: MemberID, into output: inout Output) {
         // An optimization for faster failover. If this is the leader, it has probably crashed, so the follower needn't
-        // sit out a full election timeout (Raft/Elections.swift). Closed connections alone are too little evidence: a
+        // sit out a full election timeout (EarlyElections.swift). Closed connections alone are too little evidence: a
         // proxy may have reset them, and we'd reject requests that require a leader while that leader is healthy.
         if options.electsEarly, peer == leader { operate(.forgetLeader, into: &output) }
     }
