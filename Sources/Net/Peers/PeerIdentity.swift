@@ -4,7 +4,7 @@
 // can reject it before it does any harm, every request for a stream, message or snapshot says who it's from:
 //
 //     X-Server-From: d39bd8a99f9b45a2            its ID
-//     X-Server-Version: 3.5.33                   its version
+//     X-Server-Version: 3.5.37                   its version
 //     X-Min-Cluster-Version: 3.0.0               the oldest version that it can work with
 //     X-Etcd-Cluster-ID: a15f44788592f50         its cluster's ID
 //     X-PeerURLs: http://10.0.0.3:2380           where it can be reached
@@ -32,7 +32,7 @@ package struct PeerIdentity: Sendable {
 
     package var member: MemberID
     package var cluster: ClusterID
-    /// The server version, such as `3.5.33`. etcd only accepts versions with three numbers.
+    /// The server version, such as `3.5.37`. etcd only accepts versions with three numbers.
     package var version: String
     /// Where the other members can reach this one.
     package var urls: [String]
@@ -73,7 +73,7 @@ package struct PeerIdentity: Sendable {
 
 /// Which server a peer runs. A cluster can mix both.
 package enum PeerImplementation: Hashable, Sendable {
-    /// The original etcd, with its version, such as `3.6.14`.
+    /// The original etcd, with its version, such as `3.6.18`.
     case etcd(String)
     /// This Swift implementation.
     case thisServer
@@ -100,7 +100,7 @@ private struct MajorMinorVersion: Comparable {
         self.minor = minor
     }
 
-    /// Parses a version such as `3.5.33`. Returns nil if it's missing or malformed.
+    /// Parses a version such as `3.5.37`. Returns nil if it's missing or malformed.
     init?(_ text: String?) {
         let parts = text?.split(separator: ".") ?? []
         guard parts.count >= 2, let major = Int(parts[0]), let minor = Int(parts[1]) else { return nil }

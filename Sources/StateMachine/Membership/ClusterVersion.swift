@@ -7,14 +7,14 @@
 // The leader polls the members for their versions and calls `decide` to find out what to propose next. For example:
 //
 //     cluster version     downgrade to    member versions            step
-//     none                                3.7.1  3.4.23  3.5.33      set 3.4
-//     none                                3.7.1  no reply            set 3.0 as a placeholder
-//     3.5                                 3.6.14  3.7.1              set 3.6
-//     3.5                                 3.6.14  no reply           none
+//     none                                3.7.5  3.4.23  3.5.37      set 3.4
+//     none                                3.7.5  no reply            set 3.0 as a placeholder
+//     3.5                                 3.6.18  3.7.5              set 3.6
+//     3.5                                 3.6.18  no reply           none
 //     3.5                                 3.4.23                     none: only a downgrade lowers it
-//     3.7                 3.6             3.7.1  3.7.1               set 3.6
-//     3.6                 3.6             3.6.14  3.7.1              none
-//     3.6                 3.6             3.6.14  3.6.14             end the downgrade
+//     3.7                 3.6             3.7.5  3.7.5               set 3.6
+//     3.6                 3.6             3.6.18  3.7.5              none
+//     3.6                 3.6             3.6.18  3.6.18             end the downgrade
 //
 // READ NEXT  Release.swift.
 // SHOWN BY  MembershipTests

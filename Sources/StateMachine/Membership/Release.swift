@@ -20,9 +20,9 @@ package struct Release: Hashable, Sendable {
     package static let all = [
         //      version  release    writes  reads       adds
         Release(.v3_4,   "3.4.45",  .v2,    [.v2],      []),
-        Release(.v3_5,   "3.5.33",  .v2,    [.v2, .v3], [.newAuthCommands]),
-        Release(.v3_6,   "3.6.14",  .v3,    [.v2, .v3], [.storageVersion, .checkpoints, .learners, .newReplies]),
-        Release(.v3_7,   "3.7.1",   .v3,    [.v3],      [.openAuthStatus]),
+        Release(.v3_5,   "3.5.37",  .v2,    [.v2, .v3], [.newAuthCommands]),
+        Release(.v3_6,   "3.6.18",  .v3,    [.v2, .v3], [.storageVersion, .checkpoints, .learners, .newReplies]),
+        Release(.v3_7,   "3.7.5",   .v3,    [.v3],      [.openAuthStatus]),
     ]
 
     /// The two formats for entries that publish member attributes or the cluster version (Announcements.swift).
@@ -46,7 +46,7 @@ package struct Release: Hashable, Sendable {
     }
 
     package let version: ClusterVersion
-    /// The patch release whose behavior this server follows, such as "3.6.14".
+    /// The patch release whose behavior this server follows, such as "3.6.18".
     package let text: String
     package let writes: Form
     package let reads: [Form]

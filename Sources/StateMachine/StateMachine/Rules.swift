@@ -2,7 +2,7 @@
 //
 // A cluster can mix etcd members with members running this server, and either can replace the other. If one of them
 // executed a command that the rest rejected, its data would silently diverge. So we have to match etcd's rules, even
-// though those have changed between patch releases. We follow etcd 3.5.33 no matter what the other members run. If we
+// though those have changed between patch releases. We follow etcd 3.5.37 no matter what the other members run. If we
 // adapted to them, two members could decide differently in the middle of an upgrade.
 //
 // For reference, here's what has changed since 3.5.0:
@@ -19,8 +19,6 @@
 //     3.5.31   new peer URLs for a learner                 it stays a learner                it's listed as a voter
 //     3.5.33   nested put during a NOSPACE alarm           rejected                          executed
 //     3.5.36   write during an alarm                       permissions are checked           only after a restart
-//
-// We also follow the last rule, although it's newer, because etcd's own members could disagree under the old one.
 //
 // READ NEXT  AlarmRules.swift
 // SHOWN BY   RuleTests, Tests/Processes/Cluster/test_mixed_agreement.py

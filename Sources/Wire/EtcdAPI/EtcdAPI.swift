@@ -29,6 +29,6 @@
 
 /// The newest version of etcd that this project implements. A member can announce an earlier one (Release.swift).
 package enum EtcdVersion {
-    package static let text = "3.7.1"
+    package static let text = "3.7.5"
     package static let minor = "3.7"
 }

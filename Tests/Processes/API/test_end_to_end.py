@@ -46,7 +46,7 @@ pytestmark = [
 SOURCES = os.path.join(RELEASE, "usr/share/gocode/src/go.etcd.io/etcd")
 LIST = os.path.join(os.path.dirname(os.path.abspath(__file__)), "end_to_end.txt")
 #: What the server reports with --cluster-version=3.5, which these tests of etcd 3.5 need.
-SERVER_VERSION = "3.5.33"
+SERVER_VERSION = "3.5.37"
 #: Most tests wait for elections and timers, so more of them can run than there are processors.
 CONCURRENCY = 3 * (os.cpu_count() or 1)
 TIMEOUT = 180 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))

@@ -75,7 +75,7 @@ def test_a_late_founder_with_etcd_3_4_lowers_the_version():
 
 @pytest.mark.parametrize(
     "kind, wanted",
-    [("ours", ("3.7.1", "3.7.0", 2 << 30, True, True)), ("ours@3.5", ("3.5.33", "", 0, False, False))],
+    [("ours", ("3.7.5", "3.7.0", 2 << 30, True, True)), ("ours@3.5", ("3.5.37", "", 0, False, False))],
     ids=["3.7", "3.5"],
 )
 def test_status_hash_and_version_page_have_the_fields_of_the_announced_version(kind, wanted):

@@ -75,8 +75,8 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
     ):
         browser.demo("leader-dies")
         for name, is_back, words in [
-            ("step", False, "n2 starts (3.5.33)"),
-            ("back", False, "n1 starts (3.5.33)"),
+            ("step", False, "n2 starts (3.5.37)"),
+            ("back", False, "n1 starts (3.5.37)"),
             ("commit", False, "n1 commits up to 4"),
             ("crash", False, "n1 crashes"),
             ("step", False, "n2 reaches its election timeout in term 2"),
@@ -91,7 +91,7 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
         activate("back", shift=True)
         assert browser.evaluate("viewer.pane.reader.lastStep - viewer.step") == 1, "the distance from the end"
         activate("first")
-        browser.says("n1 starts (3.5.33)")
+        browser.says("n1 starts (3.5.37)")
     browser.click('[data-episode="3"]')
     browser.says("n1 crashes")
     browser.demo("follower-repair")

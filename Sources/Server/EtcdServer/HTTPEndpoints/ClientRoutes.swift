@@ -7,7 +7,7 @@
 //     GET /readyz      ok                                   a linearizable read also succeeded, this member isn't a
 //                                                           learner, and there's no CORRUPT alarm. Fails immediately
 //                                                           if expensive work has been running for over a second
-//     GET /version     {"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}
+//     GET /version     {"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}
 //     GET /metrics     all metrics (Metrics.swift), for Prometheus
 //     GET /debug/vars  the command line, memory usage and Raft status
 //     POST /v3/...     the gRPC API as JSON (GatewayCall.swift), also over a WebSocket (GatewaySocket.swift)
