@@ -3,8 +3,7 @@
     export ETCD_PROGRAMS=.build/release ETCD_NEWEST=/path/to/go/etcd
     PYTHONPATH=Tests/Processes .venv/bin/python Tests/Processes/Benchmarks/how_fast.py
 
-It needs an idle machine for about half an hour. Run it once with Go etcd 3.6 and once with 3.7, since each run replaces
-the results for that series.
+It needs an idle machine for about half an hour, and should be run with the newest release of Go etcd.
 
 A single run says little on a shared machine, so every benchmark is repeated with a new cluster. The two servers take
 turns, which means a slow spell affects both. All the samples are recorded in how_fast.json, and how_fast_tables.py
@@ -23,7 +22,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from how_fast_tables import NEWEST, OURS, PAGES, THEIRS, WITHOUT_REORDERING, with_tables
+from how_fast_tables import OURS, PAGES, THEIRS, with_tables
 from large_cluster import phases
 from real_networks import measure_cluster
 
@@ -136,34 +135,29 @@ def conditions(plan):
 
 
 def recorded():
-    """Returns what `measure` returned for each series of Go etcd."""
+    """Returns what `measure` returned for the published benchmarks."""
     return json.loads(RECORD.read_text())
 
 
-def save(record):
+def save(results):
     """Writes one line per measurement, which keeps the file's diffs readable."""
-    sections = []
-    for series, results in record.items():
-        lines = [f'"{name}": {json.dumps(result)}' for name, result in results.items()]
-        sections.append(f'"{series}": {{\n' + ",\n".join(lines) + "\n}")
-    RECORD.write_text("{\n" + ",\n".join(sections) + "\n}\n")
+    lines = [f'"{name}": {json.dumps(result)}' for name, result in results.items()]
+    RECORD.write_text("{\n" + ",\n".join(lines) + "\n}\n")
 
 
 def main():
     argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter).parse_args()
-    series = conditions(Plan())["version"].rpartition(".")[0]
-    if series not in (NEWEST, WITHOUT_REORDERING):
-        raise SystemExit(f"ETCD_NEWEST must be Go etcd {NEWEST} or {WITHOUT_REORDERING}, not {series}.")
+    if not os.environ.get("ETCD_NEWEST"):
+        raise SystemExit("Set ETCD_NEWEST to the newest Go etcd. Debian's is too old for the published benchmarks.")
 
     results = measure(Plan())
     if (share := results["conditions"]["background"]) > MAX_BACKGROUND_SHARE:
         raise SystemExit(f"Nothing was recorded, because other processes used {share:.0%} of the machine's CPU time.")
 
-    record = recorded() | {series: results}
-    save(record)
+    save(results)
     for name in PAGES:
         page = Path(CHECKOUT, name)
-        page.write_text(with_tables(page.read_text("utf-8"), record), "utf-8")
+        page.write_text(with_tables(page.read_text("utf-8"), results), "utf-8")
 
 
 if __name__ == "__main__":

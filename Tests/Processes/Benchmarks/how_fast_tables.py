@@ -2,9 +2,6 @@
 
 A page marks the place of each table with `<!-- results: NAME -->` and `<!-- /results -->`. Every cell shows the median
 of its samples along with their range, and a row only names a winner if the two ranges don't overlap.
-
-Go etcd 3.7.1 can send a batch of appends in reverse order, which makes it look slow when appends queue up. A win that
-rests on someone's bug says nothing about our design, so those rows compare with 3.6 instead.
 """
 
 import dataclasses
@@ -14,9 +11,6 @@ import textwrap
 
 OURS = "This server"
 THEIRS = "Go etcd"
-#: The series of Go etcd that we compare with. Each has its own results, for both servers.
-NEWEST = "3.7"
-WITHOUT_REORDERING = "3.6"
 PAGES = ["README.md", "Tutorials/reference/how-fast.md"]
 
 
@@ -25,14 +19,13 @@ class Row:
     #: The measurement's name in how_fast.json.
     name: str
     title: str
-    series: str = WITHOUT_REORDERING
     is_higher_better: bool = False
 
 
-STEADY_CPU = Row("steady-cpu", "CPU time in steady state (s)", NEWEST)
+STEADY_CPU = Row("steady-cpu", "CPU time in steady state (s)")
 STEADY_LATENCY = Row("steady-latency", "p99 write latency in steady state (ms)")
-STEADY_MEMORY = Row("steady-memory", "Peak memory in steady state (MB)", NEWEST)
-STEADY_DISK = Row("steady-disk", "Written to disk in steady state (MB)", NEWEST)
+STEADY_MEMORY = Row("steady-memory", "Peak memory in steady state (MB)")
+STEADY_DISK = Row("steady-disk", "Written to disk in steady state (MB)")
 
 #: For each table in how-fast.md, the heading of its size column and its rows.
 TABLES = {
@@ -45,7 +38,7 @@ TABLES = {
             STEADY_DISK,
             Row("burst-cpu", "CPU time for the burst (s)"),
             Row("compaction-latency", "p99 write latency during compaction (ms)"),
-            Row("database", "Final database size (MB)", NEWEST),
+            Row("database", "Final database size (MB)"),
         ],
     ),
     "small values": (
@@ -60,8 +53,8 @@ TABLES = {
     "large store": (
         "Keys",
         [
-            Row("restart", "Restart after `kill -9` (s)", NEWEST),
-            Row("store-memory", "Peak memory while serving gets (MB)", NEWEST),
+            Row("restart", "Restart after `kill -9` (s)"),
+            Row("store-memory", "Peak memory while serving gets (MB)"),
         ],
     ),
     "network": (
@@ -82,8 +75,9 @@ README_ROWS = [STEADY_CPU, STEADY_MEMORY, STEADY_DISK]
 README_NODES = "1000"
 
 CONDITIONS = (
-    "We compared our release build with Go etcd {releases}, on an otherwise idle {cores}-core machine ({processor}). "
-    "Each benchmark ran {runs} times per server, with the servers taking turns and a new cluster for every run."
+    "We compared our release build with Go etcd {version} on {date}, on a {cores}-core machine ({processor}). "
+    "Each benchmark ran {runs} times per server, with the servers taking turns and a new cluster for every run. "
+    "Background activity took up to {background:.0%} of the machine's CPU time."
 )
 
 
@@ -119,24 +113,15 @@ def markdown_table(headings, alignments, rows):
     return "\n".join(f"| {' | '.join(cells)} |" for cells in [headings, alignments, *rows])
 
 
-def comparison_table(size_heading, rows, record):
+def comparison_table(size_heading, rows, results):
     lines = []
     for row in rows:
-        results = record[row.series]
         for number, (size, samples) in enumerate(results[row.name].items()):
-            title, version = (row.title, results["conditions"]["version"]) if number == 0 else ("", "")
+            title = row.title if number == 0 else ""
             cells = [median_and_range(samples[server]) for server in (THEIRS, OURS)]
-            lines.append([title, version, f"{int(size):,}", *cells, winner(row, samples) or "Ranges overlap"])
-    headings = ["Measurement", "Go version", size_heading, THEIRS, OURS, "Better"]
-    return markdown_table(headings, ["---", "---", "---:", "---:", "---:", "---"], lines)
-
-
-def conditions_text(record):
-    newest, older = (record[series]["conditions"] for series in (NEWEST, WITHOUT_REORDERING))
-    machine = {name: newest[name] for name in ("cores", "processor", "runs")}
-    assert machine.items() <= older.items(), "measure both series on the same machine"
-    releases = " and ".join(f"{each['version']} on {each['date']}" for each in (newest, older))
-    return textwrap.fill(CONDITIONS.format(releases=releases, **machine), 140)
+            lines.append([title, f"{int(size):,}", *cells, winner(row, samples) or "Ranges overlap"])
+    headings = ["Measurement", size_heading, f"{THEIRS} {results['conditions']['version']}", OURS, "Better"]
+    return markdown_table(headings, ["---", "---:", "---:", "---:", "---"], lines)
 
 
 def readme_table(results):
@@ -149,18 +134,18 @@ def readme_table(results):
     return markdown_table(headings, ["---", "---:", "---:"], lines)
 
 
-def generated_text(name, record):
+def generated_text(name, results):
     if name == "conditions":
-        return conditions_text(record)
+        return textwrap.fill(CONDITIONS.format(**results["conditions"]), 140)
     if name == "readme":
-        return readme_table(record[NEWEST])
-    return comparison_table(*TABLES[name], record)
+        return readme_table(results)
+    return comparison_table(*TABLES[name], results)
 
 
-def with_tables(page, record):
-    """The page's text, with the results of each series between its markers."""
+def with_tables(page, results):
+    """The page's text, with a table or paragraph generated from `results` between each pair of markers."""
     return re.sub(
         r"(?s)(<!-- results: ([\w ]+) -->).*?(<!-- /results -->)",
-        lambda match: f"{match[1]}\n{generated_text(match[2], record)}\n{match[3]}",
+        lambda match: f"{match[1]}\n{generated_text(match[2], results)}\n{match[3]}",
         page,
     )

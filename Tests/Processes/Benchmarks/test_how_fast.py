@@ -4,19 +4,7 @@ from pathlib import Path
 
 import pytest
 from how_fast import Plan, measure, recorded
-from how_fast_tables import (
-    NEWEST,
-    OURS,
-    PAGES,
-    TABLES,
-    THEIRS,
-    WITHOUT_REORDERING,
-    Row,
-    generated_text,
-    median_and_range,
-    winner,
-    with_tables,
-)
+from how_fast_tables import OURS, PAGES, TABLES, THEIRS, Row, generated_text, median_and_range, winner, with_tables
 
 from harness.generated import check_generated
 from harness.servers import CHECKOUT
@@ -34,10 +22,8 @@ def test_the_tables_show_the_recorded_results(page):
 
 
 @pytest.mark.debug_build
-@pytest.mark.parametrize("series", [NEWEST, WITHOUT_REORDERING])
-def test_every_result_has_at_least_three_runs_of_each_server(series):
-    results = recorded()[series]
-    assert results["conditions"]["version"].startswith(f"{series}.")
+def test_every_result_has_at_least_three_runs_of_each_server():
+    results = recorded()
     runs = results.pop("conditions")["runs"]
     assert runs >= 3
     for name, sizes in results.items():
@@ -65,10 +51,11 @@ def test_no_winner_is_named_where_the_ranges_overlap(ours, theirs, lower, higher
 
 @pytest.mark.debug_build
 def test_the_tuning_guide_quotes_the_recorded_memory_usage():
-    samples = recorded()[NEWEST]["store-memory"]["1000000"]
+    results = recorded()
+    samples = results["store-memory"]["1000000"]
     ours, theirs = (median_and_range(samples[server]) for server in (OURS, THEIRS))
     guide = " ".join(Path(CHECKOUT, "Tutorials/how-to/tuning.md").read_text().split())
-    assert f"{ours} MB for this server and {theirs} MB for Go etcd" in guide
+    assert f"{ours} MB for this server and {theirs} MB for Go etcd {results['conditions']['version']}" in guide
 
 
 @pytest.mark.releases
@@ -78,7 +65,7 @@ def test_a_small_run_measures_every_row():
     plan = Plan(runs=1, nodes=(20,), steady_seconds=2, clients=(2,), keys=(2_000,), round_trips=(30,), milliseconds=300)
     results = measure(plan)
     for name, (_, rows) in TABLES.items():
-        table = generated_text(name, {NEWEST: results, WITHOUT_REORDERING: results})
+        table = generated_text(name, results)
         assert all(row.title in table for row in rows), table
 
     # A read at a follower takes two round trips.
