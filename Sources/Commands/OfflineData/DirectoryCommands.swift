@@ -241,7 +241,7 @@ extension StoppedMember {
         }
         guard isReadable else {
             throw CommandFailure(
-                "cannot migrate storage: etcd \(target.short) would panic on entries that are still in the WAL",
+                "cannot migrate storage: etcd \(target.short) can't apply entries that are still in the WAL",
                 hint: "Start this server on the directory once. It saves a snapshot that replaces them.")
         }
         return version

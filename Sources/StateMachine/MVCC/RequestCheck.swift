@@ -16,7 +16,7 @@
 //     delete a...c, txn { put b }                          rejected: a branch's own deletes are collected first
 //     txn { delete a...c }, put b                          rejected
 //     txn { put b }, txn { delete a...c }                  allowed: the put is checked before the delete is seen
-//     delete a...(0 byte: no end), put b                   rejected, although etcd 3.7.1 takes the range to be empty
+//     delete a...(0 byte: no end), put b                   rejected, although etcd 3.7.5 takes the range to be empty
 //
 // COST     O(n log n) for n operations without nesting. Each nested transaction re-sorts the deleted ranges. Checking a
 //          single put, as in most Kubernetes transactions, doesn't allocate.

@@ -31,7 +31,7 @@ let maintenanceCommands = [
         formats: OutputFormat.etcdFormats,
         example: "etcdctl defrag --endpoints=10.0.0.1:2379",
         details: """
-            Endpoints are defragmented one after another, because a Go etcd 3.7.1 member does not respond to
+            Endpoints are defragmented one after another, because a Go etcd 3.7.5 member does not respond to
             other requests while it is defragmenting.
             """,
         run: defragment),

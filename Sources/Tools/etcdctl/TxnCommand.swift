@@ -178,7 +178,7 @@ private func parseComparison(_ line: String, _ invocation: Invocation) throws(Co
         compare.target = .value
         compare.targetUnion = .value(parts.value)
     case "lease":
-        invocation.warnThatGoRejects("a lease comparison", instead: "Use a client library")
+        invocation.warnThatGoRejects("a lease comparison in 3.5.37 or 3.7.5", instead: "Use 3.6.18 or a client library")
         compare.target = .lease
         compare.targetUnion = .lease(LeaseID(rawValue: try number(radix: 16)))
     default: throw CommandFailure("malformed comparison: \(line) (unknown target \(parts.target))", .input)

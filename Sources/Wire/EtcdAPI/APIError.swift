@@ -137,7 +137,7 @@ package enum APIError: String, Error, Hashable, Sendable, CaseIterable {
     case noDowngradeInProgress = "etcdserver: no inflight downgrade job"
     /// The downgrade request contains an undefined action.
     case unknownMethod = "etcdserver: unknown method"
-    /// An alarm request with an undefined action or type. (etcd 3.7.1 crashes instead.)
+    /// An alarm request with an undefined action or type. (etcd 3.7.5 crashes instead.)
     case unknownAlarm = "etcdserver: unknown alarm action or type"
     case requestCanceled = "etcdserver: request cancelled"
     /// The client canceled the request. The text is gRPC's own.

@@ -107,7 +107,7 @@ def test_a_mixed_cluster_goes_up_to_3_7_and_back(is_ours, leader):
                 cluster.move_leader(members[leader])
             wait_for_version(cluster, version)
             if version == "3.6":
-                # etcd 3.7 panics at the entries of 3.5, and etcd 3.6 drops them only with its next snapshot.
+                # etcd 3.7 can't apply the entries of 3.5, and etcd 3.6 drops them only with its next snapshot.
                 for number in range(3):
                     if not is_ours[number]:
                         replace(cluster, load, "ours", [members[number]])
@@ -163,7 +163,7 @@ def test_a_restored_snapshot_starts_with_the_other_server_at_its_version_and_wit
 def test_etcd_3_7_that_joins_a_cluster_of_3_5_gets_no_entries_until_3_6_replaces_it():
     with set_up(["ours@3.5"]) as cluster:
         member = cluster.add("3.7", learner=True)
-        wait_for(lambda: has_logged(cluster.members[0], "its version of etcd would panic"), "the refusal")
+        wait_for(lambda: has_logged(cluster.members[0], "its version of etcd can't apply them"), "the refusal")
         assert member.is_running, f"etcd has ended:\n{member.tail()}"
         member.become("3.6")
         cluster.promote(member)
@@ -174,7 +174,7 @@ def test_etcd_3_7_that_founds_a_cluster_of_3_5_gets_no_entries_until_3_6_replace
         for member in [member.spawn() for member in cluster.members][:2]:
             member.wait_until_ready()
         wait_for(
-            lambda: any(has_logged(member, "its version of etcd would panic") for member in cluster.members),
+            lambda: any(has_logged(member, "its version of etcd can't apply them") for member in cluster.members),
             "the refusal",
         )
         assert cluster.members[2].is_running, f"etcd has ended:\n{cluster.members[2].tail()}"

@@ -215,7 +215,7 @@ def test_max_learners_counts_from_3_6_on_and_a_lower_value_removes_no_learner():
 def test_the_leader_of_a_cluster_of_3_5_sends_entries_to_3_6_but_not_to_3_7():
     with set_up(["ours@3.5"]) as cluster:
         leader = cluster.members[0]
-        refusal = "its version of etcd would panic"
+        refusal = "its version of etcd can't apply them"
         added = cluster.ask("MemberAdd", pb.MemberAddRequest(peerURLs=["http://127.0.0.1:1"], isLearner=True))
         header = added.header
         # Forge an empty member's reply to the first MsgApp. The field numbers are type, to, from, term and reject.
@@ -229,7 +229,7 @@ def test_the_leader_of_a_cluster_of_3_5_sends_entries_to_3_6_but_not_to_3_7():
                 (10, 1),
             ]
         )
-        for version in ("3.6.14", "3.7.1"):
+        for version in ("3.6.18", "3.7.5"):
             post(
                 leader,
                 "/raft",
@@ -242,7 +242,7 @@ def test_the_leader_of_a_cluster_of_3_5_sends_entries_to_3_6_but_not_to_3_7():
                 },
             )
         wait_for(lambda: has_logged(leader, refusal), "the refusal")
-        assert has_logged(leader, '"remote-peer-version":"3.7.1"') and not has_logged(leader, "3.6.14"), leader.tail()
+        assert has_logged(leader, '"remote-peer-version":"3.7.5"') and not has_logged(leader, "3.6.18"), leader.tail()
 
 
 def post(member, path, body, fields):

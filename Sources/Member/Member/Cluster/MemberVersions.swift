@@ -11,10 +11,10 @@
 //     3.5                  a 3.6 cluster       nothing: it refuses to start
 //
 // Log entries outlive a version change, and that's a problem for announcements, the entries that publish a member's
-// attributes or the cluster version. They come in an old (v2) and a new (v3) form (Release.swift). etcd 3.7 panics on
-// the old form that 3.5 writes, and etcd 3.6 panics on an entry that once raised the cluster to 3.7, even during
-// replay. So after a version change, the member saves a snapshot and drops those entries. That keeps them from new
-// followers, and from an etcd binary that takes over the data directory.
+// attributes or the cluster version. They come in an old (v2) and a new (v3) form (Release.swift). etcd 3.7 skips the
+// old form that 3.5 writes (before 3.7.4, it panics), and etcd 3.6 panics on an entry that once raised the cluster to
+// 3.7, even during replay. So after a version change, the member saves a snapshot and drops those entries. That keeps
+// them from new followers, and from an etcd binary that takes over the data directory.
 //
 // RULES    Member-V1  without `--cluster-version`, a member never announces a version its cluster hasn't had. The
 //              exceptions are before it knows the cluster version, and in a 3.4 cluster, where it announces 3.5.
@@ -52,7 +52,7 @@ package struct Versions: Sendable {
     /// The member needs a snapshot at or after this index before it can report the new storage version.
     private(set) var neededSnapshot = LogIndex.zero
 
-    /// For each release in `Release.all`, the index of the last applied entry that would make it panic.
+    /// For each release in `Release.all`, the index of the last applied entry that it couldn't read.
     private var lastUnreadable = Release.all.map { _ in LogIndex.zero }
     /// The cluster version as of the last applied entry. Unlike `cluster`, it passes through old values during replay.
     private var replayed: ClusterVersion?
@@ -113,7 +113,7 @@ package struct Versions: Sendable {
         setting != nil && announced.writes == .v2 && !Release(version).reads.contains(.v2)
     }
 
-    /// Whether the given etcd version would panic on an applied entry after `index`, or on our next announcement.
+    /// Whether the given etcd version couldn't read an applied entry after `index`, or our next announcement.
     package func hasUnreadableEntries(for version: ClusterVersion, after index: LogIndex) -> Bool {
         let release = Release(version)
 
@@ -130,7 +130,7 @@ package struct Versions: Sendable {
         guard let form = kind.form else { return }
         if form == .v2 { hasV2Entries = true }
 
-        // A release panics if it can't read the entry's form, or if the entry sets a cluster version above its own. A
+        // A release can't read an entry in a form that it lacks, or one that sets a cluster version above its own. A
         // v2 entry's kind doesn't tell us whether it sets the version, so we also check whether the version changed.
         let newVersion = kind == .clusterVersionSet || version != replayed ? version : nil
         for (row, release) in Release.all.enumerated() {
@@ -159,7 +159,7 @@ package struct Versions: Sendable {
         isAgreed = !members.isVersionInherited
 
         // The log has to be readable by etcd at the cluster version, and at the next one so that an upgrade can start.
-        // That takes a snapshot covering every entry either would panic on. It must cover the last downgrade too, since
+        // That takes a snapshot covering every entry either couldn't read. It must cover the last downgrade too, since
         // an earlier snapshot could itself contain the higher version. MemberSnapshots.swift saves it.
         lastOutdated = lastUnreadable(by: [version, version.next])
         neededSnapshot = max(lastOutdated, lastDowngradeIndex)

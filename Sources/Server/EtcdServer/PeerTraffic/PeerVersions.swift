@@ -9,9 +9,9 @@
 //     Could the cluster be upgraded?      Yes, if every peer runs either a newer etcd or this server.
 //     May a peer be sent our Raft log?    Not if its etcd can't read the entries, such as 3.7 in a 3.5 cluster.
 //
-// etcd lets such a peer join, and the peer then panics on the first old entry, and again on every restart. When this
-// server is the leader, it ignores the peer's replies instead. The peer gets no entries, so its data directory stays
-// usable with the right version.
+// etcd lets such a peer join. Since 3.7.4, the peer skips the old entries, and so never learns the cluster version.
+// Before that, it panics on the first one, and again on every restart. When this server is the leader, it ignores the
+// peer's replies instead. The peer gets no entries, so its data directory stays usable with the right version.
 //
 // READ NEXT  PeerSnapshots.swift
 // SHOWN BY  Tests/Processes/Cluster/test_versions.py
@@ -109,7 +109,7 @@ final class PeerVersions {
 
         let lastWarnedVersion = warnedPeers.updateValue(peerVersion, forKey: message.from)
         if lastWarnedVersion != peerVersion {
-            server.log.warn("sending no entries to a member, because its version of etcd would panic on them") {
+            server.log.warn("sending no entries to a member, because its version of etcd can't apply them") {
                 $0.text("remote-peer-id", "\(message.from)")
                 $0.text("remote-peer-version", versionText)
                 $0.text("cluster-version", versions.cluster?.short ?? "not_decided")

@@ -216,7 +216,7 @@ extension Cluster {
         // If a later snapshot has replaced the part of the log that the report covered, there's nothing left to check.
         guard log.base.index <= report.applied else { return }
 
-        // Replay the log up to the report, as the reported version of etcd would. It panics if it meets a newer cluster
+        // Replay the log up to the report, as the reported version of etcd would. It can't apply a newer cluster
         // version, or an entry in a format that it doesn't support.
         var isReadable = (membership.version ?? .oldest) <= report.version
         for entry in log.entries where entry.index <= report.applied {
@@ -230,6 +230,6 @@ extension Cluster {
         fail(
             .storageVersionsAreTrue,
             "member \(member.id) reported storage version \(report.version) at entry \(report.applied), "
-                + "but that etcd would panic at its log, which begins after entry \(log.base.index)")
+                + "but that etcd can't apply its log, which begins after entry \(log.base.index)")
     }
 }

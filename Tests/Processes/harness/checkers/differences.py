@@ -320,7 +320,7 @@ OUTPUT = [
         "endpoint status -w fields",
         r'("RaftTerm" : \d+\n)((?:(?!"Endpoint").*\n)*)\1',
         r"\1\2",
-        "etcd prints this line twice",
+        "before 3.5.34, etcd prints this line twice",
     ),
     ("endpoint status -w table", r"[ -]+", " ", "the width of a table with such a column"),
     ("endpoint status", r"\b\d+ [kM]B\b", "SIZE", "see StatusResponse.dbSize"),

@@ -15,7 +15,7 @@ import labs
 
 #: Keys and their values. None means that the key is deleted.
 Writes = dict[str, Optional[str]]
-#: Go etcd 3.6 refuses a data directory from 3.7, and 3.7 can't replay the v2 entries in a WAL from 3.5.
+#: Go etcd 3.6 refuses a data directory from 3.7, and 3.7 can't apply the v2 entries in a WAL from 3.5.
 FLAGS = ["--cluster-version=3.6"]
 TOKEN_DIGITS = 12
 Item = TypeVar("Item")
