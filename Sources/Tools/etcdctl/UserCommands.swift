@@ -139,9 +139,9 @@ private func addUser(_ invocation: Invocation) throws(CommandFailure) {
         // Without a password, a colon is just part of the name.
         request.name = argument
     } else if parts.count == 2 {
-        request.password = parts[1]
+        request.password = try nonEmpty(parts[1], of: parts[0])
     } else if invocation.isGiven("new-user-password") {
-        request.password = invocation["new-user-password"]
+        request.password = try nonEmpty(invocation["new-user-password"], of: parts[0])
     } else {
         request.password = try newPassword(of: parts[0], invocation)
     }
@@ -152,14 +152,21 @@ private func addUser(_ invocation: Invocation) throws(CommandFailure) {
 /// Prompts for a password twice, or reads one line from standard input with --interactive=false.
 private func newPassword(of name: String, _ invocation: Invocation) throws(CommandFailure) -> String {
     let isInteractive = invocation.isOn("interactive")
-    let password = isInteractive ? try StandardInput.password("Password of \(name): ") : StandardInput.line()
+    let input = isInteractive ? try StandardInput.password("Password of \(name): ") : StandardInput.line()
+    let password = try nonEmpty(input, of: name)
+    if isInteractive, try StandardInput.password("Type password of \(name) again for confirmation: ") != password {
+        throw CommandFailure("given passwords are different", .arguments)
+    }
+    return password
+}
+
+/// Rejects an empty password, which usually comes from an unset shell variable. The server would accept it, as Go's
+/// does, and then anyone could log in as this user.
+private func nonEmpty(_ password: String, of name: String) throws(CommandFailure) -> String {
     guard !password.isEmpty else {
         throw CommandFailure(
             "empty password", .arguments,
             hint: "A user who logs in with a certificate needs none: etcdctl user add \(name) --no-password")
-    }
-    if isInteractive, try StandardInput.password("Type password of \(name) again for confirmation: ") != password {
-        throw CommandFailure("given passwords are different", .arguments)
     }
     return password
 }

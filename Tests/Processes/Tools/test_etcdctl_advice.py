@@ -446,6 +446,14 @@ def test_users_log_in_with_passwords_from_flags_and_pipes(shell):
     )
 
 
+@pytest.mark.parametrize("arguments", ['root --new-user-password "$UNSET"', "root:$UNSET", "root --interactive=false"])
+def test_no_user_is_added_with_an_empty_password(shell, arguments):
+    shell.prints(f"etcdctl user add {arguments}", "^Error: empty password\n.*--no-password", status=128)
+    shell.prints("etcdctl user list", "^$")
+    shell.prints("etcdctl user add root --no-password --new-user-password=", "^User root created\n$")
+    shell.prints("echo | etcdctl user passwd root --interactive=false", "^Error: empty password", status=128)
+
+
 def test_debug_hides_a_password_without_a_user(shell):
     shell.prints(
         "ETCDCTL_PASSWORD=hunter2 etcdctl --debug get h 2>&1 | grep -e ETCDCTL_DEBUG -e hunter2",
