@@ -4,11 +4,14 @@ A successful call means that the client's key was once the oldest in the queue. 
 can remove it. Each test here forces one order of events, and `whole-server SEED --locks` tries random ones.
 """
 
+import itertools
+import os
 import signal
 import subprocess
 import time
 import urllib.request
 from pathlib import Path
+from queue import SimpleQueue
 
 import grpc
 import pytest
@@ -255,6 +258,36 @@ def test_a_canceled_waiter_leaves_even_if_the_key_that_it_watched_is_gone_too(me
         waiter.cancel()
     time.sleep(0.1)
     member.resume()
+    wait_for_queue(member, A)
+
+
+def use_up_watcher_memory(channel):
+    """Creates watchers with shorter and shorter keys, until there's no room for even the smallest."""
+    requests = SimpleQueue()
+    at_end(requests.put, None)
+    watch = channel.stream_stream(
+        METHODS["Watch"].path, pb.WatchRequest.SerializeToString, pb.WatchResponse.FromString
+    )(iter(requests.get, None))
+    at_end(watch.cancel)
+    for key_bytes in 50_000, 2_000, 1:
+        while True:
+            requests.put(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=os.urandom(key_bytes))))
+            if next(watch).canceled:
+                break
+
+
+@pytest.mark.parametrize("method", ["Lock", "Campaign", "Observe"])
+def test_a_call_fails_if_its_connection_has_no_memory_for_a_watcher(method):
+    (member,) = start(flags=["--max-client-memory-bytes=4194304", "--max-request-bytes=100000"])
+    join(member, "Lock", A).result()
+    channel = connect(member)
+    use_up_watcher_memory(channel)
+
+    request = pb.LeaderRequest(name=b"q") if method == "Observe" else METHODS[method].request(name=b"q", lease=B)
+    call = channel.unary_stream(METHODS[method].path)(request.SerializeToString(), timeout=PATIENCE)
+    with pytest.raises(grpc.RpcError, match="etcdserver: too many requests"):
+        # Observe reports the leader once before it watches. Every retry would report it again.
+        list(itertools.islice(call, 2))
     wait_for_queue(member, A)
 
 

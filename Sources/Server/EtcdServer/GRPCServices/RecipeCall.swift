@@ -103,8 +103,8 @@ final class RecipeCall: GRPCCallHandler {
         }
     }
 
-    /// Watches `range` until `receive` returns true for an event, then calls `done`. It also calls `done` if the server
-    /// cancels the watcher, for example after a compaction, so the caller can't assume that the event happened.
+    /// Watches `range` until `receive` returns true for an event, then calls `done`. It also calls `done` if a
+    /// compaction cancels the watcher, so the caller can't assume that the event happened.
     func watch(
         _ range: KeyRange, from revision: Revision, until receive: @escaping (ResponseHeader?, Event) -> Bool,
         then done: @escaping () -> Void
@@ -114,6 +114,13 @@ final class RecipeCall: GRPCCallHandler {
         let request = WatchRequest(requestUnion: .createRequest(create)).encoded()
         begin("/etcdserverpb.Watch/Watch", sending: request, isUnary: false) { [self] message in
             guard !isDone, let response = try? WatchResponse(decoding: message) else { return }
+
+            // After a compaction, reading again gets us a revision that we can watch from. Any other reason, such as a
+            // connection that has used up its watcher memory, would still apply, and we'd retry in a busy loop.
+            if response.canceled, response.compactRevision == .zero {
+                isDone = true
+                return fail(response.cancelReason)
+            }
             isDone = response.canceled || response.events.contains { receive(response.header, $0) }
             guard isDone else {
                 // The member stops sending events when too many are unread, so we have to report these as read. Do it
