@@ -147,6 +147,15 @@ private final class Candidate {
 
     /// Waits for the lock. Returns the revision at which it was acquired.
     func acquire(_ name: ByteSlice, value: ByteSlice = []) throws(CommandFailure) -> Revision {
+        // However we fail, leave the queue, or our key would block everyone behind it until the lease expires. That
+        // includes a timeout while joining, since the key may have been created anyway.
+        do throws(CommandFailure) { return try joinAndWait(name, value: value) } catch {
+            release()
+            throw error
+        }
+    }
+
+    private func joinAndWait(_ name: ByteSlice, value: ByteSlice) throws(CommandFailure) -> Revision {
         var queueKey = LeaderKey(in: name, of: lease)
         queueKey.joined(try connection.call(queueKey.join(value)))
         key = queueKey.key
@@ -156,7 +165,7 @@ private final class Candidate {
         // Print the key, unless `lock` is about to run a program, which gets it in an environment variable instead.
         if connection.invocation.arguments.count == 1 || connection.invocation.command?.name == "elect" {
             let stored = try connection.call(RangeRequest(key: key))
-            guard stored.kvs.first?.createRevision == queueKey.rev else { throw giveUpDeletedKey() }
+            guard stored.kvs.first?.createRevision == queueKey.rev else { throw deletedKeyFailure }
             connection.show(stored)
         }
         return revision
@@ -169,22 +178,20 @@ private final class Candidate {
             let revision = reply.header?.revision ?? .zero
             switch QueuePosition(reply) {
             case .first: return revision
-            case .gone: throw giveUpDeletedKey()
+            case .gone: throw deletedKeyFailure
             case .behind(let predecessor): try waitForDeletion(of: predecessor.key, after: revision)
             }
         }
     }
 
-    /// Revokes the lease, if it still exists, and returns the error for a candidate that has lost its key.
-    private func giveUpDeletedKey() -> CommandFailure {
-        release()
-        return CommandFailure(
+    /// The error for a candidate that has lost its key.
+    private var deletedKeyFailure: CommandFailure {
+        CommandFailure(
             "the key \(key.lossyText) was deleted while the command waited for its turn, for example because its "
                 + "lease expired. Run the command again")
     }
 
-    /// Blocks until `key` may have been deleted. On a signal, a lost lease or a failed watch, it leaves the queue and
-    /// throws.
+    /// Blocks until `key` may have been deleted. Throws on a signal, a lost lease or a failed watch.
     private func waitForDeletion(of key: ByteSlice, after revision: Revision) throws(CommandFailure) {
         let request = WatchCreateRequest(key: key, startRevision: revision.next)
         let watcher = connection.client.watch(request) { [events] result in
@@ -199,16 +206,12 @@ private final class Candidate {
         switch events.next() {
         case .predecessorWatchEnded(nil), .programEnded: return
         case .signal: try stopIfInterrupted()
-        case .predecessorWatchEnded(let status?), .leaseLost(let status):
-            release()
-            throw CommandFailure(status)
+        case .predecessorWatchEnded(let status?), .leaseLost(let status): throw CommandFailure(status)
         }
     }
 
     private func stopIfInterrupted() throws(CommandFailure) {
-        guard isInterrupted else { return }
-        release()
-        throw CommandFailure(APIError.contextCanceled.text)
+        if isInterrupted { throw CommandFailure(APIError.contextCanceled.text) }
     }
 
     /// Keeps the lock until the command is interrupted.

@@ -204,6 +204,26 @@ def test_etcdctl_repeats_a_check_of_its_position_that_gets_no_reply():
     assert tool.communicate(timeout=PATIENCE)[0] == "running\n"
 
 
+def test_etcdctl_leaves_the_queue_if_a_check_of_its_position_times_out():
+    leader, *followers = start(3)
+    join(leader, "Lock", A).result()
+    tool = etcdctl([leader], "--command-timeout=3s", "lock", "q", "echo", "running", "--ttl=600")
+    wait_for(lambda: watchers(leader) == 1, "etcdctl to wait for its turn")
+
+    # As above, the leader can't confirm the read. The followers only come back once etcdctl has given up on it.
+    tool.send_signal(signal.SIGSTOP)
+    release(leader, A)
+    for follower in followers:
+        follower.pause()
+    tool.send_signal(signal.SIGCONT)
+    revocations = 'grpc_server_started_total{grpc_method="LeaseRevoke"'
+    wait_for(lambda: tool.poll() is not None or metric(leader, revocations) > 0, "etcdctl to give up")
+    for follower in followers:
+        follower.resume()
+    assert tool.communicate(timeout=PATIENCE)[0] == "" and tool.returncode == 1
+    wait_for_queue(leader)
+
+
 @both_methods
 def test_a_key_that_is_deleted_before_the_first_check_was_never_first(method):
     (member,) = start()
