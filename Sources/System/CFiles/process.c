@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -97,6 +98,11 @@ pid_t files_start_program(char *const arguments[], int output, bool ends_with_ca
     return -1;
 }
 
+// The stack limit that we started with, before ThisProcess.prepare raised it.
+static struct rlimit inherited_stack_limit;
+
+__attribute__((constructor)) static void note_stack_limit(void) { getrlimit(RLIMIT_STACK, &inherited_stack_limit); }
+
 pid_t files_spawn_program(char *const arguments[], char *const environment[]) {
     // Restore the default for SIGPIPE. We may be ignoring it, but programs expect a closed pipe to kill them.
     sigset_t signals;
@@ -113,8 +119,16 @@ pid_t files_spawn_program(char *const arguments[], char *const environment[]) {
 
     // files_start_program lets the system discard exit codes, but the caller will wait for this one.
     signal(SIGCHLD, SIG_DFL);
+
+    // The program mustn't inherit our raised stack limit, which would also become the size of each of its threads'
+    // stacks. posix_spawn can't set a limit for the child, so we lower our own for the duration of the call.
+    struct rlimit own_stack_limit;
+    getrlimit(RLIMIT_STACK, &own_stack_limit);
+    setrlimit(RLIMIT_STACK, &inherited_stack_limit);
     pid_t child;
     int failure = posix_spawnp(&child, arguments[0], &actions, &attributes, arguments, environment);
+    setrlimit(RLIMIT_STACK, &own_stack_limit);
+
     posix_spawn_file_actions_destroy(&actions);
     posix_spawnattr_destroy(&attributes);
     errno = failure;

@@ -326,6 +326,11 @@ def test_a_lock_runs_one_program_at_a_time_and_passes_on_its_status(shell):
     )
 
 
+def test_a_program_gets_the_stack_limit_that_etcdctl_started_with(shell):
+    shell.prints("ulimit -S -s 4096; etcdctl lock l -- sh -c 'ulimit -s'", "^4096\n$")
+    shell.prints("ulimit -S -s 4096; first 4 etcdctl watch a --rev=1 -- sh -c 'ulimit -s' < /dev/null", "4096\n", None)
+
+
 def test_an_interrupted_command_leaves_no_key(shell):
     shell.prints("timeout -s INT 1 etcdctl elect e me; etcdctl get e/ --prefix", "^e/[0-9a-f]+\nme\n$")
     shell.prints(
