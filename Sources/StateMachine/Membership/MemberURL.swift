@@ -66,8 +66,8 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
         guard rest.count == address.count else { throw MemberURLError("URL must not contain a path: \(text)") }
     }
 
-    /// Whether `address` has the form host:port, where either part may be empty. Every peer URL needs this form, even
-    /// for a Unix domain socket, because etcd panics when it applies a membership change with any other.
+    /// Whether `address` has the form host:port, where either part may be empty. Before 3.5.13, etcd requires this form
+    /// even for a Unix domain socket, and panics when it applies a membership change with any other.
     package var hasPort: Bool {
         guard let colon = address.lastIndex(of: ":") else { return false }
         var host = address[..<colon]
@@ -78,6 +78,14 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
             return $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0))
         }
         return isHost && address[colon...].dropFirst().allSatisfy { $0.isASCII && $0.isNumber }
+    }
+
+    /// Whether this is a socket's path that Go's URL parser accepts and leaves unchanged. That parser takes whatever
+    /// precedes the first slash for a host and port, and gives characters such as `%` and `#` a special meaning.
+    package var isPlainSocketPath: Bool {
+        guard scheme == .unix || scheme == .unixs, !address.isEmpty else { return false }
+        guard !address.prefix(while: { $0 != "/" }).contains(":") else { return false }
+        return address.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "/-._~:".contains($0)) }
     }
 
     /// False if the host is in brackets but isn't an IPv6 address. Old etcd releases accept such a URL, so we can't

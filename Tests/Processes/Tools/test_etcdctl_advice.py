@@ -5,13 +5,14 @@ test_etcdctl_output.py compares the rest with the original.
 
 import re
 import shutil
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from harness.clients.shell import LONG_TIMEOUTS, Shell
-from harness.servers import CHECKOUT, ETCDCTL, Server, certificates, free_ports, program
+from harness.servers import CHECKOUT, ETCDCTL, Server, certificates, free_ports, program, work_directory
 
 #: Commands that write. We derive mistyped command lines from the example in each one's help.
 WRITING = [
@@ -474,6 +475,27 @@ def test_a_member_is_added_as_in_old_guides(shell):
         "id=$(etcdctl member list | grep unstarted | cut -d, -f1); etcdctl member remove $id $id; etcdctl member list",
         "ID is not provided.*unstarted",
     )
+
+
+def test_a_member_joins_through_a_socket_path():
+    directory = tempfile.mkdtemp(dir=work_directory())
+    first, second = (f"unix://{directory}/{name}.sock" for name in ("first", "second"))
+
+    def start(name, url, *flags):
+        urls = [f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}"]
+        return Server("ours", flags=[f"--name={name}", *urls, *flags]).start()
+
+    shell = OurShell(ETCDCTL_ENDPOINTS=start("first", first, f"--initial-cluster=first={first}").address)
+    shell.prints("await sh -c 'curl -s $ETCDCTL_ENDPOINTS/version | grep etcdcluster...3.7'; etcdctl put a 1", "OK")
+
+    # Go etcd would panic when it applied a change with one of these.
+    for url in ("unix:///a%zz", "unix://a:b/c", "'unix://a b'"):
+        shell.prints(f"etcdctl member add bad --learner --peer-urls={url}", "URLs are invalid", status=1)
+    shell.prints(f"etcdctl member add second --peer-urls={second}", "added to cluster")
+    joiner = start(
+        "second", second, f"--initial-cluster=first={first},second={second}", "--initial-cluster-state=existing"
+    )
+    shell.prints(f"ETCDCTL_ENDPOINTS={joiner.address} etcdctl get a", "^a\n1\n$")
 
 
 def test_a_cluster_that_waits_for_a_new_member_says_so(shell):

@@ -80,7 +80,12 @@ struct MemberChanges {
         // A valid peer URL is ASCII, and Go trims different Unicode whitespace than we do.
         guard texts.allSatisfy({ $0.unicodeScalars.allSatisfy(\.isASCII) }) else { return nil }
         guard let urls = try? MemberURL.list(texts), !urls.isEmpty else { return nil }
-        return urls.allSatisfy { $0.hasPort && $0.hasValidBrackets } ? urls : nil
+
+        // A URL such as unix:///run/etcd.sock makes etcd panic before 3.5.13. The cluster version has no patch number,
+        // so only 3.6 or later proves that no member is that old.
+        let allowsPaths = members.agreedVersion.map { $0 >= .v3_6 } ?? false
+        let areValid = urls.allSatisfy { ($0.hasPort && $0.hasValidBrackets) || (allowsPaths && $0.isPlainSocketPath) }
+        return areValid ? urls : nil
     }
 
     /// Whether this member and the voters it has been connected to for the last five seconds would still be a quorum
