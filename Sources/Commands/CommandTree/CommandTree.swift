@@ -7,7 +7,7 @@
 //     etcdctl   --endpoints=a:2379   lease   grant     60         -w json
 //     tool      global flag          group   command   argument   global flag
 //
-// The syntax follows etcd's own tools. Where it's more lenient, `etcdctl` prints a warning (`warnThatGoRejects`):
+// The syntax follows etcd's own tools. Where it's more lenient, we print a warning (`warnThatGoRejects`):
 //
 //     --limit=3    --limit 3    -w json    -wjson     a flag with a value, before or after the arguments
 //     --prefix     --prefix=false                     a Boolean flag, which needs the `=` to take a value
@@ -44,6 +44,8 @@ package struct Command: Sendable {
     package let subcommands: [Command]
     /// Runs the command. Nil for a group that only contains subcommands.
     private(set) var action: Action?
+    /// Whether this command warns about command lines that Go's rejects, even if the rest of its tool doesn't.
+    private(set) var warnsOfLeniency = false
 
     package init(
         _ name: String, taking arguments: String = "", _ about: String, flags: [Flag] = [],
@@ -90,6 +92,22 @@ package struct Command: Sendable {
         var command = self
         command.action = { (invocation) throws(CommandFailure) in
             if invocation.format == .fields { invocation.warnThatGoRejects("-w fields here", instead: "Use -w json") }
+            try action?(invocation)
+        }
+        return command
+    }
+
+    /// Returns a copy of a command that warns about everything that Go's version rejects, including these global flags,
+    /// which Go's tool doesn't have. Their environment variables get no warning, since Go's tool just ignores those.
+    package func withoutFlagsInGo(_ missingFlags: [Flag]) -> Command {
+        var command = self
+        command.warnsOfLeniency = true
+        command.action = { (invocation) throws(CommandFailure) in
+            let used = missingFlags.map(\.name).filter(invocation.commandLineFlags.contains).map { "--\($0)" }
+            if !used.isEmpty {
+                let advice = used.count == 1 ? "Leave it out" : "Leave them out"
+                invocation.warnThatGoRejects(used.joined(separator: ", "), instead: advice)
+            }
             try action?(invocation)
         }
         return command

@@ -28,6 +28,8 @@ package struct Invocation: Sendable {
     private let flags: [String: Flag]
     /// Whether one of the command's own Boolean flags came before its name, as in `--prefix get`.
     var hasEarlyFlag = false
+    /// The names of the flags that were on the command line, as opposed to set by a variable.
+    private(set) var commandLineFlags: Set<String> = []
     /// The global flags on the command line that also have a variable in the environment.
     private var shadowingFlags: [String] = []
 
@@ -38,6 +40,7 @@ package struct Invocation: Sendable {
         self.path = path
         flags = Dictionary((path.flatMap(\.flags) + tool.flags).map { ($0.name, $0) }) { first, _ in first }
         do throws(CommandFailure) { try parse(words) } catch { throw error.addingExample(from: self) }
+        commandLineFlags = Set(explicitValues.keys)
     }
 
     /// Parses a nested command, which inherits the global flags and may not override them. `txn` and `watch -i` read
@@ -90,7 +93,7 @@ package struct Invocation: Sendable {
 
     /// Points out something that we accept, often because older guides show it, but that Go's tool doesn't.
     package func warnThatGoRejects(_ habit: String, instead advice: String) {
-        guard tool.warnsOfLeniency else { return }
+        guard tool.warnsOfLeniency || command?.warnsOfLeniency == true else { return }
         StandardStream.error.write("Warning: Go's \(tool.name) won't accept \(habit). \(advice).\n")
     }
 
@@ -205,7 +208,9 @@ package struct Invocation: Sendable {
                 continue
             }
             guard explicitValues[flag.name] == nil else { continue }
-            if tool.variableAliases[name] != nil { warnThatGoRejects(name, instead: "Use --\(flag.name)") }
+            if tool.warnsOfLeniency, tool.variableAliases[name] != nil {
+                warnThatGoRejects(name, instead: "Use --\(flag.name)")
+            }
             if let problem = flag.problem(with: text) {
                 warnings.append("\(name) is ignored: \(problem)")
             } else {

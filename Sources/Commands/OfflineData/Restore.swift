@@ -35,6 +35,7 @@ package struct Restore {
     package var token = "etcd-cluster"
     /// This member's peer URLs, or nil to use those in `cluster`.
     package var advertisedURLs: [String]?
+    /// Whether to accept a file whose checksum is missing or wrong. Its B+tree is checked either way.
     package var skipsHashCheck = false
     /// How much to add to the revision of the snapshot.
     package var revisionBump: Int64 = 0
@@ -56,7 +57,7 @@ package struct Restore {
     package func run() throws(CommandFailure) -> RestoredMember {
         try checkDirectories()
         let saved = try SavedDatabase(source)
-        if !skipsHashCheck { try saved.verify() }
+        try saved.verifyForRestore(skippingChecksum: skipsHashCheck)
 
         // Reserve 1 GiB of extra address space, so the copy can grow.
         return try run(reserving: saved.version.byteCount + 1 << 30) { path in

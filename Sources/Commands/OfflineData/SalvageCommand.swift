@@ -94,7 +94,9 @@ extension Restore {
         let saved = try SavedDatabase(source)
         let files = try SalvageFiles([source], for: self, isDryRun: false)
         defer { withExtendedLifetime(files) {} }
-        if !skipsHashCheck, !files.sources[0].isVerified { try saved.verify() }
+
+        // Opening the source has already hashed it, so there's no need to do that again if it matched.
+        try saved.verifyForRestore(skippingChecksum: skipsHashCheck || files.sources[0].isVerified)
         let salvaged = try files.salvage(until: revision)
         let restored = try files.write(salvaged, revisionBump: 0, with: self)
         var report = SalvageReport(salvaged.findings, files, listsAll: false)

@@ -6,8 +6,17 @@
 //     | pages of the database, a multiple of 512 bytes | SHA-256 of them, 32 bytes |
 //
 // A file copied from a data directory (`member/snap/db`) has no checksum, and if a server was writing to it, the copy
-// can mix old and new pages. We check its B+tree structure instead. That finds pages that don't fit together, but not a
-// changed byte within a value.
+// can mix old and new pages. Checking the B+tree finds pages that don't fit together, but not a changed byte within a
+// value. Nothing in a file says which of the two kinds it is, so we have to go by its size:
+//
+//     size                          what it is                        `status`       `restore`
+//     32 over a multiple of 512     a snapshot                        verifies it    verifies it
+//     a whole number of pages       a database, or a snapshot that    warns          needs --skip-hash-check
+//                                   has lost exactly its checksum
+//     anything else                 truncated or extended             refuses it     needs --skip-hash-check
+//
+// So a missing checksum is never passed over in silence. Otherwise, an editor that adds a final newline to a corrupt
+// snapshot would turn it into a good one.
 //
 // READ NEXT  Restore.swift
 
@@ -29,15 +38,19 @@ package struct SavedDatabase {
         /// A running server has locked the file.
         case inUse
         case checksumMismatch
+        /// The file's size fits neither a snapshot nor a database.
+        case unexpectedSize
         /// The file can't be opened as a B+tree.
         case invalidFile(BoltError)
+        /// The file opens, but its pages don't fit together.
+        case brokenTree
     }
 
     private let path: String
     private let mapping: MappedFile
     /// A read-only view of the B+tree. It points into `mapping`, so keep this `SavedDatabase` alive while you use it.
     let version: FrozenVersion
-    /// The checksum at the end. Nil for a file that was copied from a data directory.
+    /// The checksum at the end. Nil if the file's size leaves no room for one.
     private let digest: ByteSlice?
 
     static let digestBytes = 32
@@ -108,9 +121,63 @@ package struct SavedDatabase {
         try Backend(BoltFile(mapping: mapping.reserved, fileLength: mapping.count - (digest?.count ?? 0)))
     }
 
-    /// Verifies the checksum or, if the file has none, the tree structure.
+    /// Whether the file has the size of a database without a checksum.
+    private var isPlainDatabase: Bool { mapping.count % version.meta.pageSize == 0 }
+
+    /// Checks the size, the checksum if there is one, and the B+tree. A copied database passes even if its values are
+    /// corrupt, so tell the user with `warnIfChecksumIsMissing`.
     package func verify() throws(CommandFailure) {
-        guard let digest else { return try checkTree() }
+        try checkEnding()
+        try checkTree()
+    }
+
+    /// Makes sure that the file can be restored. Unlike `verify`, this requires a checksum, unless told to skip it.
+    func verifyForRestore(skippingChecksum: Bool) throws(CommandFailure) {
+        guard !skippingChecksum else { return try checkTree() }
+        guard digest != nil else {
+            let advice =
+                isPlainDatabase
+                ? "\(path) has no checksum. If it's a copy of member/snap/db, add --skip-hash-check. If "
+                    + "`etcdctl snapshot save` wrote it, it has been truncated or changed, so use another snapshot."
+                : unexpectedSizeAdvice
+            throw CommandFailure("snapshot missing hash but --skip-hash-check=false", hint: advice)
+        }
+        try verify()
+    }
+
+    package func warnIfChecksumIsMissing() {
+        guard digest == nil else { return }
+        StandardStream.error.write(
+            "Warning: \(path) has no checksum, so its contents are unverified. That's normal for a copy of "
+                + "member/snap/db, but if `etcdctl snapshot save` wrote it, it has been truncated or changed.\n")
+    }
+
+    /// For a command that's also useful on a corrupt file: warns unless the file has a checksum that matches.
+    func warnUnlessChecksumMatches() {
+        do throws(CommandFailure) {
+            try checkEnding()
+            warnIfChecksumIsMissing()
+        } catch {
+            StandardStream.error.write("Warning: \(path) has been truncated or changed since it was saved.\n")
+        }
+    }
+
+    private static let lastResort =
+        "Use another snapshot. As a last resort, `etcdutl salvage` recovers what is readable."
+
+    private var unexpectedSizeAdvice: String {
+        "The size of \(path) fits neither a snapshot nor a database, so it has been truncated or extended. "
+            + Self.lastResort
+    }
+
+    /// Throws unless the file ends with a checksum that matches, or with the last page of a database.
+    private func checkEnding() throws(CommandFailure) {
+        if isPlainDatabase { return }
+        guard let digest else {
+            throw CommandFailure(
+                "sha256 checksum not found [bytes: \(mapping.count)]", hint: unexpectedSizeAdvice,
+                underlyingError: Fault.unexpectedSize)
+        }
         let computed = Digest.sha256.of(mapping[0..<(mapping.count - digest.count)])
         guard computed == digest else {
             // Print the checksums the way Go prints a byte slice, such as [12 255 7].
@@ -119,23 +186,24 @@ package struct SavedDatabase {
             }
             throw CommandFailure(
                 "expected sha256 \(list(digest)), got \(list(computed))",
-                hint:
-                    "The file has changed since it was saved, or it is incomplete. Use another snapshot. As a last resort, "
-                    + "--skip-hash-check restores what is readable.",
+                hint: "The file has changed since it was saved, or it is incomplete. " + Self.lastResort,
                 underlyingError: Fault.checksumMismatch)
         }
     }
 
     /// Checks the B+tree's structure, and throws an error that lists the problems.
-    func checkTree() throws(CommandFailure) {
+    package func checkTree() throws(CommandFailure) {
         let problems = version.check()
         guard problems.isEmpty else {
             throw CommandFailure(
                 "snapshot file integrity check failed. \(problems.count) errors found.\n"
-                    + problems.map(\.description).joined(separator: "\n"))
+                    + problems.map(\.description).joined(separator: "\n"),
+                hint: "The B+tree in \(path) is corrupt. " + Self.lastResort, underlyingError: Fault.brokenTree)
         }
         // A correct tree can still lack the buckets of a database.
-        try attempt { _ = try backend() }
+        do { _ = try backend() } catch {
+            throw CommandFailure("\(error)", hint: Self.lastResort, underlyingError: Fault.brokenTree)
+        }
     }
 
     /// Checks the tree, and then reads the keys as a server does, which checks each revision.
@@ -150,8 +218,7 @@ package struct SavedDatabase {
     /// Returns what `snapshot status` prints. We also verify the checksum. Go's etcdutl only checks the tree, so it
     /// accepts files that `snapshot restore` rejects.
     package func status() throws(CommandFailure) -> SnapshotStatus {
-        try checkTree()
-        if digest != nil { try verify() }
+        try verify()
         return try attempt { try SnapshotStatus(of: version, try backend()) }
     }
 }

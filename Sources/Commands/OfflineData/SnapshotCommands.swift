@@ -26,7 +26,9 @@ extension Command {
             throw CommandFailure("snapshot status requires exactly one argument", .arguments)
         }
         invocation.waitForLock(of: invocation.arguments[0])
-        let status = try SavedDatabase(invocation.arguments[0]).status()
+        let saved = try SavedDatabase(invocation.arguments[0])
+        let status = try saved.status()
+        saved.warnIfChecksumIsMissing()
         OutputBuffer.write { status.write(to: &$0, as: invocation.format) }
     }
 
@@ -44,7 +46,7 @@ extension Command {
         Flag(
             "initial-advertise-peer-urls", .list,
             "this member's peer URLs (default: those in --initial-cluster)"),
-        Flag("skip-hash-check", "do not check whether the file is complete"),
+        Flag("skip-hash-check", "do not verify the file's checksum"),
         Flag("bump-revision", .integer, "how much to raise the revision, so that no client has seen a later one"),
         Flag("mark-compacted", "mark the revision as compacted, so that watchers resync; required for --bump-revision"),
         Flag("initial-memory-map-size", .integer, "how much address space to reserve for the database, in bytes"),
@@ -57,12 +59,14 @@ extension Command {
         example: "etcdutl snapshot restore backup.db --data-dir restored.etcd",
         details: """
             The file is a saved snapshot, or the file member/snap/db of a member that is not running.
+            The latter has no checksum, so it needs --skip-hash-check.
             Without --data-dir, the directory is NAME.etcd, such as default.etcd.
             To restore several members, run this once per member with the same file and the same --initial-cluster.
             Like the server, it reads the size of a WAL segment from ETCD_WAL_FILE_BYTES.
             """
     ) { (invocation) throws(CommandFailure) in
         var restore = try Restore(invocation)
+        restore.warnOfFlagsThatGoRejects(invocation)
         if let revision = restore.lastRevision {
             try restore.chooseToken(invocation)
             return try restore.restoreToRevision(to: revision)
@@ -104,6 +108,21 @@ extension Restore {
             throw CommandFailure(message, .arguments)
         }
         try self.init(flagsOf: invocation)
+    }
+
+    /// Warns about the flags that we're more lenient with than Go's `snapshot restore`.
+    fileprivate func warnOfFlagsThatGoRejects(_ invocation: Invocation) {
+        // We take a member's peer URLs from --initial-cluster. Go's tool has a default instead, and requires the
+        // member's entry to match it. Not even 127.0.0.1 does.
+        if advertisedURLs == nil, let urls = try? checkMembers().urls, urls != ["http://localhost:2380"] {
+            invocation.warnThatGoRejects(
+                "an --initial-cluster that doesn't match the default peer URL",
+                instead: "Add --initial-advertise-peer-urls=\(urls.joined(separator: ","))")
+        }
+        invocation.warnOfStrayComma(in: "initial-advertise-peer-urls")
+        if let logDirectory, (try? FileSystem().list(logDirectory)) == [] {
+            invocation.warnThatGoRejects("a --wal-dir that already exists", instead: "Let the restore create it")
+        }
     }
 
     /// Parses the flags that `snapshot restore` and `salvage` share.
@@ -164,6 +183,10 @@ package struct RestoredMember {
     /// What was done, and what to do next.
     package var report: String {
         let start = startCommand(settings.name, in: settings.directory, log: settings.logDirectory, urls: urls)
-        return data.report(directory: settings.directory, start: start).map { $0 + "\n" }.joined()
+        var lines = data.report(directory: settings.directory, start: start)
+        if settings.skipsHashCheck {
+            lines.append("The data is unverified: without a checksum, a corrupt value would go unnoticed.")
+        }
+        return lines.map { $0 + "\n" }.joined()
     }
 }

@@ -29,6 +29,8 @@ extension Command {
         }
         let old = try SavedDatabase(invocation.arguments[0])
         let new = try SavedDatabase(invocation.arguments[1])
+        old.warnUnlessChecksumMatches()
+        new.warnUnlessChecksumMatches()
         let changes = try attempt { try new.changes(since: old) }
         OutputBuffer.write { output in
             for change in changes { output.line(change) }

@@ -34,6 +34,7 @@ extension Command {
         // Find the key's last value in the snapshot, ignoring anything after --rev.
         let snapshot = try SavedDatabase(path)
         try snapshot.verify()
+        snapshot.warnIfChecksumIsMissing()
         let maxRevision = invocation.integer("rev") > 0 ? Revision(rawValue: invocation.integer("rev")) : nil
         guard let version = try attempt({ try snapshot.lastVersion(of: key, upTo: maxRevision) }) else {
             throw CommandFailure(

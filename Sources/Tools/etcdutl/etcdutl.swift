@@ -43,7 +43,10 @@ enum Etcdutl {
     private static let offlineCommands: [Command] = [
         Command(
             group: "snapshot", "Checks, restores and compares snapshots",
-            [.snapshotStatus, .snapshotRestore, .snapshotDiff, .snapshotObject]),
+            [
+                .snapshotStatus.withoutFlagsInGo(Connection.flags), .snapshotRestore.withoutFlagsInGo(Connection.flags),
+                .snapshotDiff, .snapshotObject,
+            ]),
         .recover,
         .salvage,
         // etcd has removed this command. Ours still works, but prints a warning.

@@ -15,6 +15,12 @@ def test_backup(cluster):
     cluster.follow("backup")
     cluster.run("n1", "systemctl is-active etcd-backup.timer; ! ssh -i .ssh/etcd-backup etcd-backup@admin ls /root")
 
+    # A snapshot that has lost its checksum isn't kept. The script gets this faulty etcdctl from ~/etcd-env.
+    truncating = 'etcdctl() { command etcdctl "$@"; [ $1 != snapshot ] || truncate -s -32 $3; }'
+    kept = cluster.run("n1", f"echo '{truncating}' >> ~/etcd-env; ls /var/backups/etcd")
+    assert "snapshot missing hash" in cluster.run("n1", "! bash ~/etcd-recipes/backup.sh")
+    assert cluster.run("n1", "sed -i '$d' ~/etcd-env; ls /var/backups/etcd") == kept
+
     # Old backups are pruned even if the upload fails, and the failure is reported.
     cluster.run("admin", "systemctl stop ssh")
     cluster.run("n1", "touch /var/backups/etcd/tested-2001-{1..9}.db; ! systemctl start etcd-backup")

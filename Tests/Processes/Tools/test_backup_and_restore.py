@@ -7,6 +7,7 @@
 Cluster/test_restored_clusters.py mixes the tools and servers within one cluster.
 """
 
+import hashlib
 import os
 import shutil
 import struct
@@ -38,6 +39,8 @@ PAGE = 4096
 PAGE_HEADER_BYTES = 16
 ELEMENT_BYTES = 16
 LEAF_PAGE_FLAG = 2
+CHECKSUM_BYTES = 32
+UNVERIFIED = "has no checksum, so its contents are unverified"
 
 
 @pytest.fixture(scope="module")
@@ -124,7 +127,8 @@ def test_snapshot_status_prints_what_etcds_tool_prints(backup):
 
     def status(tool, line):
         code, output, errors = run(tool, "snapshot", "status", *line)
-        return code, output, errors.splitlines()[:1]  # Our errors may continue with advice.
+        # Our errors may continue with advice, and only we warn that a database has no checksum.
+        return code, output, [text for text in errors.splitlines() if UNVERIFIED not in text][:1]
 
     for line in lines:
         assert status("ours", line) == status("real", line), line
@@ -158,7 +162,6 @@ def test_a_file_that_has_lost_its_buckets_is_not_restored_as_an_empty_cluster():
     # Every tool must refuse the file and suggest a proper backup, and the server must refuse to start.
     target = os.path.join(folder(), "new")
     for command in (
-        ["snapshot", "restore", path, "--data-dir", target],
         ["snapshot", "status", path],
         ["db", "check", path],
         ["snapshot", "restore", path, "--data-dir", target, "--skip-hash-check"],
@@ -166,6 +169,107 @@ def test_a_file_that_has_lost_its_buckets_is_not_restored_as_an_empty_cluster():
         code, _, errors = run("ours", *command)
         assert code == 1 and "snapshot save" in errors and not os.path.exists(target), command
     assert "outside its buckets" in refusal(server)
+
+
+# ---- Files that can't be verified
+
+
+def write_file(content):
+    path = Path(folder(), "changed.db")
+    path.write_bytes(content)
+    return path
+
+
+def refused_restore(path, *flags):
+    """Runs a restore that must fail and leave nothing behind. Returns its error."""
+    target = os.path.join(folder(), "data")
+    code, _, errors = run("ours", "snapshot", "restore", path, "--data-dir", target, *flags)
+    assert code == 1 and not os.path.exists(target), errors
+    return errors
+
+
+@pytest.mark.parametrize("change", [-PAGE, -512, -33, -32, -31, -1, 1, 2, 480, 512, PAGE - 32, PAGE])
+def test_a_corrupt_snapshot_does_not_pass_because_its_length_has_changed_too(backup, change):
+    """These are the boundaries. RestoreTests.swift tries every change of up to 512 bytes."""
+    corrupt = Path(backup.path).read_bytes().replace(b"x" * 50, b"y" * 50)
+    path = write_file(corrupt[:change] if change < 0 else corrupt + b"\n" * change)
+    looks_like_a_database = change in (-CHECKSUM_BYTES, PAGE - CHECKSUM_BYTES)
+
+    code, output, errors = run("ours", "snapshot", "status", path)
+    if looks_like_a_database:
+        assert code == 0 and UNVERIFIED in errors
+    else:
+        assert (code, output) == (1, "") and "salvage" in errors
+    refused_restore(path)
+    refused_restore(path, f"--until-revision={backup.state.revision}")
+
+
+@pytest.mark.parametrize("ending", [b"", b"\n", bytes(CHECKSUM_BYTES)], ids=["none", "newline", "wrong"])
+def test_an_intact_database_without_its_checksum_is_restored_only_on_request(backup, ending):
+    path = write_file(Path(backup.path).read_bytes()[:-CHECKSUM_BYTES] + ending)
+    error_line = refused_restore(path).splitlines()[0]
+    assert error_line in run("real", "snapshot", "restore", path, "--data-dir", f"{folder()}/data")[2]
+
+    data = f"{folder()}/data"
+    assert "unverified" in must("ours", "snapshot", "restore", path, "--data-dir", data, "--skip-hash-check")
+    check_start(Server("ours", data), backup.state)
+
+    # The commands that help with a corrupt file still read it.
+    for command in (["db", "check"], ["db", "keys"], ["hashkv"]):
+        must("ours", *command, path)
+    assert f"Revision {backup.state.revision} is back" in run("ours", "salvage", "--dry-run", path)[1]
+    code, output, errors = run("ours", "snapshot", "diff", backup.path, path)
+    assert (code, output) == (0, "The keys are the same.\n")
+    assert errors.startswith(f"Warning: {path} ") and errors.count("\n") == 1
+
+
+def test_a_broken_tree_is_never_restored(backup):
+    """Not even with a correct checksum, which a member with a corrupt database computes like any other."""
+    pages = bytearray(Path(backup.path).read_bytes()[:-CHECKSUM_BYTES])
+    # Give revision 45 a lower number than the ones before it. Every page can still be read.
+    pages = pages.replace(struct.pack(">Q", 45) + b"_" + bytes(8), struct.pack(">Q", 1) + b"_" + bytes(8))
+    with_checksum = write_file(pages + hashlib.sha256(pages).digest())
+    for path, flags in [
+        (with_checksum, []),
+        (with_checksum, ["--skip-hash-check"]),
+        (write_file(pages), ["--skip-hash-check"]),
+        (write_file(pages), ["--skip-hash-check", f"--until-revision={backup.state.revision}"]),
+    ]:
+        errors = refused_restore(path, *flags)
+        assert "integrity check failed" in errors and "etcdutl salvage" in errors, flags
+
+
+# ---- Command lines that etcd's tool rejects
+
+
+@pytest.mark.parametrize(
+    "line, is_rejected",
+    [
+        ("snapshot status FILE --endpoints=127.0.0.1:2379", True),
+        ("--cacert=ca.pem --cert=a.pem --key=a.key snapshot restore FILE", True),
+        ("--skip-hash-check snapshot restore FILE", True),
+        ("snapshot restore FILE --name=a --initial-cluster=a=http://10.0.0.1:2380", True),
+        ("snapshot restore FILE --initial-cluster=default=http://127.0.0.1:2380", True),
+        ("snapshot restore FILE --initial-advertise-peer-urls=http://localhost:2380,", True),
+        ("snapshot restore FILE --wal-dir=EMPTY", True),
+        ("snapshot status FILE -w json", False),
+        ("snapshot restore FILE", False),
+        ("snapshot restore FILE --name=a --initial-cluster=a=http://localhost:2380,b=http://10.0.0.2:2380", False),
+        ("snapshot restore FILE --initial-cluster=default=http://a:1 --initial-advertise-peer-urls=http://a:1", False),
+    ],
+)
+def test_a_command_line_gets_a_warning_if_etcds_tool_rejects_it(backup, line, is_rejected):
+    variables = ["ETCDCTL_ENDPOINTS=127.0.0.1:1", "ETCDCTL_CACERT=ca.pem", "ETCDCTL_SKIP_VERIFY=true"]
+
+    def run_with(tool):
+        words = line.replace("FILE", backup.path).replace("EMPTY", folder()).split()
+        target = [f"--data-dir={folder()}/data"] if "restore" in words else []
+        return run("env", *variables, TOOLS[tool], *words, *target)
+
+    assert (run_with("real")[0] != 0) == is_rejected
+    code, _, errors = run_with("ours")
+    assert code == 0
+    assert errors.count("Warning") == errors.count("Warning: Go's etcdutl won't accept") == int(is_rejected)
 
 
 # ---- With the WAL in another directory

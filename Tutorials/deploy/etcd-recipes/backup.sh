@@ -13,6 +13,7 @@ trap 'rm -rf trial' EXIT
 file=tested-$(date -u +%Y-%m-%dT%H-%M-%S).db
 etcdctl get any-key > /dev/null             # fails on a partitioned member, which would save stale data
 ETCDCTL_COMMAND_TIMEOUT=10m etcdctl snapshot save trial/$file
+# Unlike `snapshot status`, a restore rejects a file that has lost its checksum.
 log=$(etcdutl snapshot restore trial/$file --data-dir trial/data 2>&1) || fail "$log"
 mv trial/$file .; sync .
 ls tested-*.db | head -n -7 | xargs -r rm   # prune first, so failing uploads can't fill this disk

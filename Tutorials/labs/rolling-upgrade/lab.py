@@ -137,7 +137,8 @@ def check_rolled_back(lab, is_still_possible):
 
 def check_snapshot(lab):
     result = lab.run("etcdutl", "snapshot", "status", "before.db", "-w", "json")
-    if not result.succeeded or json.loads(result.output).get("version") != f"{OLD_VERSION}.0":
+    status_line = result.output.partition("\n")[0]  # A warning may follow it.
+    if not result.succeeded or json.loads(status_line).get("version") != f"{OLD_VERSION}.0":
         problem = "before.db is a 3.7 snapshot" if result.succeeded else "There is no snapshot named before.db"
         raise Mistake(
             "no snapshot of the old version",

@@ -42,8 +42,8 @@ ANSWER_LINE = re.compile(r"^(\w+):[ \t]*[\"'`]?(.*?)[\"'`]?[ \t]*$", re.M)
 #: The size of a WAL segment, as in the tutorials. With the default size, each member would take 128 MB.
 WAL_FILE_BYTES = "1048576"
 ABBREVIATIONS = {"y": "yes", "n": "no"}
-#: Our etcdctl's warning about a command line that only it accepts. The labs must not teach or use those.
-GO_REJECTS = re.compile(r"Go's etcdctl won't accept .*")
+#: Our tools' warning about a command line that only they accept. The labs must not teach or use those.
+GO_REJECTS = re.compile(r"Go's etcd[cu]tl won't accept .*")
 
 
 class CommandResult(NamedTuple):
@@ -242,7 +242,7 @@ class Workspace:
             timeout=3 * TIMEOUT,
             check=False,
         )
-        if command[0] == "etcdctl" and (warning := GO_REJECTS.search(result.stderr)):
+        if command[0] in ("etcdctl", "etcdutl") and (warning := GO_REJECTS.search(result.stderr)):
             raise ValueError(f"the lab's own `{' '.join(command)}` caused a warning: {warning[0]}")
         return CommandResult(result.returncode, result.stdout + result.stderr)
 

@@ -124,7 +124,12 @@ package struct StoredData {
             // A missing database doesn't count as corrupt, because a server recreates it from the WAL.
             if isSnapshot || fileBytes > 0 {
                 let database = try SavedDatabase(path)
-                try database.verify()
+                if isSnapshot {
+                    try database.verify()
+                    database.warnIfChecksumIsMissing()
+                } else {
+                    try database.checkTree()
+                }
                 let backend = try database.backend()
                 try readDatabase(backend)
                 appliedState = backend.applied
@@ -158,7 +163,9 @@ package struct StoredData {
         switch failure.underlyingError as? SavedDatabase.Fault {
         case .inUse: throw failure
         case .checksumMismatch: return "its checksum is wrong"
+        case .unexpectedSize: return "its size fits neither a snapshot nor a database"
         case .invalidFile(let error): return error.reason
+        case .brokenTree: return failure.message.abbreviated(to: maxReasonLength)
         case nil: return (failure.hint ?? failure.message).abbreviated(to: maxReasonLength)
         }
     }

@@ -127,7 +127,12 @@ package struct KeyHistory {
         do {
             let databasePath = databases.first { (try? FileSystem().status(of: $0)) != nil } ?? path
             let saved = try SavedDatabase(databasePath)
-            try saved.verify()
+            if databasePath == path {
+                try saved.verify()
+                saved.warnIfChecksumIsMissing()
+            } else {
+                try saved.checkTree()
+            }
             try read(saved.backend(), around: wanted)
             withExtendedLifetime(saved) {}
         } catch let failure as CommandFailure {

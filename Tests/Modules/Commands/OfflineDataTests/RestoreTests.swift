@@ -61,6 +61,27 @@ private func golden(_ name: String) -> String {
         try SavedDatabase(golden("etcd-3.5.1-saved")).verify()
     }
 
+    @Test("no truncation or extension near the end of a snapshot lets it pass for a verified one")
+    func detectsChangedLength() throws {
+        let scratch = try TemporaryDirectory()
+        let original = try FileSystem().contents(of: golden("etcd-3.5.1-saved"), limit: 1 << 20)
+        let maxChange = 512
+        let databaseBytes = original.count - 32
+        let path = scratch["resized.db"]
+        try FileSystem().replace(path, with: original.view)
+        let file = try FileSystem().open(path, .writing)
+
+        // Shrink the file one byte at a time, through every remainder of 512 on both sides of its true length.
+        for size in (original.count - maxChange...original.count + maxChange).reversed() {
+            try file.truncate(to: size)
+            if size == original.count { continue }
+            let isAccepted = (try? SavedDatabase(path).status()) != nil
+            #expect(isAccepted == (size == databaseBytes), "\(size) bytes")
+            #expect(throws: CommandFailure.self, "\(size) bytes") { try Restore(path, to: scratch["new"]).run() }
+        }
+        #expect(scratch.names == ["resized.db"])
+    }
+
     @Test("a restore creates a new member's data directory, and can bump the revision")
     func createsDataDirectory() throws {
         let scratch = try TemporaryDirectory()
@@ -115,6 +136,7 @@ private func golden(_ name: String) -> String {
         for directory in ["new/deep", "empty"] {
             var restore = Restore(scratch["later.db"], to: scratch[directory])
             restore.logDirectory = scratch["log"]
+            restore.skipsHashCheck = true
             #expect { try restore.run() } throws: { "\(error: $0)".contains("from a cluster of version 3.8.0") }
             #expect(scratch.names == ["empty", "later.db", "log"])
         }

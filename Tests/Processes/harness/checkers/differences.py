@@ -474,7 +474,9 @@ def only_errors(text):
         text,
         flags=re.MULTILINE,
     )
-    text = re.sub(r"(?m)^Warning: Go's etcdctl won't accept .*\n", "", without_removals(text))
+    text = re.sub(
+        r"(?m)^Warning: (Go's etcd[cu]tl won't accept|this deletes the range) .*\n", "", without_removals(text)
+    )
     text = re.sub(
         r"^(Restored revision|The copy has the identity|finished defragmenting) .*",
         "",
