@@ -253,6 +253,12 @@ func deleteRequest(_ invocation: Invocation) throws(CommandFailure) -> DeleteRan
         throw CommandFailure(
             "del command needs one argument as key and an optional argument as range_end", .arguments)
     }
+    // Someone who types `del a b` may well mean those two keys.
+    if invocation.arguments.count == 2, !end.isEmpty, !invocation.isOn("range") {
+        StandardStream.error.write(
+            "Warning: this deletes the range of keys from \(GoText.quoted(key.view)) up to but not including "
+                + "\(GoText.quoted(end.view)). Add --range if that's what you mean.\n")
+    }
     return DeleteRangeRequest(key: key, rangeEnd: end, prevKV: invocation.isOn("prev-kv"))
 }
 

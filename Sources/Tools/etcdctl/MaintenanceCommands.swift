@@ -92,6 +92,12 @@ private func disarm(_ invocation: Invocation) throws(CommandFailure) {
 /// Defragments each endpoint in turn, continuing after failures. With --data-dir, it works offline on the files
 /// instead.
 private func defragment(_ invocation: Invocation) throws(CommandFailure) {
+    // Go's etcdctl ignores an argument, so `defrag HOST` defragments the default endpoint instead of that host.
+    if let argument = invocation.arguments.first {
+        throw CommandFailure(
+            "defrag command accepts no arguments", .arguments,
+            hint: "Nothing was defragmented. To choose a member: etcdctl defrag --endpoints=\(argument)")
+    }
     if !invocation["data-dir"].isEmpty {
         Command.warn(of: "etcdctl defrag --data-dir", removedIn: "3.6", use: "etcdutl defrag --data-dir")
         return try Command.defragmentFiles(invocation)

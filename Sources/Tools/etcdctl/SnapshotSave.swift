@@ -5,6 +5,8 @@
 //
 //     member -- chunks --> saved.db.part -- check size, fsync, rename --> saved.db
 //
+// The temporary file has all of the cluster's secrets, so we remove it if any step fails or the user interrupts us.
+//
 // READ NEXT  MirrorCommand.swift
 
 internal import Bytes
@@ -12,6 +14,7 @@ internal import CommandTree
 internal import Disk
 internal import EtcdAPI
 internal import EtcdCaller
+internal import EventLoop
 internal import Files
 internal import GRPC
 internal import GoText
@@ -33,11 +36,8 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
     guard invocation.arguments.count == 1 else {
         throw CommandFailure("snapshot save expects one argument", .arguments)
     }
-    // The final rename replaces the target. If root named a device such as /dev/null, that would break it system-wide.
     let path = invocation.arguments[0]
-    guard !["/dev", "/dev/fd"].contains(parentPath(of: path)) else {
-        throw CommandFailure("\(path) is not a regular file, so a snapshot cannot replace it", .arguments)
-    }
+    try checkTarget(path)
     let connection = try Connection(invocation, loginFailure: .interrupted)
     let endpoints = connection.client.settings.endpoints
     guard endpoints.count == 1 else {
@@ -46,33 +46,67 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
             .interrupted)
     }
     invocation.warnOfStrayComma(in: "endpoints")
-    let disk = FileSystem()
-    if !disk.contains(parentPath(of: path)) {
+    if !FileSystem().contains(parentPath(of: path)) {
         invocation.warnThatGoRejects("a directory that doesn't exist", instead: "Create \(parentPath(of: path)) first")
     }
 
-    // Download into the temporary file, and remove it if the download fails.
+    let version = try saveAtomically(from: connection, to: path)
+    OutputBuffer.write { output in
+        output.line("Snapshot saved at \(path)")
+        if !version.isEmpty { output.line("Server version \(version)") }
+    }
+}
+
+/// Rejects a path that the final rename can't or mustn't replace, before we spend time on the download.
+private func checkTarget(_ path: String) throws(CommandFailure) {
+    // If root named a device such as /dev/null, replacing it would break it system-wide.
+    guard !["/dev", "/dev/fd"].contains(parentPath(of: path)) else {
+        throw CommandFailure("\(path) is not a regular file, so a snapshot cannot replace it", .arguments)
+    }
+
+    // A path such as `backups/` can only be a directory, even if it doesn't exist yet.
+    let name = path.split(separator: "/", omittingEmptySubsequences: false).last ?? ""
+    let isDirectory = (try? FileSystem().status(of: path))?.isDirectory == true
+    guard !isDirectory, !["", ".", ".."].contains(name) else {
+        let example = path.isEmpty ? "backup.db" : joinPath(path, "backup.db")
+        throw CommandFailure(
+            "\(GoText.quoted(path)) is a directory or has no file name", .interrupted,
+            hint: "Name the file to create, such as \(example).")
+    }
+}
+
+/// Downloads a snapshot to `path` by way of a temporary file. Returns its storage version, which may be empty.
+private func saveAtomically(from connection: Connection, to path: String) throws(CommandFailure) -> String {
+    let disk = FileSystem()
     let temporaryPath = path + ".part"
+    let signals = [Signal.interrupt, .terminate].map { signal in
+        SignalWatch(signal, on: connection.client.loop) {
+            try? disk.remove(temporaryPath)
+            // Don't use `terminate(bySignal:)`: in a container it exits with 0, as if the backup had succeeded.
+            ThisProcess.exit(128 + signal.rawValue)
+        }
+    }
+    defer { withExtendedLifetime(signals) {} }
+
     let file = try attempt(failingAs: .interrupted) {
         try disk.createDirectories(parentPath(of: path))
         return try disk.open(temporaryPath, .replacing)
     }
     let download = Download(to: file)
-    do throws(CommandFailure) { try download.run(connection) } catch {
+    do throws(CommandFailure) {
+        try download.run(connection)
+        try attempt(failingAs: .interrupted) {
+            // fsync the data before renaming, so a crash can't leave a partial file under the final name. Syncing the
+            // directory then makes the rename itself durable.
+            try file.sync()
+            try disk.rename(temporaryPath, to: path)
+            try disk.syncDirectory(parentPath(of: path))
+        }
+    } catch {
         try? disk.remove(temporaryPath)
         throw error
     }
-    try attempt(failingAs: .interrupted) {
-        // fsync the data before renaming, so a crash can't leave a partial file under the final name. Syncing the
-        // directory then makes the rename itself durable.
-        try file.sync()
-        try disk.rename(temporaryPath, to: path)
-        try disk.syncDirectory(parentPath(of: path))
-    }
-    OutputBuffer.write { output in
-        output.line("Snapshot saved at \(path)")
-        if !download.version.isEmpty { output.line("Server version \(download.version)") }
-    }
+    return download.version
 }
 
 /// Streams a snapshot from a member into a file.

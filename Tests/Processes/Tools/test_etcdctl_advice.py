@@ -548,6 +548,44 @@ def test_get_and_del_have_the_flags_of_newer_versions(shell):
     shell.prints("etcdctl del n/1 n/3 --range", "^2\n$")
 
 
+def test_del_warns_of_a_range_that_was_not_confirmed(shell):
+    warning = 'Warning: this deletes the range of keys from "a" up to but not including "c"[^\n]*--range[^\n]*\n'
+    shell.prints("etcdctl del a c", f"^{warning}1\n$")
+    shell.prints("printf '\\ndel a c\\n\\n\\n' | etcdctl txn", f"^{warning}SUCCESS")
+    shell.prints("etcdctl del a c --range; etcdctl del a --prefix; etcdctl del a ''", "^0\n0\n0\n$")
+
+
+def test_defrag_does_not_ignore_a_host(shell):
+    shell.prints("etcdctl defrag 10.0.0.2:2379", "^Error: .*--endpoints=10.0.0.2:2379\n$", status=128)
+
+
+def test_a_snapshot_is_not_downloaded_for_a_directory(shell):
+    # Nothing listens at this endpoint, so an attempt to download would fail with another error.
+    shell.environment["ETCDCTL_ENDPOINTS"] = "127.0.0.1:1"
+    shell.run("mkdir -p empty/backups")
+    for path in ("backups/", "backups", "missing/", "missing/.", ".", "''"):
+        shell.prints(f"cd empty; etcdctl snapshot save {path}", "^Error: [^\n]* is a directory", status=5)
+    shell.prints("find empty", "^empty\nempty/backups\n$")
+
+
+@pytest.mark.parametrize(
+    "interference, status",
+    [("mkdir saved/a.db", 5), ("kill -INT $tool", 130), ("kill -TERM $tool", 143)],
+    ids=["rename", "interrupt", "terminate"],
+)
+def test_a_failed_snapshot_save_leaves_no_file(interference, status):
+    server = Server("ours").start()
+    shell = OurShell(ETCDCTL_ENDPOINTS=server.address, SERVER=str(server.process.pid), **LONG_TIMEOUTS)
+    # Pausing the server keeps the download from finishing too early.
+    shell.prints(
+        "mkdir saved; kill -STOP $SERVER; etcdctl snapshot save saved/a.db & tool=$!; "
+        f"await test -e saved/a.db.part; {interference}; kill -CONT $SERVER; wait $tool",
+        "",
+        status=status,
+    )
+    shell.prints("find saved -type f", "^$")
+
+
 def test_endpoints_are_taken_from_the_list_of_members(shell):
     shell.prints(
         "etcdctl endpoint health --cluster; etcdctl endpoint status --cluster; etcdctl endpoint hashkv --cluster; "

@@ -465,8 +465,8 @@ def only_errors(text):
     """Removes what only one of the programs prints.
 
     The original logs each request that failed and each step of a snapshot, it recommends etcdutl, and it warns that
-    `del` will be slower in later versions. Ours says how to start a restored member, what to do after an error, and
-    what the original wouldn't accept.
+    `del` will be slower in later versions. Ours says how to start a restored member, what to do after an error,
+    what the original wouldn't accept, and that `del` is given a range.
     """
     text = re.sub(
         r'^(\{"level":.*|\S+\tinfo\t.*|Deprecated: .*\n|(INFO|WARNING): \d{4}/.*|In etcd v3.6, .*)\n',
