@@ -76,6 +76,15 @@ extension Membership {
         return members
     }
 
+    /// Like `after`, but only applies the changes that are known to be committed. Those are the ones up to `commit`,
+    /// and any that another change follows, because a leader only accepts a change once it has applied the previous one
+    /// (`impliedCommit` in Raft/Safety.swift).
+    package func after(_ entries: [Entry], committedThrough commit: LogIndex) -> Membership {
+        let changes = entries.filter { $0.type == .confChange }
+        guard let last = changes.last, last.index > commit else { return after(changes) }
+        return after(Array(changes.dropLast()))
+    }
+
     /// Does the work of `apply`. Each kind of change finishes its checks before it modifies anything, so there's
     /// nothing to undo if it throws.
     private mutating func execute(_ change: ConfChange, at index: LogIndex?) throws(MembershipError) -> MembershipEffect

@@ -152,11 +152,12 @@ package struct LogWriter<Store: Disk>: ~Copyable {
     package var needsSync: Bool { log.needsSync || written.ticket != nil }
 
     /// Steps 1 and 2: saves any snapshot files and appends the records. The records aren't durable until `sync`.
-    package mutating func write(_ writes: inout LogWrites) throws(StorageError) {
+    /// With `atomically`, a crash keeps all of them or none.
+    package mutating func write(_ writes: inout LogWrites, atomically: Bool = false) throws(StorageError) {
         // The snapshot files must be durable before we append anything, because a record can reach the disk at any
         // moment, even without an fsync. Otherwise a crash could leave a snapshot record without its file.
         try onDisk(saveFiles(of: writes))
-        try append(&writes)
+        try append(&writes, atomically: atomically)
     }
 
     /// Step 1: writes and fsyncs the snapshot files.
@@ -167,9 +168,13 @@ package struct LogWriter<Store: Disk>: ~Copyable {
     }
 
     /// Step 2: appends the records to the WAL and empties `writes`. Call `saveFiles` first.
-    package mutating func append(_ writes: inout LogWrites) throws(StorageError) {
+    package mutating func append(_ writes: inout LogWrites, atomically: Bool = false) throws(StorageError) {
         writes.finish()
-        try inLog(log.append(writes.batch))
+        if atomically {
+            try inLog(log.appendAtomically(writes.batch))
+        } else {
+            try inLog(log.append(writes.batch))
+        }
 
         // A crash could still lose these records, so we can't report them yet. Remember them for the next `sync`.
         written.ticket = writes.ticket ?? written.ticket

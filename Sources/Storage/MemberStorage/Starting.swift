@@ -71,6 +71,8 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
     private var receivedDatabase: String?
     /// The records that `beginWriting` will append.
     private var writes = LogWrites()
+    /// Whether they replace entries that are already in the WAL.
+    private var rewritesEntries = false
 
     /// Plans a first start, which writes the first entries to a new or unused WAL.
     fileprivate init(
@@ -119,6 +121,10 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
     package mutating func append(
         _ later: Snapshot?, _ entries: [Entry], leadingTo persistentState: Raft.PersistentState
     ) {
+        // Writing an entry again discards all later ones. If a crash kept only the start of such a write, the entries
+        // in the rest of it would be lost, so it has to be atomic.
+        if self.persistentState.entries.contains(where: { $0.index == entries.first?.index }) { rewritesEntries = true }
+
         if let later { writes.batch.add(later) }
         writes.batch.add(entries)
         writes.batch.add(persistentState.hardState)
@@ -158,7 +164,7 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         // Finally, write and fsync the planned records. Raft assumes that the state it starts from is already durable.
         var writer = LogWriter(log, in: directory)
         guard !writes.isEmpty else { return writer }
-        try writer.write(&writes)
+        try writer.write(&writes, atomically: rewritesEntries)
         _ = try writer.sync()
         return writer
     }

@@ -288,6 +288,12 @@ extension WriteAheadLog {
         return durable
     }
 
+    /// Like `append`, but a crash keeps either the whole batch or none of it. This starts a new segment, so it's slow.
+    package mutating func appendAtomically(_ batch: borrowing LogBatch) throws(LogError) {
+        try checkRunning()
+        do throws(DiskError) { try cut(startingWith: batch) } catch { throw stop(error, "appending to \(directory)") }
+    }
+
     /// Preallocates the next segment, unless it's already there, so that `cut` won't have to wait for it. Call it when
     /// the disk is idle.
     package mutating func prepareNextSegment() {
@@ -384,7 +390,7 @@ extension WriteAheadLog {
 
     /// Finishes the current segment and starts the next, which etcd calls cutting the WAL. `sync` does this once a
     /// segment is full, normally at 64,000,000 bytes. A crash at any point leaves a valid WAL.
-    private mutating func cut() throws(DiskError) {
+    private mutating func cut(startingWith batch: borrowing LogBatch = LogBatch()) throws(DiskError) {
         let full = held[held.count - 1]
 
         // 1. Truncate the old segment after its last record and fsync it. This has to come first, because recovery only
@@ -412,11 +418,12 @@ extension WriteAheadLog {
             header.add(state)
             frame(header)
         }
+        frame(batch)
         try writeTail()
         try next.file.syncData()
 
-        // 3. Rename the segment, which atomically adds it to the WAL. A crash can still undo the rename, but the
-        //    segment has no entries yet, so the WAL is valid with or without it.
+        // 3. Rename the segment, which atomically adds it to the WAL. A crash can still undo the rename, but nobody
+        //    relies on its records yet, so the WAL is valid with or without it.
         try disk.rename(next.path, to: joinPath(directory, name.description))
 
         // 4. Fsync the directory to make the rename durable. Otherwise the member could acknowledge entries in the new

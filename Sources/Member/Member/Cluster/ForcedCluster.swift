@@ -25,22 +25,27 @@ package import RaftMessages
 package struct ForcedCluster: Sendable {
     /// A snapshot that replaces the whole log. Only set if the database is ahead of the log.
     package private(set) var snapshot: Snapshot?
-    /// The membership changes to append to the log. Empty if `snapshot` is set.
+    /// The entries to write, which end with the membership changes. Empty if `snapshot` is set.
     package private(set) var entries: [Entry] = []
     /// The resulting log and hard state, which Raft starts from.
     package private(set) var persistentState: Raft.PersistentState
 
-    /// Works out the changes, or returns nil if this member has been removed from the cluster. `peerURLs` is only used
-    /// if the log doesn't list this member.
+    /// Works out the changes, or returns nil if this member knows that its removal from the cluster was committed.
+    /// `peerURLs` is only used if the log doesn't list this member.
     package init?(
         _ persistentState: Raft.PersistentState, _ membership: Membership, peerURLs: [String], database: AppliedState
     ) {
         self.persistentState = persistentState
 
+        // A removal is final once it's committed. Until then it's only a proposal, which we can withdraw.
+        let ownID = membership.ownID
+        let commit = max(persistentState.hardState.commit, database.index)
+        guard !membership.after(persistentState.entries, committedThrough: commit).wasRemoved(ownID) else { return nil }
+        if membership.after(persistentState.entries).wasRemoved(ownID) { withdrawLastChange() }
+
         // The whole log is about to be committed, so count every membership change in it. Otherwise we'd forget to
         // remove a member that an uncommitted entry adds.
-        var members = membership.after(persistentState.entries)
-        guard !members.wasRemoved(members.ownID) else { return nil }
+        var members = membership.after(self.persistentState.entries)
         let changes = Self.changes(of: members, peerURLs)
         for change in changes { _ = members.apply(change) }
 
@@ -52,6 +57,19 @@ package struct ForcedCluster: Sendable {
         //     log after     snapshot at 900: member 1
         let last = persistentState.entries.last?.index ?? persistentState.snapshot.index
         if database.index > last { start(after: database, members) } else { append(changes, after: last) }
+    }
+
+    /// Replaces the log's last membership change with an empty entry, and keeps the writes that follow it:
+    ///
+    ///     log before    1 ... 40 | 41: remove 1   42: put a
+    ///     log after     1 ... 40 | 41: empty      42: put a
+    private mutating func withdrawLastChange() {
+        guard let offset = persistentState.entries.lastIndex(where: { $0.type == .confChange }) else { return }
+        let change = persistentState.entries[offset]
+        persistentState.entries[offset] = Entry(term: change.term, index: change.index)
+
+        // In the WAL, an entry replaces everything from its index on, so the later ones have to be written again too.
+        entries = Array(persistentState.entries[offset...])
     }
 
     /// Returns the membership changes that leave only this member, in the order they must be applied.
@@ -76,10 +94,11 @@ package struct ForcedCluster: Sendable {
     /// Appends the changes after index `last` and marks the whole log as committed.
     private mutating func append(_ changes: [ConfChange], after last: LogIndex) {
         let term = max(persistentState.hardState.term, 1)
-        entries = changes.enumerated().map { number, change in
+        let appended = changes.enumerated().map { number, change in
             Entry(type: .confChange, term: term, index: last + (number + 1), data: change.encoded())
         }
-        persistentState.entries += entries
+        entries += appended
+        persistentState.entries += appended
         persistentState.hardState.term = term
 
         // This also commits the entries past the old commit index (41 and 42 in the diagram). etcd drops them unless

@@ -125,6 +125,32 @@ struct ForcedClusterTests {
         #expect(forced.persistentState.hardState.commit == 6)
 
         disks.entries.append(entry(4, ConfChange(type: .removeNode, nodeID: 3)))
+        disks.hardState.commit = 4
         #expect(ForcedCluster(disks.persistentState, membership, peerURLs: [], database: AppliedState()) == nil)
+    }
+
+    @Test("a member's own removal is withdrawn, unless its commit index, its database or a later change confirms it")
+    func withdrawsOnlyUncommittedRemoval() throws {
+        func removal(of id: MemberID, at index: LogIndex) -> Entry {
+            Entry(type: .confChange, term: 2, index: index, data: ConfChange(type: .removeNode, nodeID: id).encoded())
+        }
+        let disks = MemoryDisks(initialMembers: 3)
+        let write = Entry(term: 2, index: 5, data: "a write")
+        disks.entries += [removal(of: 1, at: 4), write]
+        disks.hardState = HardState(term: 2, vote: 1, commit: 3)
+        let membership = Membership(clusterID: TestShell.cluster, ownID: 1)
+        func force(applied: LogIndex = 3) -> ForcedCluster? {
+            var database = AppliedState()
+            database.index = applied
+            return ForcedCluster(disks.persistentState, membership, peerURLs: [], database: database)
+        }
+
+        let forced = try #require(force())
+        #expect(forced.entries == [Entry(term: 2, index: 4), write, removal(of: 2, at: 6), removal(of: 3, at: 7)])
+        #expect(forced.persistentState.entries == disks.entries.prefix(3) + forced.entries)
+
+        #expect(force(applied: 4) == nil)
+        disks.entries.append(removal(of: 2, at: 6))
+        #expect(force() == nil)
     }
 }
