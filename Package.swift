@@ -635,7 +635,9 @@ let tests: [Target] = [
     testSuite(
         "Tests/Modules/Commands/OfflineDataTests",
         dependencies: [
-            "Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Salvage", "TestSupport",
+            "Backend", "Bytes", "CommandTree", "Disk", "EtcdAPI", "Files", "Identifiers", "Member", "MemberStorage",
+            "Membership", "OfflineData", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Salvage", "Simulation",
+            "TLS", "TestSupport", "WriteAheadLog",
         ], exclude: ["Golden"]),
     testSuite("Tests/Modules/Visualizer/GraphvizTests", dependencies: ["Bytes", "Graphviz"]),
     testSuite(

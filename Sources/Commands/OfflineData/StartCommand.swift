@@ -5,12 +5,14 @@
 internal import CommandTree
 internal import Membership
 
-/// Returns a shell command that starts a member. `urls` are its peer URLs. URL flags are omitted if they're the
-/// default.
+/// Returns a shell command that starts a member. `urls` are its peer URLs. An empty name is omitted, and so are
+/// URL flags with the default value.
 func startCommand(
     _ name: String, in directory: String, log: String? = nil, urls: [String], clientURLs: [String] = []
 ) -> String {
-    var words = ["etcd", "--name", name, "--data-dir", directory]
+    var words = ["etcd"]
+    if !name.isEmpty { words += ["--name", name] }
+    words += ["--data-dir", directory]
     if let log { words += ["--wal-dir", log] }
     if urls != ["http://localhost:2380"] {
         words += ["--initial-advertise-peer-urls", urls.joined(separator: ",")]

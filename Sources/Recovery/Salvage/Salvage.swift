@@ -98,7 +98,7 @@ package final class Salvage {
         var memberLogs: [MemberLog] = []
         var databases: [SalvagedDatabase] = []
         for source in sources {
-            var memberLog = try MemberLog(source, environment)
+            var memberLog = try MemberLog(source, progress: environment.progress)
             for file in source.files where !MemberLog.isLogFile(file.name) {
                 let database = SalvagedDatabase(file.bytes, named: file.name, in: source, log: memberLog, environment)
                 if let image = database.images.first { memberLog.markApplied(image.position) }

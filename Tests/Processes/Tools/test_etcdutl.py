@@ -76,10 +76,10 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
 
     # Given only one, it prints the commands that rebuild the cluster from that member.
     text = must("ours", "recover", survivor.directory + "/")
-    assert f"--backup-dir {survivor.directory}.backup\n" in text
+    assert f"cp -RLp {survivor.directory}/ {survivor.directory}.backup\n" in text
     for member in cluster.members:
-        assert (f"--name {member.name} " if member is survivor else f"etcdctl member add {member.name} ") in text
-    assert text.count(" --learner\n") == 2 and "etcdctl member promote" in text
+        assert (f"--name {member.name} " if member is survivor else f" member add {member.name} ") in text
+    assert text.count(" --learner\n") == 2 and " member promote " in text
     check_start(PrintedCommandServer(text), state)
 
 

@@ -90,7 +90,7 @@ struct MemberLog {
         name.hasSuffix(".wal") || name.hasSuffix(".wal.broken") || SnapshotFiles.position(named: name) != nil
     }
 
-    init(_ source: SalvageSource, _ environment: Salvage.Environment) throws {
+    init(_ source: SalvageSource, progress: (_ step: String, _ done: Int, _ total: Int) -> Void) throws {
         self.source = source.name
         snapshots = source.files.compactMap { SnapshotFiles.position(named: $0.name) }
             .filter { $0.index.rawValue < Row.maxPlausibleNumber }
@@ -99,7 +99,7 @@ struct MemberLog {
         let segments = Self.segments(of: source)
         var scanner = WALScanner()
         for (number, segment) in segments.enumerated() {
-            environment.progress("reading the WAL of \(source.name)", number, segments.count)
+            progress("reading the WAL of \(source.name)", number, segments.count)
             let label = source.label(of: segment.name)
             interruption = nil
             let end = try scanner.read(segment.bytes) { event, offset in try handle(event, at: offset, in: label) }

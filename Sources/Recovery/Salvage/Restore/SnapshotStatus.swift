@@ -3,6 +3,8 @@
 // Operators use the summary to check a backup before they rely on it: the revision shows how recent it is, and the hash
 // shows whether two copies have the same contents. This code does no I/O, so it also runs in the browser sandbox. For a
 // real file, OfflineData/SavedDatabase.swift opens the database and passes it in.
+//
+// READ NEXT  RecoveryAdvice.swift
 
 package import Backend
 package import BoltFile
