@@ -233,7 +233,8 @@ struct MemberLoader {
             id: id, cluster: cluster, options: options, persistentState: storage.persistentState, backend: backend,
             membership: membership, requestSeed: wallMilliseconds, start: start, inode: inode, trace: trace.tracer
         ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
-        ignoreMembers(removedIn: storage.persistentState.entries, upTo: member.raft.log.committed, from: membership)
+        let committed = member.raft.log.committed
+        ignoreRemovedMembers(of: membership.after(storage.persistentState.entries, committedThrough: committed))
         if settings.isOn(.initialCorruptCheck) {
             try listeners.peers.runInitialCorruptionCheck(of: &member, with: latestMembership.peers, settings, log)
         }
@@ -249,14 +250,13 @@ struct MemberLoader {
     }
 
     /// Keeps the transport away from the members whose removal is committed, before replay gets to those entries.
-    private func ignoreMembers(removedIn entries: [Entry], upTo commit: LogIndex, from membership: Membership) {
+    private func ignoreRemovedMembers(of committedMembership: Membership) {
         // Replay goes through old memberships, and we connect to each one's members. Say m0 was forced into a cluster
         // of its own while m1 and m2 carried on and removed it. A restarting m0 would dial them, be told that it was
         // removed, and stop. And if m0 is only a copy, they'd take it for the real one.
         //
-        // We go by the resulting membership rather than by the entries, because a removal can be rejected.
-        let committed = Array(entries.prefix { $0.index <= commit })
-        for id in membership.after(committed).removed { listeners.peers.remove(id) }
+        // We go by the resulting membership rather than by single entries, because a removal can be rejected.
+        for id in committedMembership.removed { listeners.peers.remove(id) }
     }
 }
 
