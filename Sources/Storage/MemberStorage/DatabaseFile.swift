@@ -72,12 +72,15 @@ package struct DatabaseFile<Store: Disk> {
 
     private var newestMeta: Meta? { try? Meta.newest(in: mapping.reserved, fileLength: mapping.count) }
 
-    /// Makes sure that the commit we found in `open` is really on disk. Call it before the first commit.
+    /// Makes sure that the commit we found in `open` is really on disk. Call it before the first commit. After that,
+    /// it does nothing.
     func rewriteMetaPage() throws(DiskError) {
+        guard let meta = firstMeta else { return }
+        if let newest = newestMeta, newest.transaction > meta.transaction { return }
+
         // If the previous process's fsync of the meta page failed, Linux treats the page as saved, so the fsync in
         // `open` has skipped it. Writing the same bytes again is the way to save it. No other page needs this, because
         // a meta page is only written once everything that it points to has been fsynced.
-        guard let meta = firstMeta else { return }
         let offset = Int(meta.page) * meta.pageSize
         var page = ByteBuffer()
         _ = try file.read(meta.pageSize, at: offset, into: &page)
@@ -157,7 +160,7 @@ extension DatabaseFile {
         let batch: PageBatch?
         do { batch = try backend.commit() } catch { throw StorageError("\(error)", fault: .databaseCorrupt) }
         guard let batch else { return }
-        if batch.transaction - 1 == firstMeta?.transaction { try onDisk(rewriteMetaPage()) }
+        try onDisk(rewriteMetaPage())
         for step in CommitStep.allCases { try execute(step, of: batch) }
         backend.becameDurable(batch.transaction)
     }

@@ -153,7 +153,7 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         try inLog(
             log.prepareForAppending { report(.removedTornWrite(offset: $0.offset, reason: $0.row.meaning, copy: $1)) })
 
-        // After a failed fsync, the same can be true of the database's last commit.
+        // If that process stopped because an fsync failed, the same can be true of the database's last commit.
         try onDisk(database.rewriteMetaPage())
 
         // Finish installing a leader's snapshot if a crash interrupted that. This has to follow the fsync above, or a
