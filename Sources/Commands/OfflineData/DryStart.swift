@@ -21,24 +21,26 @@ internal import struct StateMachine.StopReason
 
 extension StoredLog {
     /// Returns the membership at the start of the log, or throws the `StopReason` that a real startup would. If there's
-    /// no database, the member gets an empty one, as it would in a server.
-    package func dryStart(with localDatabase: SavedDatabase?) throws -> Membership {
+    /// no database, the member gets an empty one, as it would in a server. `maxLearners` is `--max-learners`.
+    package func dryStart(with localDatabase: SavedDatabase?, maxLearners: Int = 1) throws -> Membership {
         // A database received in a snapshot from the leader takes the place of the member's own.
         if let database = try receivedDatabase.map(SavedDatabase.init) ?? localDatabase {
             defer { withExtendedLifetime(database) {} }
-            return try restoreMember(from: database.backend())
+            return try restoreMember(from: database.backend(), maxLearners: maxLearners)
         }
         let empty = BoltFile.newFile(pageSize: 4096)
         // Build the empty database in memory, with 1 MiB of room for the backend to add its buckets.
         let mapping = StableBytes(zeros: 1 << 20)
         defer { withExtendedLifetime(mapping) {} }
         mapping.write(empty.view, at: 0)
-        return try restoreMember(from: Backend(BoltFile(mapping: mapping.view, fileLength: empty.count)))
+        let backend = try Backend(BoltFile(mapping: mapping.view, fileLength: empty.count))
+        return try restoreMember(from: backend, maxLearners: maxLearners)
     }
 
     /// Constructs a member only to run its startup checks, and returns its membership.
-    private func restoreMember(from backend: consuming Backend) throws -> Membership {
-        let members = try Member.checkedMembership(of: owner, snapshot, persistentState.entries, backend)
+    private func restoreMember(from backend: consuming Backend, maxLearners: Int) throws -> Membership {
+        let members = try Member.checkedMembership(
+            of: owner, snapshot, persistentState.entries, backend, maxLearners: maxLearners)
         if try members.isForeign(backend, after: persistentState.entries) {
             throw StopReason(
                 "its database comes from another cluster than its WAL. A backup needs `etcdutl snapshot restore`.",

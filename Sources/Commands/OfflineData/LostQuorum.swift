@@ -30,7 +30,8 @@ extension Command {
     package static let recover = Command(
         "recover", taking: "<data-dir>...", "Finds the most up-to-date data directory after quorum loss",
         flags: [
-            Flag("wal-dir", .list, "their WAL directories, in the same order, if the servers used this flag")
+            Flag("wal-dir", .list, "their WAL directories, in the same order, if the servers used this flag"),
+            Flag("max-learners", .integer, "the servers' value for this flag, if the directories don't show it"),
         ],
         formats: [.simple], example: "etcdutl recover s1.etcd s2.etcd",
         details: "Use it if more than half of the members cannot come back. It changes nothing."
@@ -42,10 +43,11 @@ extension Command {
         guard walDirectories.isEmpty || walDirectories.count == invocation.arguments.count else {
             throw CommandFailure("--wal-dir needs one directory for each data directory", .arguments)
         }
+        let maxLearners = invocation.isGiven("max-learners") ? Int(invocation.integer("max-learners")) : nil
         var directories: [ExaminedDirectory] = []
         for (position, path) in invocation.arguments.enumerated() {
-            directories.append(
-                try ExaminedDirectory(path, log: walDirectories.isEmpty ? nil : walDirectories[position]))
+            let log = walDirectories.isEmpty ? nil : walDirectories[position]
+            directories.append(try ExaminedDirectory(path, log: log, maxLearners: maxLearners))
         }
         let report = RecoveryReport(directories)
         OutputBuffer.write { report.write(to: &$0) }
@@ -78,15 +80,20 @@ private struct DryRun {
     let member: IntactMember
     let hasTornWrite: Bool
 
+    /// Whether the log adds a learner that only some values of `--max-learners` admit, and the database doesn't say
+    /// what the cluster decided (LearnerLimit.swift).
+    let dependsOnMaxLearners: Bool
+
     /// Throws the error that a server would.
-    init(_ directory: String, log: String?, _ database: CheckedDatabase) throws {
+    init(_ directory: String, log: String?, _ database: CheckedDatabase, maxLearners: Int?) throws {
         let files = DataDirectory(directory, logDirectory: log, on: FileSystem(), reserving: 0)
         guard let stored = try files.checkLog(against: database.applied) else {
             throw StorageError("it has neither a WAL nor data.")
         }
-        let members = try stored.dryStart(with: database.file)
+        let members = try stored.dryStart(with: database.file, maxLearners: maxLearners ?? 1)
         member = IntactMember(directory, log: stored.persistentState, members: members, applied: database.applied.index)
         hasTornWrite = stored.end.row.verdict == .repair
+        dependsOnMaxLearners = members.dependsOnLearnerLimit(in: stored.persistentState.entries)
     }
 }
 
@@ -95,6 +102,8 @@ package struct ExaminedDirectory {
     let path: String
     /// The separate WAL directory, or nil if the WAL is in the data directory.
     let log: String?
+    /// The servers' `--max-learners`, if the operator has told us.
+    let maxLearners: Int?
     package let evidence: SurvivingDirectory
     /// Why no member can start from it, or nil if it's intact.
     private(set) var corruption: String?
@@ -104,9 +113,10 @@ package struct ExaminedDirectory {
     let hasTornWrite: Bool
 
     /// Throws if the directory is in use, or unusable for another reason than corruption.
-    package init(_ path: String, log: String? = nil) throws(CommandFailure) {
+    package init(_ path: String, log: String? = nil, maxLearners: Int? = nil) throws(CommandFailure) {
         self.path = path
         self.log = log
+        self.maxLearners = maxLearners
         let databasePath = joinPath(path, "member/snap/db")
         let logPath = log ?? joinPath(path, "member/wal")
 
@@ -122,7 +132,7 @@ package struct ExaminedDirectory {
         var dryRun: DryRun?
         do {
             database = try CheckedDatabase(databasePath)
-            dryRun = try DryRun(path, log: log, database!)
+            dryRun = try DryRun(path, log: log, database!, maxLearners: maxLearners)
         } catch let stop as StopReason where stop.fault == nil {
             // Startup failed for some reason other than corruption. Give up, because advice that ignored this directory
             // could lose writes that only it has.
@@ -132,13 +142,20 @@ package struct ExaminedDirectory {
             // then replaying the WAL will rebuild it.
             let stop = error as? StopReason
             let isDatabaseAtFault = database == nil || [.databaseCorrupt, .databaseForeign].contains(stop?.fault)
-            let isLogComplete = (try? DryRun(path, log: log, CheckedDatabase())) != nil
+            let isLogComplete = (try? DryRun(path, log: log, CheckedDatabase(), maxLearners: maxLearners)) != nil
             if isDatabaseAtFault, isLogComplete { rebuildableDatabase = databasePath }
 
             // Keep only the reason. The error's advice assumes a working cluster.
             let reason = (error as? StorageError)?.reason ?? stop?.reason ?? "\(error)"
             let details = "its database cannot be read. For details: \(commandLine(["etcdutl", "db", "check", path]))"
             corruption = database == nil ? details : reason
+        }
+
+        // With the wrong limit, we'd miss members that joined as learners, and then miscount the voters.
+        if maxLearners == nil, dryRun?.dependsOnMaxLearners == true {
+            throw CommandFailure(
+                "the member list in \(path) depends on how many learners the cluster allowed",
+                hint: "Run this command again with the servers' --max-learners. If they didn't set it, use 1.")
         }
         hasTornWrite = dryRun?.hasTornWrite ?? false
         evidence = Self.readEvidence(in: path, log: logPath, database ?? CheckedDatabase(), dryRun?.member)

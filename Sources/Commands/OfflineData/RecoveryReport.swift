@@ -198,7 +198,9 @@ struct RecoveryReport {
         output.line("2. Start this member alone. Use --force-new-cluster only this one time:")
         let start = startCommand(
             peer.name, in: survivor.directory, log: log, urls: peer.peerURLs, clientURLs: peer.clientURLs)
-        output.line("     \(start) --force-new-cluster")
+        let learnerFlag = directory(of: survivor).maxLearners.map { " --max-learners=\($0)" } ?? ""
+        output.line("     \(start)\(learnerFlag) --force-new-cluster")
+        output.line("   The listen URLs are a guess. If you have its usual command line, add the flag to that instead.")
         writeMissingFlags(of: peer, to: &output)
         writeGrowth(from: peer, adding: survivor.latestMembers.peers.filter { $0.id != peer.id }, to: &output)
     }
@@ -237,6 +239,7 @@ struct RecoveryReport {
             let urls = "--peer-urls=" + other.peerURLs.joined(separator: ",")
             output.line("     " + commandLine(etcdctl + ["member", "add", name, urls, "--learner"]))
         }
+        output.line("   If authentication is enabled, first set ETCDCTL_USER=root:PASSWORD in your environment.")
 
         // The last column of the member list says whether a member is a learner.
         let member = commandLine(etcdctl + ["member"])

@@ -22,6 +22,7 @@ package import Backend
 package import BoltFile
 internal import Bytes
 package import Identifiers
+package import RaftMessages
 
 /// The configured learner limit, plus what's needed to repeat earlier decisions during replay.
 package struct LearnerLimit: Sendable {
@@ -39,6 +40,13 @@ extension Membership {
         let keys = try Self.keys(of: .members, in: backend) + Self.keys(of: .membersRemoved, in: backend)
         let ids = keys.compactMap { UInt64($0.lossyText, radix: 16) }.map { MemberID(rawValue: $0) }
         learnerLimit = LearnerLimit(maxLearners: count, storedIndex: backend.applied.index, storedIDs: ids)
+    }
+
+    /// Whether applying `entries` would lead to other members if there were no limit on new learners.
+    package func dependsOnLearnerLimit(in entries: [Entry]) -> Bool {
+        var unlimited = self
+        unlimited.learnerLimit.maxLearners = .max
+        return unlimited.after(entries).peers != after(entries).peers
     }
 
     /// Whether the entry at `index` may add `id` as a learner. A nil `index` means a new entry.

@@ -248,6 +248,50 @@ def test_directories_from_both_sides_of_a_restore_are_not_ranked(kind):
         assert code == 1 and UNRANKED in text and "belong to the clusters" not in text and PROMISE not in text, text
 
 
+def test_directories_from_two_restores_are_not_ranked():
+    source = Server("ours").start()
+    ask(source, "Put", key=b"key")
+    backup = save(source)
+    first, second, third = (f"{folder()}/restored" for _ in range(3))
+    for directory in first, second, third:
+        must("ours", "snapshot", "restore", backup.path, "--data-dir", directory)
+    Server("ours", first).start().stop()
+    code, text, _ = run("ours", "recover", first, second)
+    assert code == 1 and UNRANKED in text, text
+    assert "no log to recover" in recover(second, third)
+
+
+def test_voters_are_not_counted_by_guessing_the_learner_limit():
+    cluster = Cluster(["ours"], ["--max-learners=2", "--strict-reconfig-check=false"]).start()
+    (founder,) = cluster.members
+    cluster.ask("Put", pb.PutRequest(key=b"key"))
+    for learner in [cluster.add("ours", learner=True) for _ in range(2)]:
+        cluster.promote(learner)
+    for member in cluster.members:
+        member.stop()
+    assert "1 of 3 voting members" in recover(founder.directory)
+
+    # Only the database shows that the second learner was accepted.
+    Path(founder.directory, "member/snap/db").unlink()
+    code, _, errors = run("ours", "recover", founder.directory)
+    assert code == 1 and "--max-learners" in errors, errors
+    text = recover(founder.directory, "--max-learners=2")
+    assert "1 of 3 voting members" in text, text
+    paste_start(new_shell(), founder, commands(text)[1])
+    assert keys_of(founder) == {b"key"}
+
+
+def test_the_start_command_listens_only_once_on_a_port_with_several_urls():
+    cluster = Cluster(["ours"] * 2)
+    survivor = cluster.members[0]
+    urls = [f"http://{host}:{survivor.client_port}" for host in ("a.invalid", "127.0.0.1", "b.invalid")]
+    survivor.flags = [f"--advertise-client-urls={','.join(urls)}"]
+    cluster.start()
+    for member in cluster.members:
+        member.kill()
+    paste_start(new_shell(), survivor, commands(recover(survivor.directory))[1])
+
+
 @pytest.mark.parametrize("kind", ["ours", "real"])
 def test_directories_from_both_sides_of_a_force_are_not_ranked(kind):
     cluster = Cluster([kind] * 2).start()

@@ -135,7 +135,8 @@ extension SurvivingDirectory {
     /// A long log from before a restore and a short one from after it may have nothing to disagree about. So once we
     /// know of a restore, we want proof that both directories come after it.
     private func restore(unknownTo other: Self, among all: [Self]) -> HistorySplit.Sign? {
-        guard wasRestored, !(beginsWithRestore && other.beginsWithRestore) else { return nil }
+        // Two directories that have never had a leader have nothing to rank.
+        guard wasRestored, !(isUnusedRestore && other.isUnusedRestore) else { return nil }
         let isLinked = all.contains { $0.sharesEntry(with: self) && $0.sharesEntry(with: other) }
         return isLinked ? nil : .restored(directory: name)
     }

@@ -105,7 +105,7 @@ package struct SurvivingDirectory {
     /// The members that `--force-new-cluster` has removed, and the entries that did it.
     private(set) var forcedRemovals: [(member: MemberID, index: LogIndex)] = []
     /// Whether the files still have the snapshot that a restore writes right after the bootstrap entries.
-    let beginsWithRestore: Bool
+    private let beginsWithRestore: Bool
 
     /// `files` has the WAL segments and snapshot files. `database` and `revision` describe the database.
     package init(_ files: SalvageSource, database: AppliedState, revision: Revision, member: IntactMember?) {
@@ -131,6 +131,9 @@ package struct SurvivingDirectory {
     /// Whether the cluster had data before its first entry. An entry adds at most one to the revision, so only a
     /// restore can take that beyond the applied index.
     var wasRestored: Bool { beginsWithRestore || (applied > .zero && revision.rawValue > applied.rawValue) }
+
+    /// Whether a restore wrote it, and it hasn't received an entry from a leader since.
+    var isUnusedRestore: Bool { beginsWithRestore && entries.isEmpty }
 
     /// Whether it shows no trace of any write, like a wiped member's.
     var isBlank: Bool { entries.isEmpty && committed.term <= bootstrapTerm && !wasRestored }

@@ -48,11 +48,11 @@ private struct Trial {
         }
 
         // If we're told to move the database away and ask again, do that.
-        var examined = try ExaminedDirectory(path)
+        var examined = try ExaminedDirectory(path, maxLearners: 1)
         if let database = examined.rebuildableDatabase {
             try FileManager.default.moveItem(atPath: database, toPath: database + ".broken")
             copy.files[DirectoryCopy.databasePath] = nil
-            examined = try ExaminedDirectory(path)
+            examined = try ExaminedDirectory(path, maxLearners: 1)
         }
         copies[path] = copy
         evidence.append(examined.evidence)
