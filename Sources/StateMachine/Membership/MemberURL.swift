@@ -81,11 +81,11 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
     }
 
     /// Whether this is a socket's path that Go's URL parser accepts and leaves unchanged. That parser takes whatever
-    /// precedes the first slash for a host and port, and gives characters such as `%` and `#` a special meaning.
+    /// precedes the first slash for a user, host and port, and gives characters such as `%` and `#` a special meaning.
     package var isPlainSocketPath: Bool {
         guard scheme == .unix || scheme == .unixs, !address.isEmpty else { return false }
-        guard !address.prefix(while: { $0 != "/" }).contains(":") else { return false }
-        return address.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "/-._~:".contains($0)) }
+        guard !address.prefix(while: { $0 != "/" }).contains(where: ":@".contains) else { return false }
+        return address.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "/-._~:@+".contains($0)) }
     }
 
     /// False if the host is in brackets but isn't an IPv6 address. Old etcd releases accept such a URL, so we can't

@@ -127,7 +127,7 @@ private func enable(_ invocation: Invocation) throws(CommandFailure) {
     OutputBuffer.write { $0.line("Authentication Enabled") }
 }
 
-/// Creates a user. The password comes from a "user:password" argument, --new-user-password or standard input, in that
+/// Creates a user. The password comes from --new-user-password, a "user:password" argument or standard input, in that
 /// order of priority.
 private func addUser(_ invocation: Invocation) throws(CommandFailure) {
     let argument = try name(invocation, "user add command requires user name as its argument")
@@ -138,10 +138,12 @@ private func addUser(_ invocation: Invocation) throws(CommandFailure) {
     if invocation.isOn("no-password") {
         // Without a password, a colon is just part of the name.
         request.name = argument
+    } else if invocation.isGiven("new-user-password") {
+        // The same goes if the password has its own flag. Otherwise, `system:node` would get the password "node".
+        request.name = argument
+        request.password = try nonEmpty(invocation["new-user-password"], of: argument)
     } else if parts.count == 2 {
         request.password = try nonEmpty(parts[1], of: parts[0])
-    } else if invocation.isGiven("new-user-password") {
-        request.password = try nonEmpty(invocation["new-user-password"], of: parts[0])
     } else {
         request.password = try newPassword(of: parts[0], invocation)
     }
