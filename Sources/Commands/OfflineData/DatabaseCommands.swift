@@ -62,6 +62,7 @@ extension Command {
                 try attempt { try write(saved, words.dropFirst().first, &part) }
                 output.bytes.append(part.bytes.view)
             }
+            saved.warnUnlessChecksumMatches()
         }
     }
 }
@@ -151,8 +152,11 @@ extension SavedDatabase {
     fileprivate func checkEverything(_ output: inout OutputBuffer) throws {
         let store: Store
         do { store = try checkedStore() } catch {
-            throw CommandFailure((error as? CommandFailure)?.message ?? "\(error)", hint: Self.corruptionAdvice)
+            throw CommandFailure((error as? CommandFailure)?.message ?? "\(error)", hint: corruptionAdvice)
         }
+
+        // A changed byte within a value leaves the tree intact, so only a snapshot's checksum can reveal it.
+        if !isInDataDirectory { try checkEnding() }
         let compaction = store.compacted > .zero ? "compacted up to \(store.compacted)" : "not compacted"
         output.line("No problems. \(store.keyCount) keys, revision \(store.revision), \(compaction).")
         try warnAboutZeros(&output)
@@ -173,6 +177,6 @@ extension SavedDatabase {
         }
         guard let first = suspectEntries.first else { return }
         output.line("But \(suspectEntries.count) of the values contain long runs of zeros, such as: \(first)")
-        output.line("If no client wrote them, pages are lost. \(Self.corruptionAdvice)")
+        output.line("If no client wrote them, pages are lost. \(corruptionAdvice)")
     }
 }

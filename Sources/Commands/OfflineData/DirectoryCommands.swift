@@ -160,7 +160,9 @@ extension Command {
         }
         let revision = Revision(rawValue: max(0, invocation.integer("rev")))
         invocation.waitForLock(of: invocation.arguments[0])
-        let hash = try SavedDatabase(invocation.arguments[0]).hashOfKeys(at: revision)
+        let saved = try SavedDatabase(invocation.arguments[0])
+        let hash = try saved.hashOfKeys(at: revision)
+        saved.warnUnlessChecksumMatches()
         let cells = ["\(hash.hash)", "\(hash.revision)", "\(hash.compacted)"]
         OutputBuffer.write { output in
             switch invocation.format {

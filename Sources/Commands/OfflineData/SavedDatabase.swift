@@ -59,9 +59,18 @@ package struct SavedDatabase {
     /// Whether a file of this size ends with a checksum.
     static func hasDigest(fileSize: Int) -> Bool { fileSize % blockBytes == digestBytes }
 
-    static let corruptionAdvice =
-        "If the cluster has a healthy majority, replace this member. Otherwise, `etcdutl salvage` recovers what the "
-        + "file and the WAL still contain."
+    /// Whether a file is a member's own database, which never has a checksum, rather than some kind of backup.
+    private static func isInDataDirectory(_ path: String) -> Bool { path.hasSuffix("snap/db") }
+
+    var isInDataDirectory: Bool { Self.isInDataDirectory(path) }
+
+    private static func corruptionAdvice(for path: String) -> String {
+        guard isInDataDirectory(path) else { return lastResort }
+        return "If the cluster has a healthy majority, replace this member. Otherwise, `etcdutl salvage` recovers what "
+            + "the file and the WAL still contain."
+    }
+
+    var corruptionAdvice: String { Self.corruptionAdvice(for: path) }
 
     /// Locks and maps the file. This doesn't check its contents, which is up to `verify`.
     package init(_ path: String) throws(CommandFailure) {
@@ -87,7 +96,7 @@ package struct SavedDatabase {
         } catch {
             if let hint = Self.wrongFileHint(for: path) { throw CommandFailure("invalid database", hint: hint) }
             throw CommandFailure(
-                "invalid database", hint: "\(path), \(error).\n\(Self.corruptionAdvice)",
+                "invalid database", hint: "\(path), \(error.reason).\n\(Self.corruptionAdvice(for: path))",
                 underlyingError: Fault.invalidFile(error))
         }
     }
@@ -152,8 +161,9 @@ package struct SavedDatabase {
                 + "member/snap/db, but if `etcdctl snapshot save` wrote it, it has been truncated or changed.\n")
     }
 
-    /// For a command that's also useful on a corrupt file: warns unless the file has a checksum that matches.
+    /// For a command that's also useful on a corrupt file: warns about a backup, unless its checksum matches.
     func warnUnlessChecksumMatches() {
+        if isInDataDirectory { return }
         do throws(CommandFailure) {
             try checkEnding()
             warnIfChecksumIsMissing()
@@ -171,7 +181,7 @@ package struct SavedDatabase {
     }
 
     /// Throws unless the file ends with a checksum that matches, or with the last page of a database.
-    private func checkEnding() throws(CommandFailure) {
+    package func checkEnding() throws(CommandFailure) {
         if isPlainDatabase { return }
         guard let digest else {
             throw CommandFailure(
@@ -197,7 +207,7 @@ package struct SavedDatabase {
         guard problems.isEmpty else {
             throw CommandFailure(
                 "snapshot file integrity check failed. \(problems.count) errors found.\n"
-                    + problems.map(\.description).joined(separator: "\n"),
+                    + problems.map(\.reason).joined(separator: "\n"),
                 hint: "The B+tree in \(path) is corrupt. " + Self.lastResort, underlyingError: Fault.brokenTree)
         }
         // A correct tree can still lack the buckets of a database.

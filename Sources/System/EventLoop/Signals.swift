@@ -17,6 +17,14 @@ package enum Signal: Int32, Sendable, CaseIterable {
     /// A request to shut down.
     case terminate = 15
 
+    /// Whether this process ignores the signal, for example because `nohup` started it.
+    package var isIgnored: Bool {
+        let handler = signal(rawValue, SIG_IGN)
+        signal(rawValue, handler)
+        // SAFETY: we only compare the two function pointers' addresses.
+        return unsafe unsafeBitCast(handler, to: Int.self) == unsafeBitCast(SIG_IGN, to: Int.self)
+    }
+
     /// Makes writing to a closed socket return an error instead of ending the process. Each event loop calls this,
     /// because libuv does not use MSG_NOSIGNAL.
     static func ignoreBrokenPipes() { _ = signal(SIGPIPE, SIG_IGN) }

@@ -3,7 +3,7 @@
 // An interrupted backup must not be mistaken for a complete one, so we download to a temporary file and only rename it
 // once it is complete and durable:
 //
-//     member -- chunks --> saved.db.part -- check size, fsync, rename --> saved.db
+//     member -- chunks --> saved.db.part -- verify, fsync, rename --> saved.db
 //
 // The temporary file has all of the cluster's secrets, so we remove it if any step fails or the user interrupts us.
 //
@@ -79,7 +79,9 @@ private func checkTarget(_ path: String) throws(CommandFailure) {
 private func saveAtomically(from connection: Connection, to path: String) throws(CommandFailure) -> String {
     let disk = FileSystem()
     let temporaryPath = path + ".part"
-    let signals = [Signal.interrupt, .terminate].map { signal in
+
+    // Watching a signal would undo `nohup`, which ignores it so that we keep running.
+    let signals = Signal.allCases.filter { !$0.isIgnored }.map { signal in
         SignalWatch(signal, on: connection.client.loop) {
             try? disk.remove(temporaryPath)
             // Don't use `terminate(bySignal:)`: in a container it exits with 0, as if the backup had succeeded.
@@ -95,6 +97,7 @@ private func saveAtomically(from connection: Connection, to path: String) throws
     let download = Download(to: file)
     do throws(CommandFailure) {
         try download.run(connection)
+        try verifyChecksum(of: temporaryPath)
         try attempt(failingAs: .interrupted) {
             // fsync the data before renaming, so a crash can't leave a partial file under the final name. Syncing the
             // directory then makes the rename itself durable.
@@ -107,6 +110,13 @@ private func saveAtomically(from connection: Connection, to path: String) throws
         throw error
     }
     return download.version
+}
+
+/// Keeps a corrupt download from replacing an earlier backup.
+private func verifyChecksum(of path: String) throws(CommandFailure) {
+    do throws(CommandFailure) { try SavedDatabase(path).checkEnding() } catch {
+        throw CommandFailure(error.message, .interrupted, hint: "The snapshot arrived corrupt, so it wasn't saved.")
+    }
 }
 
 /// Streams a snapshot from a member into a file.

@@ -195,11 +195,12 @@ def test_a_corrupt_snapshot_does_not_pass_because_its_length_has_changed_too(bac
     path = write_file(corrupt[:change] if change < 0 else corrupt + b"\n" * change)
     looks_like_a_database = change in (-CHECKSUM_BYTES, PAGE - CHECKSUM_BYTES)
 
-    code, output, errors = run("ours", "snapshot", "status", path)
-    if looks_like_a_database:
-        assert code == 0 and UNVERIFIED in errors
-    else:
-        assert (code, output) == (1, "") and "salvage" in errors
+    for command in (["snapshot", "status"], ["db", "check"]):
+        code, output, errors = run("ours", *command, path)
+        if looks_like_a_database:
+            assert code == 0 and UNVERIFIED in errors
+        else:
+            assert (code, output) == (1, "") and "Use another snapshot" in errors and "member" not in errors
     refused_restore(path)
     refused_restore(path, f"--until-revision={backup.state.revision}")
 
@@ -215,8 +216,9 @@ def test_an_intact_database_without_its_checksum_is_restored_only_on_request(bac
     check_start(Server("ours", data), backup.state)
 
     # The commands that help with a corrupt file still read it.
-    for command in (["db", "check"], ["db", "keys"], ["hashkv"]):
-        must("ours", *command, path)
+    for command in (["db", "keys"], ["hashkv"]):
+        code, output, errors = run("ours", *command, path)
+        assert code == 0 and output and errors.startswith(f"Warning: {path} ")
     assert f"Revision {backup.state.revision} is back" in run("ours", "salvage", "--dry-run", path)[1]
     code, output, errors = run("ours", "snapshot", "diff", backup.path, path)
     assert (code, output) == (0, "The keys are the same.\n")

@@ -7,12 +7,14 @@ import re
 import shutil
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import grpc
 import pytest
 
 from harness.clients.shell import LONG_TIMEOUTS, Shell
-from harness.servers import CHECKOUT, ETCDCTL, Server, certificates, free_ports, program, work_directory
+from harness.servers import CHECKOUT, ETCDCTL, Server, at_end, certificates, free_ports, program, work_directory
 
 #: Commands that write. We derive mistyped command lines from the example in each one's help.
 WRITING = [
@@ -477,9 +479,13 @@ def test_a_member_is_added_as_in_old_guides(shell):
     )
 
 
+def test_a_colon_is_part_of_the_name_if_the_password_has_its_own_flag(shell):
+    shell.prints("etcdctl user add system:node --new-user-password=secret", "^User system:node created\n$")
+
+
 def test_a_member_joins_through_a_socket_path():
     directory = tempfile.mkdtemp(dir=work_directory())
-    first, second = (f"unix://{directory}/{name}.sock" for name in ("first", "second"))
+    first, second = (f"unix://{directory}/{name}@a+b.sock" for name in ("first", "second"))
 
     def start(name, url, *flags):
         urls = [f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}"]
@@ -489,7 +495,7 @@ def test_a_member_joins_through_a_socket_path():
     shell.prints("await sh -c 'curl -s $ETCDCTL_ENDPOINTS/version | grep etcdcluster...3.7'; etcdctl put a 1", "OK")
 
     # Go etcd would panic when it applied a change with one of these.
-    for url in ("unix:///a%zz", "unix://a:b/c", "'unix://a b'"):
+    for url in ("unix:///a%zz", "unix://a:b/c", "unix://a@b", "'unix://a b'"):
         shell.prints(f"etcdctl member add bad --learner --peer-urls={url}", "URLs are invalid", status=1)
     shell.prints(f"etcdctl member add second --peer-urls={second}", "added to cluster")
     joiner = start(
@@ -570,20 +576,49 @@ def test_a_snapshot_is_not_downloaded_for_a_directory(shell):
 
 @pytest.mark.parametrize(
     "interference, status",
-    [("mkdir saved/a.db", 5), ("kill -INT $tool", 130), ("kill -TERM $tool", 143)],
-    ids=["rename", "interrupt", "terminate"],
+    [("mkdir saved/a.db", 5), ("kill -INT $tool", 130), ("kill -TERM $tool", 143), ("kill -HUP $tool", 129)],
+    ids=["rename", "interrupt", "terminate", "hangup"],
 )
 def test_a_failed_snapshot_save_leaves_no_file(interference, status):
     server = Server("ours").start()
     shell = OurShell(ETCDCTL_ENDPOINTS=server.address, SERVER=str(server.process.pid), **LONG_TIMEOUTS)
     # Pausing the server keeps the download from finishing too early.
     shell.prints(
-        "mkdir saved; kill -STOP $SERVER; etcdctl snapshot save saved/a.db & tool=$!; "
+        "set -m; mkdir saved; kill -STOP $SERVER; etcdctl snapshot save saved/a.db & tool=$!; "
         f"await test -e saved/a.db.part; {interference}; kill -CONT $SERVER; wait $tool",
         "",
         status=status,
     )
     shell.prints("find saved -type f", "^$")
+
+
+def test_snapshot_save_survives_a_hangup_under_nohup():
+    server = Server("ours").start()
+    shell = OurShell(ETCDCTL_ENDPOINTS=server.address, SERVER=str(server.process.pid), **LONG_TIMEOUTS)
+    shell.prints(
+        "kill -STOP $SERVER; nohup etcdctl snapshot save a.db & tool=$!; "
+        "await test -e a.db.part; kill -HUP $tool; kill -CONT $SERVER; wait $tool",
+        "Snapshot saved",
+    )
+
+
+def test_a_corrupt_download_does_not_replace_the_previous_backup():
+    server = Server("ours").start()
+    shell = OurShell(ETCDCTL_ENDPOINTS=server.address, **LONG_TIMEOUTS)
+    shell.prints("etcdctl put key Berries; etcdctl snapshot save a.db; cp a.db before.db", "Snapshot saved")
+    with server.direct_channel() as channel:
+        parts = list(channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b""))
+
+    # This server sends the same snapshot with a changed value.
+    handler = grpc.unary_stream_rpc_method_handler(lambda *_: (part.replace(b"Berries", b"Worries") for part in parts))
+    service = grpc.method_handlers_generic_handler("etcdserverpb.Maintenance", {"Snapshot": handler})
+    relay = grpc.server(ThreadPoolExecutor(1), [service])
+    (port,) = free_ports(1)
+    relay.add_insecure_port(f"127.0.0.1:{port}")
+    relay.start()
+    at_end(relay.stop, None)
+    shell.prints(f"ETCDCTL_ENDPOINTS=127.0.0.1:{port} etcdctl snapshot save a.db", "arrived corrupt", status=5)
+    shell.prints("cmp a.db before.db && test ! -e a.db.part", "^$")
 
 
 def test_endpoints_are_taken_from_the_list_of_members(shell):
