@@ -17,7 +17,7 @@ package enum Signal: Int32, Sendable, CaseIterable {
     /// A request to shut down.
     case terminate = 15
 
-    /// Whether this process ignores the signal, for example because `nohup` started it.
+    /// Whether this process ignores the signal, for example because nohup started it.
     package var isIgnored: Bool {
         let handler = signal(rawValue, SIG_IGN)
         signal(rawValue, handler)

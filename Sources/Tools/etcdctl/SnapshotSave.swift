@@ -80,7 +80,7 @@ private func saveAtomically(from connection: Connection, to path: String) throws
     let disk = FileSystem()
     let temporaryPath = path + ".part"
 
-    // Watching a signal would undo `nohup`, which ignores it so that we keep running.
+    // Watching a signal would undo nohup, which ignores it so that we keep running.
     let signals = Signal.allCases.filter { !$0.isIgnored }.map { signal in
         SignalWatch(signal, on: connection.client.loop) {
             try? disk.remove(temporaryPath)

@@ -265,7 +265,9 @@ def test_voters_are_not_counted_by_guessing_the_learner_limit():
     cluster = Cluster(["ours"], ["--max-learners=2", "--strict-reconfig-check=false"]).start()
     (founder,) = cluster.members
     cluster.ask("Put", pb.PutRequest(key=b"key"))
-    for learner in [cluster.add("ours", learner=True) for _ in range(2)]:
+    for _ in range(2):
+        wait_for(cluster.add("ours", learner=True).status, "the learner to start")
+    for learner in cluster.members[1:]:
         cluster.promote(learner)
     for member in cluster.members:
         member.stop()
