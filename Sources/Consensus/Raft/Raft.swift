@@ -87,8 +87,8 @@ package struct Raft {
     // Time, in ticks (Elections.swift).
 
     /// The election timer. It counts the ticks since this member last heard from its leader, granted a vote, timed out,
-    /// or became a follower or candidate. On a leader, it restarts when the leader is elected, checks its quorum,
-    /// starts a leadership transfer or applies its own removal.
+    /// became a follower or candidate, or met a rival in an early election. On a leader, it restarts when the leader is
+    /// elected, checks its quorum, starts a leadership transfer or applies its own removal.
     var electionElapsed = 0
     /// Nil unless the caller has reported the leader as failed, and this member is hurrying to replace it.
     var earlyElection: EarlyElection?
