@@ -119,7 +119,10 @@ struct FailedFsyncTests {
             crashed.append(restarted.afterCrash(.everything, random: &random))
         }
         try database.commit(&backend)
-        for disk in crashed { #expect(try appliedIndex(on: disk) >= 2) }
+
+        // The last two steps write and fsync the new meta page. Until then, none of the new pages may show.
+        try #require(crashed.count > 2)
+        for disk in crashed.dropLast(2) { #expect(try appliedIndex(on: disk) == 2) }
     }
 
     @Test("a member doesn't go on with a meta page that has left the cache since it read it")
