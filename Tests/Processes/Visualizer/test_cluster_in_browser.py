@@ -254,9 +254,10 @@ def test_space_and_the_dots_move_a_story_and_the_focus_survives_a_button(browser
     browser.visit("story=write")
     browser.press(" ")
     assert step() == ["2", ""], "Space"
-    browser.click("#progress :nth-child(5)")
+    browser.click("#progress :nth-child(7)")
+    browser.settle()
     browser.press(" ")
-    assert step() == ["6", "next"], "a dot, and then Space"
+    assert step() == ["8", "next"], "a dot, and then Space"
     browser.click(".is-leader .member-circle")
     assert browser.texts("#menu td") == ["5", "4", "6", "6"], "matchIndex and nextIndex, while the disk of n3 is slow"
     browser.visit("story=write&step=2")
@@ -314,16 +315,16 @@ def test_a_caption_does_not_tell_the_outcome_before_the_diagram_shows_it(browser
 
 def test_a_story_moves_goes_back_shows_details_and_can_be_taken_over(browser):
     browser.motion("no-preference")
-    browser.visit("story=write&step=2")
+    browser.visit("story=write&step=4")
     browser.evaluate("""window.places = new Set();
         new MutationObserver(() => places.add(document.querySelector(".packet.is-entry")?.getAttribute("transform")))
             .observe(document.querySelector(".ring-packets"), { subtree: true, attributes: true })""")
     browser.press("ArrowRight")
-    browser.wait_for("document.body.dataset.step === '3' && document.body.dataset.state === 'ready'")
+    browser.wait_for("document.body.dataset.step === '5' && document.body.dataset.state === 'ready'")
     assert browser.evaluate("places.size") > 2, "the entry does not move"
     browser.motion("reduce")
     browser.click("#back")
-    browser.wait_for("location.hash === '#story=write&step=2'")
+    browser.wait_for("location.hash === '#story=write&step=4'")
     browser.click("#story-details")
     sentence = browser.wait_for(
         "document.querySelector('iframe').contentDocument?.querySelector('.event-text')?.textContent"
@@ -725,13 +726,13 @@ def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
     for style in ("etcd", "paper"):
         run = json.dumps({"setup": {"members": 5, "seed": 3, "style": style}, "actions": actions})
 
-        # Compare each expired timer's length (100 ms per tick) with how long it really ran. It can start between two
-        # ticks, so it may be up to one tick short.
+        # Compare each expired timer's length with how long it really ran. It can start between two
+        # ticks, so it may be up to one tick (100 ms) short.
         errors = browser.evaluate(f"""site.player.simulator.animation({run}, 0, 12000)
             .then((animation) => animation.chapter.tables.timers
             .filter((timer) => animation.runsOut(timer))
             .map((timer) =>
-                    100 * timer.ticks - animation.timeOf(timer.endStep) + animation.timeOf(timer.startStep)))""")
+                    timer.milliseconds - animation.timeOf(timer.endStep) + animation.timeOf(timer.startStep)))""")
         assert len(errors) >= 3 and all(0 <= error <= 100 for error in errors), (
             f"{style}: the timers are wrong by {errors} ms"
         )
@@ -795,7 +796,7 @@ def test_one_to_seven_members_fit_a_phone_a_laptop_and_a_projector(browser):
 @pytest.mark.prerelease
 def test_a_phone_on_its_side_has_legible_labels(browser):
     browser.resize(844, 390)
-    for address in ("story=write&step=6", "story=figure-8&step=4", "sandbox&do=0:timeout+n1&do=1000:put+x+1&at=2000"):
+    for address in ("story=write&step=8", "story=figure-8&step=4", "sandbox&do=0:timeout+n1&do=1000:put+x+1&at=2000"):
         browser.visit(address)
         browser.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
         smallest = browser.evaluate("""Math.min(...[...document.querySelectorAll(".ring text")]
@@ -872,7 +873,10 @@ for (const { name, steps } of site.stories) {
     await until(() => dataset.story === name && dataset.step === `${step}` && dataset.state === "ready"
         && document.querySelector(".member"));
     document.getElementById("next").click();
-    if (site.storyPlayer.isAsking) document.getElementById("next").click();
+    if (site.storyPlayer.isAsking) {
+      await until(() => dataset.state === "ready");
+      document.getElementById("next").click();
+    }
   }
 }
 fetch("/", { method: "POST", body: document.getElementById("problem").textContent || `${count} steps` });

@@ -240,8 +240,18 @@ const lifeOfAWrite = [
     display: { hiddenParts: ["timers"] },
     after: 50,
     claim: logLength("all", 1),
-    say: "Each member keeps a *Raft log*, a numbered list of entries. A new leader appends an empty one, " +
-      "[marked with a crown|entry 4]. `4@2` means *index* 4, from term 2.",
+    say: "How does a write reach every member? Each of them keeps [a *Raft log*|log], a list that gets one *entry* " +
+      "for every write.",
+  },
+  {
+    claim: both(is("n1", "leader"), logs("all", "")),
+    say: "Nobody has written anything yet. [The entry with a crown|entry 4] is an empty one, which n1 added when it " +
+      "became the leader.",
+  },
+  {
+    claim: holds("all", 2, 4),
+    say: "[Its label|entry 4], `4@2`, says that it's at *index* 4 in the log and was added in term 2. We've hidden " +
+      "entries 1 to 3, which list the members.",
   },
   {
     enter: ["put x 1"],

@@ -16,6 +16,11 @@ import { asInstance, byID, element, fill, required } from "Elements.js";
 
 /** @typedef {ClusterAnimation & { replay: ReplayData }} ReplayableAnimation */
 
+/**
+ * Only a story is ever "moving" or "finishing" (StoryPlayer.js).
+ * @typedef {"loading" | "moving" | "finishing" | "ready" | "failed"} PageState
+ */
+
 /** The most that one frame can advance playback, so it doesn't jump after a stall or a stay in a background tab. */
 const maxFrameSeconds = 0.1;
 
@@ -85,10 +90,14 @@ export class Player {
 
   /**
    * Publishes the page's state to its style sheets and to tests.
-   * @param {"loading" | "moving" | "ready" | "failed"} state
+   * @param {PageState} state
    */
   set state(state) {
     document.body.dataset.state = state;
+  }
+
+  get state() {
+    return /** @type {PageState} */ (document.body.dataset.state);
   }
 
   /** @param {number} now */

@@ -4,6 +4,12 @@
 // shows the caption, and keeps the URL up to date. Moving forward plays a step, while moving back jumps straight to a
 // step's final scene. If a step has a question, Next asks it first, and the step plays once it's answered or skipped.
 //
+// A caption's outcome only appears when its step has played, and that's usually where the lesson is. So Next never
+// leaves a step that's still in progress. It finishes the step instead, and the next press moves on:
+//
+//     ready --Next--> moving --the animation ends--> finishing --a second later--> ready
+//                        '-------------- Next ------------'------- Next ----------^
+//
 // Results arrive asynchronously, and the user may have moved on by then. So we count navigations, and drop a result if
 // the count has changed while we were waiting for it.
 //
@@ -30,6 +36,12 @@ import { StoryRunner } from "StoryRunner.js";
  */
 const longestStepAtNormalSpeed = 1200;
 
+/**
+ * For this long after a step has ended by itself, Next still only finishes it. Someone who clicks just as the outcome
+ * appears was trying to see it, and would otherwise skip it.
+ */
+const finishingSeconds = 1;
+
 export class StoryPlayer {
   /** @type {Player} */
   player;
@@ -45,6 +57,9 @@ export class StoryPlayer {
 
   /** The moment on screen, in simulated milliseconds. */
   time = 0;
+
+  /** Whether to show the end of the current step right away. Next sets this, even while the step is still loading. */
+  skipsAnimation = false;
 
   /** Goes up whenever the user moves to a step or leaves the story. */
   navigationCount = 0;
@@ -146,11 +161,23 @@ export class StoryPlayer {
     else this.goBack();
   }
 
-  /** Moves on to the next question, step or story. The challenges follow the last story. */
+  /** Whether a step or a question is loading or playing, so that the user hasn't seen all of it yet. */
+  get isInProgress() {
+    return this.player.state === "moving" || this.player.state === "finishing";
+  }
+
+  /**
+   * Finishes the current step, or else moves on to the next question, step or story. The challenges follow the last
+   * story.
+   */
   goForward() {
     const index = this.stepIndex + 1;
     const step = this.story.steps.at(index);
-    if (step?.ask && !this.isAsking) {
+    const hasFailed = this.player.state === "failed";
+    if (this.isInProgress) {
+      this.skipsAnimation = true;
+      this.player.onFrame?.(0);
+    } else if (step?.ask && !this.isAsking && !hasFailed) {
       this.ask(index);
     } else if (step) {
       this.showStep(index, { animates: true });
@@ -190,23 +217,15 @@ export class StoryPlayer {
   }
 
   /**
-   * Jumps to the end of the step before `index`, and then asks the question for step `index`.
+   * Asks the question for step `index`. The step before it must be on screen, and finished.
    * @param {number} index
    */
-  async ask(index) {
+  ask(index) {
     const question = required(this.story.steps[index].ask);
-    const previousStepShown = this.showStep(index - 1, { animates: false });
-    const navigation = this.navigationCount;
-
-    // Set this before waiting, so that a quick second click skips the question instead of asking it again.
     this.isAsking = true;
-    await previousStepShown;
-    const hasFailed = !byID("problem").hidden;
-    if (navigation !== this.navigationCount || hasFailed) return;
-
-    this.player.state = "moving";
+    byID("menu").hidePopover();
     if (question.action === undefined) this.askForChoice(index, question);
-    else await this.askForMoment(index, question);
+    else this.askForMoment(index, question);
   }
 
   /**
@@ -243,6 +262,7 @@ export class StoryPlayer {
     const { ring } = this.player;
     const runner = required(this.runner);
     const navigation = this.navigationCount;
+    this.player.state = "moving";
     const { animation, start, display } = await runner.dryRun(index);
     if (navigation !== this.navigationCount) return;
 
@@ -287,6 +307,8 @@ export class StoryPlayer {
 
     this.stepIndex = index;
     this.isAsking = false;
+    this.skipsAnimation = !animates || player.prefersReducedMotion;
+    player.onFrame = null;
     player.state = "moving";
     player.ring.choose = (selection, node) => showMenu(selection, node, required(player.ring.scene));
     if (answer) this.nextButton.focus({ preventScroll: true });
@@ -295,7 +317,8 @@ export class StoryPlayer {
     try {
       const result = await runner.result(index);
       if (navigation !== this.navigationCount) return;
-      this.time = animates && !player.prefersReducedMotion ? result.start + startOffset : result.end;
+      this.time = result.start + startOffset;
+      if (this.time >= result.end) this.skipsAnimation = true;
       this.startPlayback(result, answer);
 
       // Simulate the next step while the user reads this one. If it fails, they'll see the error when they get there.
@@ -334,15 +357,19 @@ export class StoryPlayer {
       dot.tabIndex = index === current ? 0 : -1;
     }
 
-    // A story that's embedded in the book or written by a teacher doesn't lead on to another one.
-    const isStandalone = document.body.matches(".is-embedded") || Boolean(this.story.text);
-    const isLast = this.isAtLastStep;
     this.backButton.disabled = current === 0;
-    this.nextButton.textContent = isLast && !isStandalone ? `Next: ${this.nextStory?.title ?? "Challenges"}` : "Next";
-    this.nextButton.disabled = isLast && isStandalone;
-
+    this.updateNextButton();
     document.body.dataset.step = String(current + 1);
     history.replaceState(null, "", this.linkToStep(current));
+  }
+
+  /** Once the last step has finished, Next names the following story. */
+  updateNextButton() {
+    // A story that's embedded in the book or written by a teacher doesn't lead on to another one.
+    const isStandalone = document.body.matches(".is-embedded") || Boolean(this.story.text);
+    const isOver = this.isAtLastStep && !this.isInProgress;
+    this.nextButton.textContent = isOver && !isStandalone ? `Next: ${this.nextStory?.title ?? "Challenges"}` : "Next";
+    this.nextButton.disabled = isOver && isStandalone;
   }
 
   /**
@@ -354,7 +381,7 @@ export class StoryPlayer {
     const { ring } = this.player;
     const { animation, start, end, scene, inspector, caption, correctAnswers } = required(this.stepResult);
     const speedup = Math.max(1, (end - start) / longestStepAtNormalSpeed);
-    this.time = Math.min(end, animation.advance(this.time, seconds, speedup));
+    this.time = this.skipsAnimation ? end : Math.min(end, animation.advance(this.time, seconds, speedup));
     if (this.time < end) {
       ring.draw(animation.scene(this.time));
       return;
@@ -363,8 +390,22 @@ export class StoryPlayer {
     fill(ring.inset, inspector);
     ring.draw(scene);
     if (answer) this.drawCaption(caption, correctAnswers ? feedback(answer, correctAnswers) : null);
-    this.player.onFrame = null;
-    this.player.state = "ready";
+    this.finishStep();
+  }
+
+  /** Makes the step ready for the next press. If it has ended by itself, that waits for `finishingSeconds`. */
+  finishStep() {
+    const { player } = this;
+    let secondsLeft = finishingSeconds;
+    player.state = "finishing";
+    player.onFrame = (seconds) => {
+      secondsLeft -= seconds;
+      if (secondsLeft > 0 && !this.skipsAnimation) return;
+      player.onFrame = null;
+      player.state = "ready";
+      this.updateNextButton();
+    };
+    player.onFrame(0);
   }
 
   /**
