@@ -81,6 +81,7 @@ extension Sandbox {
             json.field("text", line.text)
             json.field("time", line.time)
             json.field("member", line.member.map(cluster.name) ?? "")
+            json.field("pendingUntil", line.pendingUntil)
             json.field("isAutomatic", line.isAutomatic ? 1 : 0)
             json.field("isRecovery", line.isRecovery ? 1 : 0)
             json.list("outputs", line.outputs) { json, output in

@@ -89,7 +89,7 @@ extension Sandbox {
 
         // In the manual style, the user sets the pace of elections, so their own requests never time out.
         guard setup.style != .manual || lines[line].isAutomatic else { return }
-        cluster.schedule(after: Self.commandTimeout) { finish(.error(APIError.contextDeadline.text)) }
+        wait(upTo: Self.commandTimeout, for: line) { finish(.error(APIError.contextDeadline.text)) }
     }
 
     private func receive(_ reply: ExternalClientReply, to call: EtcdctlCall, for line: Int) {

@@ -45,7 +45,7 @@ extension Sandbox {
     /// Sends a request to the leader, and prints either `successMessage` or the error.
     private func callLeader(_ method: Member.Method, _ request: ByteSlice, successMessage: String) {
         let line = lastLineIndex
-        callLeader(method, request) { [unowned self] reply in
+        callLeader(method, request, for: line) { [unowned self] reply in
             switch reply {
             case .response: print(successMessage, for: line)
             case .error(let reason): printError(reason, for: line)
@@ -55,7 +55,8 @@ extension Sandbox {
 
     /// Sends a request to the leader. Calls `completion` exactly once, with an error if there's no reply in time.
     private func callLeader(
-        _ method: Member.Method, _ request: ByteSlice, completion: @escaping (ExternalClientReply) -> Void
+        _ method: Member.Method, _ request: ByteSlice, for line: Int,
+        completion: @escaping (ExternalClientReply) -> Void
     ) {
         guard let leader = cluster.leader else { return completion(.error(APIError.noLeader.text)) }
 
@@ -68,7 +69,7 @@ extension Sandbox {
         _ = cluster.call(method, request, at: leader) { [unowned self] reply in
             cluster.schedule(after: 0) { finish(reply) }
         }
-        cluster.schedule(after: Self.commandTimeout) { finish(.error(APIError.contextDeadline.text)) }
+        wait(upTo: Self.commandTimeout, for: line) { finish(.error(APIError.contextDeadline.text)) }
     }
 
     // MARK: Adding a member
@@ -107,7 +108,7 @@ extension Sandbox {
         }
 
         let request = MemberAddRequest(peerURLs: [Machine.url(of: name)], isLearner: true)
-        callLeader(.memberAdd, request.encoded()) { [unowned self] reply in
+        callLeader(.memberAdd, request.encoded(), for: line) { [unowned self] reply in
             switch reply {
             case .response(let bytes):
                 guard let learner = try? MemberAddResponse(decoding: bytes).member else { return }
@@ -117,7 +118,7 @@ extension Sandbox {
                     let seconds = Self.maxAddRetries * Self.addRetryInterval / 1000
                     print("\(reason). \(Self.unhealthyHint) Trying again for \(seconds) s.", for: line)
                 }
-                cluster.schedule(after: Self.addRetryInterval) { [unowned self] in
+                wait(upTo: Self.addRetryInterval, for: line) { [unowned self] in
                     addLearner(for: line, attempt: attempt + 1)
                 }
             case .error(let reason): printError(reason, for: line)
@@ -139,8 +140,8 @@ extension Sandbox {
     /// Makes the learner a voter. The leader rejects this until the learner has nearly caught up, so we keep trying.
     private func promote(_ id: MemberID, for line: Int, attemptsLeft: Int) {
         let name = cluster.name(of: id)
-        cluster.schedule(after: Self.promotionInterval) { [unowned self] in
-            callLeader(.memberPromote, MemberPromoteRequest(id: id).encoded()) { [unowned self] reply in
+        wait(upTo: Self.promotionInterval, for: line) { [unowned self] in
+            callLeader(.memberPromote, MemberPromoteRequest(id: id).encoded(), for: line) { [unowned self] reply in
                 // "Not a learner" counts as success, since an attempt that timed out may have gone through after all.
                 guard case .error(let reason) = reply, reason != APIError.memberNotLearner.text else {
                     return print("\(name) has caught up and is now a voter.", for: line)

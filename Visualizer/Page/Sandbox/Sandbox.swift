@@ -37,6 +37,9 @@ package final class Sandbox {
         var isAutomatic = false
         /// Whether the command created a new cluster from old data, by restoring a backup or forcing a start.
         var isRecovery = false
+        /// When the command stops waiting for its result. Until that has arrived, it's the time of the next timeout or
+        /// retry. The page hurries through this wait (FastForward.js).
+        var pendingUntil = 0
         /// If the output is a table, its first row.
         var tableHeader = ""
         var outputs: [CommandOutput] = []
@@ -163,10 +166,18 @@ package final class Sandbox {
     /// Appends output to the line with the given index, or by default to the newest one.
     func print(_ text: String, as kind: CommandOutput.Kind = .text, detail: String? = nil, for line: Int? = nil) {
         let line = line ?? lastLineIndex
+        lines[line].pendingUntil = min(lines[line].pendingUntil, cluster.now)
+
         let isTable = !kind.isError && !text.isEmpty && !lines[line].tableHeader.isEmpty
         let text = isTable ? table(of: text, titles: lines[line].tableHeader) : text
         lines[line].outputs.append(
             CommandOutput(time: cluster.now, kind: kind, text: text, detail: detail ?? text, isTable: isTable))
+    }
+
+    /// Runs `body` after a delay, during which the command on `line` is pending unless it prints its result sooner.
+    func wait(upTo milliseconds: Int, for line: Int, then body: @escaping () -> Void) {
+        lines[line].pendingUntil = cluster.now + milliseconds
+        cluster.schedule(after: milliseconds, body)
     }
 
     /// Prints an error in etcdctl's format.

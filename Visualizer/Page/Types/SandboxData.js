@@ -26,6 +26,7 @@
  * @property {string} text
  * @property {number} time
  * @property {string} member The member that a request was sent to. Empty for other commands.
+ * @property {number} pendingUntil When the command stops waiting for a result, as far as we know. 0 if it doesn't wait.
  * @property {Flag} isAutomatic Whether another command, such as `load`, made this request.
  * @property {Flag} isRecovery Whether it restored a backup or forced a new cluster.
  * @property {OutputData[]} outputs

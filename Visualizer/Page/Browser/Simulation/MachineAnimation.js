@@ -17,8 +17,6 @@ import { DiskAnimation } from "DiskAnimation.js";
 /** @import { ClusterHealthData, CommandLine, SandboxData, StoreData, StoredWrite } from "Types/SandboxData.js" */
 /** @import { ClusterHealth, Inventory, Machine, Scene, SceneMember } from "Types/Scene.js" */
 
-/** Operators often have to wait for several seconds, so idle time plays this much faster for them. */
-const operatorSpeedup = 3;
 /** Removed members stay on screen if the ring would otherwise have fewer than this. */
 const minRingSize = 3;
 /** Commands within this many milliseconds of a recovery command count as part of it, so it stays on screen. */
@@ -72,16 +70,6 @@ export class MachineAnimation extends DiskAnimation {
    */
   label(entry) {
     return this.sandbox.reusesIndexes && entry.type === "request" ? "entry" : super.label(entry);
-  }
-
-  /**
-   * Returns the time after `seconds` of playback. By default, it runs faster once operator commands are in use.
-   * @override
-   * @param {number} time
-   * @param {number} seconds
-   */
-  advance(time, seconds, speedup = this.inventories.length > 0 ? operatorSpeedup : 1) {
-    return super.advance(time, seconds, speedup);
   }
 
   /**

@@ -15,6 +15,7 @@ import { CaptionPacer } from "CaptionPacer.js";
 import { ChallengePanel, setupOf } from "Challenge.js";
 import { ClusterView } from "ClusterView.js";
 import { byID, required } from "Elements.js";
+import { waitingSpeedup } from "FastForward.js";
 import { limits, link, linkOfRun, readActions, readSetup, readTime } from "Links.js";
 import { operatorDisplay } from "OperationsClaims.js";
 import { Prompt } from "Prompt.js";
@@ -29,8 +30,13 @@ import { intervalsOf } from "Timeline.js";
 /** @import { DisplayOptions } from "Types/Scene.js" */
 /** @import { Action, Run, SeededChallenge, Setup } from "Types/Story.js" */
 
-/** We request the next animation when less than this remains of the current one. */
-const prefetchMargin = 1500;
+/**
+ * We request the next animation when less than this remains of the current one. It's longer than any election timeout,
+ * so we always know whether a running timer is going to expire (FastForward.js).
+ */
+const prefetchMargin = 2200;
+/** Operators often have to wait for several seconds, so idle time plays this much faster for them. */
+const operatorSpeedup = 3;
 /** How far back an animation is sure to have every event. The simulator discards most older ones. */
 const retainedHistory = 7000;
 /** How far an arrow key moves the timeline. */
@@ -366,12 +372,16 @@ export class Sandbox extends ClusterView {
    * @param {number} seconds
    */
   advance(animation, seconds) {
-    // Playback waits for the user to read each caption, except in a challenge, where they're following instructions.
-    const captionLimit = this.panel.challenge ? Infinity : this.captionPacer.advance(this.time, seconds);
+    // Playback waits for the user to read each caption, and hurries while they're the one who's waiting. A challenge
+    // does neither, since the user is following instructions and needs the time between them.
+    const isChallenge = Boolean(this.panel.challenge);
+    const captionLimit = isChallenge ? Infinity : this.captionPacer.advance(this.time, seconds);
+    const usualSpeedup = animation.inventories.length > 0 ? operatorSpeedup : 1;
+    const speedup = isChallenge ? usualSpeedup : Math.max(usualSpeedup, waitingSpeedup(animation, this.time));
 
     // Stay a round trip away from the animation's end, where it's unknown what becomes of the messages in flight.
     const animationLimit = animation.end - 2 * animation.latency;
-    this.time = Math.min(animation.advance(this.time, seconds), captionLimit, animationLimit, limits.time);
+    this.time = Math.min(animation.advance(this.time, seconds, speedup), captionLimit, animationLimit, limits.time);
     if (this.time > animation.end - prefetchMargin) this.requestAnimation();
   }
 

@@ -4,7 +4,7 @@
 // describe what's on screen. Instead, we estimate each caption's reading time, and slow the animation so that it
 // reaches the next caption no sooner than that. To keep things moving, redundant events get no caption.
 //
-// READ NEXT  Prompt.js
+// READ NEXT  FastForward.js
 
 import { countBefore } from "ChapterFacts.js";
 import { byID } from "Elements.js";
@@ -58,7 +58,10 @@ export class CaptionPacer {
     const next = this.schedule[this.nextIndex(time)];
     const fractionUsed = seconds / this.secondsLeft;
     this.secondsLeft -= seconds;
-    if (!next || this.secondsLeft <= 0) return Infinity;
+    if (!next) return Infinity;
+
+    // Once the reading time is over, we still stop at the next caption. One frame of fast playback could otherwise jump over it.
+    if (this.secondsLeft <= 0) return next.time;
 
     // Cover the same fraction of the way to the next caption, so playback slows evenly instead of stopping there.
     return time + fractionUsed * (next.time - time);
