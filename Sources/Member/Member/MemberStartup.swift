@@ -101,7 +101,8 @@ extension Member {
         trace.emit(
             MemberStarted(
                 name: options.name, cluster: cluster, version: versions.announced.text,
-                symptomThreshold: Int(options.symptomMilliseconds), start: start, inode: Int(inode & 0x7FFF_FFFF)))
+                symptomThreshold: Int(options.symptomMilliseconds), start: start, inode: Int(inode & 0x7FFF_FFFF),
+                tickMilliseconds: Int(options.tickMilliseconds)))
 
         // The Raft log has to pick up where the database left off. If it starts later, we'd miss the writes in the gap.
         // If it ends earlier, the WAL has lost entries that were committed.

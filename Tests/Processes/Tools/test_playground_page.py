@@ -12,6 +12,7 @@ test_playground_page_access.py checks who can reach the page, and what they're a
 
 import pathlib
 import re
+import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor
 from xml.etree import ElementTree
@@ -119,6 +120,43 @@ def test_an_idle_page_is_steady_and_labels_earlier_entries(cluster, browser):
     browser.expect("#event-caption", "put new 2: (?!.*under load)")
     assert len(assert_steady(browser)) == 1, "the caption changed although nothing happened"
     browser.keep_screenshot("idle")
+
+
+def test_the_caption_explains_the_entries_that_a_log_starts_with(cluster, browser):
+    browser.begin(cluster.url)
+    wait_for_entry(browser, "setup")
+    browser.expect("#event-caption", "“setup” entries")
+    labels = browser.evaluate("live.scene.members[0].entries.map(({ label }) => label)")
+    assert set(labels) == {"", "setup"}
+
+
+#: JavaScript that records each member's timer in every frame, by the cluster's time.
+RECORD_TIMERS = """window.timerSamples = [];
+    const draw = live.draw.bind(live);
+    live.draw = (scene, ...rest) => {
+        for (const { name, timer, role } of scene.members) timerSamples.push({ name, timer, role, time: scene.time });
+        draw(scene, ...rest);
+    }"""
+
+
+def test_an_arc_runs_down_at_the_speed_of_the_real_timer(cluster, browser):
+    """In slow motion, a timeout takes 5 to 10 s. The page has to show that before it knows when the timer will fire."""
+    leader, *followers = cluster.roles()
+    browser.begin(cluster.url)
+    browser.evaluate(RECORD_TIMERS)
+    cluster.run(f"kill {leader}")
+    browser.wait_for(f"live.scene.members.some(({{ name, role }}) => role === 'leader' && name !== '{leader}')")
+
+    # Without heartbeats, an arc shrinks by a constant fraction of the timeout per second. A member on a busy machine
+    # can be late, and an arc that's stretched to end at the real timeout is then a little slower.
+    for name in followers:
+        samples = browser.evaluate(f"timerSamples.filter((each) => each.name === '{name}' && each.timer !== null)")
+        timeouts = [
+            (after["time"] - before["time"]) / (before["timer"] - after["timer"])
+            for before, after in zip(samples, samples[1:])
+            if before["timer"] > after["timer"] > 0 and after["time"] > before["time"]
+        ]
+        assert 4_000 < statistics.median(timeouts) < 11_000, name
 
 
 def test_the_page_shows_typed_and_external_requests_and_completes_their_keys(cluster, browser):

@@ -28,7 +28,7 @@ struct Recording: Sendable {
     private var steps = FactTable()
     private var messages = FactTable()
     private var members: MemberFacts
-    private var ring = RingFacts()
+    private var ring: RingFacts
     private var stores = StoreFacts()
     private var questions = QuestionFacts()
     private let requests: RequestFacts?
@@ -44,6 +44,7 @@ struct Recording: Sendable {
         context = ReplayContext(request, events: cursor.remainingEvents)
         title = request.title
         members = MemberFacts(context, isRingOnly: isRingOnly)
+        ring = RingFacts(context)
         requests = isRingOnly ? nil : RequestFacts(context)
 
         let selection = Selection(request.filter, in: request.history)

@@ -5,7 +5,7 @@
 // has replicated its log to each follower, and a caption. Each of these gets a fact table (FactTable.swift).
 //
 // SHOWN BY   test_cluster_in_browser.py, which compares each timer with the timeout that ends it
-// READ NEXT  HeadlineFacts.swift
+// READ NEXT  ElectionTimer.swift
 
 import Diagrams
 import Identifiers
@@ -13,6 +13,10 @@ import Trace
 import TraceModel
 
 struct RingFacts: Sendable {
+    /// The periods for which the history has no messages.
+    private let omissions: [ClosedRange<Int64>]
+    private var electionTimers: [Int: ElectionTimer] = [:]
+
     private var timers = FactTable()
     private var votes = FactTable()
     private var cutLinks = FactTable()
@@ -31,10 +35,12 @@ struct RingFacts: Sendable {
         ]
     }
 
+    init(_ context: ReplayContext) { omissions = context.history.omissions }
+
     /// Records what `step` changed. The cursor must be just past the step's event.
     mutating func add(_ step: ReplayStep, _ cursor: HistoryCursor, _ context: ReplayContext) {
         guard let replica = cursor.replicas[step.record.member] else { return }
-        addElectionTimer(step, replica, cursor)
+        addElectionTimer(step, replica, context)
         headlines.add(step, context)
 
         // A message event can restart the timer, but doesn't itself change any of the state below.
@@ -48,16 +54,27 @@ struct RingFacts: Sendable {
     }
 
     /// Records one fact for each countdown of the election timer. A member campaigns to become leader when its timer
-    /// expires, so we show no timer for a member that already leads or is down.
-    private mutating func addElectionTimer(_ step: ReplayStep, _ replica: Replica, _ cursor: HistoryCursor) {
+    /// expires, so we show no timer for a member that already leads, can't lead or is down.
+    private mutating func addElectionTimer(_ step: ReplayStep, _ replica: Replica, _ context: ReplayContext) {
         let subject = FactTable.Subject(member: step.member)
-        if replica.role == .leader || replica.activity == .down {
-            timers.end(subject, at: step.number)
-        } else if let ticks = cursor.restartedTimer(at: step.occurrence) {
-            // End the old fact first. Otherwise a restart with the same timeout would look like no change.
-            timers.end(subject, at: step.number)
-            timers.set(subject, at: step.number, ["member": FactValue(step.member), "ticks": FactValue(ticks)])
+        electionTimers[step.member, default: ElectionTimer()].apply(step.record.event, replica)
+        let isLearner = replica.configuration.learners.contains(replica.member)
+        let canCampaign = replica.role != .leader && !isLearner && replica.activity != .down
+        guard canCampaign, let milliseconds = electionTimers[step.member]?.timeoutMilliseconds else {
+            return timers.end(subject, at: step.number)
         }
+        guard ElectionTimer.restarts(at: step.record.event, replica) else { return }
+
+        // Where the history omits the messages, the timer would seem to run down although heartbeats kept arriving.
+        let now = context.history.moment(of: step.event)
+        let nextOmission = omissions.filter { $0.upperBound > now }.map(\.lowerBound).min()
+        let knownUntil = nextOmission.map { FactValue.number(max(0, context.time(at: $0))) } ?? FactValue(nil)
+
+        // End the old fact first. Otherwise a restart with the same timeout would look like no change.
+        timers.end(subject, at: step.number)
+        timers.set(
+            subject, at: step.number,
+            ["member": FactValue(step.member), "milliseconds": FactValue(milliseconds), "knownUntil": knownUntil])
     }
 
     /// Records the network delay that's been injected on a member, if any.

@@ -235,8 +235,9 @@
  */
 
 /**
- * An election timer, with its full length.
- * @typedef {MemberFact<{ ticks: number }>} TimerFact
+ * An election timer, with its full length. The messages that would restart it are missing from the time `knownUntil`
+ * on, which is -1 if none are.
+ * @typedef {MemberFact<{ milliseconds: number, knownUntil: number }>} TimerFact
  */
 
 /**

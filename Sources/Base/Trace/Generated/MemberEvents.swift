@@ -170,6 +170,8 @@ package struct MemberStarted: EventPayload {
     /// The low 31 bits of the inode number of its `member` directory, or 0 if it has none. A member that goes back and
     /// forth between data directories may have similar data in each, and this tells them apart.
     package var inode: Int = 0
+    /// The length of a tick, which is the unit of its election timeouts. It's 0 or missing if the trace doesn't say.
+    package var tickMilliseconds: Int = 0
 
     package init() {}
     package init(
@@ -178,7 +180,8 @@ package struct MemberStarted: EventPayload {
         version: String,
         symptomThreshold: Int = 0,
         start: TraceStart = .unknown,
-        inode: Int = 0
+        inode: Int = 0,
+        tickMilliseconds: Int = 0
     ) {
         self.name = name
         self.cluster = cluster
@@ -186,6 +189,7 @@ package struct MemberStarted: EventPayload {
         self.symptomThreshold = symptomThreshold
         self.start = start
         self.inode = inode
+        self.tickMilliseconds = tickMilliseconds
     }
 
     package mutating func fields(_ visitor: inout some FieldVisitor) {
@@ -195,6 +199,7 @@ package struct MemberStarted: EventPayload {
         visitor.field("symptom_threshold", &symptomThreshold)
         visitor.field("start", &start)
         visitor.field("inode", &inode)
+        visitor.field("tick_milliseconds", &tickMilliseconds)
     }
 }
 

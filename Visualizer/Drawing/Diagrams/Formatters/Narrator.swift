@@ -137,8 +137,10 @@ package struct Narrator: Sendable {
         case .lease: return "lease"
         case .expiry: return "revoke"
         case .compaction: return "compact"
-        // Most of these are a member publishing its client URLs, or the leader setting the cluster version.
-        case .other: return "admin"
+        case .setup: return "setup"
+        case .auth: return "auth"
+        case .alarm: return "alarm"
+        case .other: return "other"
         case .election, .members, .notRecorded: return ""
         }
     }

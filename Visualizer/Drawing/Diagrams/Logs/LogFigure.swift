@@ -170,7 +170,7 @@ struct LogFigure {
         case .compaction: "compact"
         case .election(let leader): formatter.wording("\(formatter.names[leader]) elected", or: "no-op")
         case .members: "members"
-        case .other: "internal"
+        case .setup, .auth, .alarm, .other: "internal"
         case .notRecorded: ""
         }
     }

@@ -34,7 +34,9 @@ package struct LogHistory: Sendable {
         case expiry
         /// A membership change.
         case members
-        case compaction, other, notRecorded
+        /// A member publishing its name and client URLs, or the leader setting the cluster version.
+        case setup
+        case compaction, auth, alarm, other, notRecorded
 
         package var isWrite: Bool {
             switch self {
@@ -203,6 +205,9 @@ package struct LogHistory: Sendable {
             let changes = applyEvent.map(history.changes) ?? []
             if changes.isEmpty, let request, let arrival { return .request(request, arrival: arrival) }
             return .changes(changes, isTransaction: method == .txn)
+        case .memberAttributes, .clusterVersion: return .setup
+        case .auth: return .auth
+        case .alarm: return .alarm
         default: return .other
         }
     }

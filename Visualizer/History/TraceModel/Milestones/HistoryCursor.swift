@@ -53,8 +53,6 @@ package struct HistoryCursor: Sendable {
     private var remaining: ArraySlice<CausalHistory.DisplayedEvent>
     /// Each member's commit index when its process started.
     private var initialCommits: [MemberID: LogIndex] = [:]
-    /// Each member's current election timeout, in ticks.
-    private var electionTimeouts: [MemberID: Int] = [:]
 
     /// Visits the events of the given kinds, or of all kinds if nil. Skips what a process recorded during a pause that
     /// never ended, since no other member could have noticed it.
@@ -93,10 +91,6 @@ package struct HistoryCursor: Sendable {
         let milestone = Milestone(record.event, earlierRole: replicas[member]?.role)
         replicas[member, default: Replica(member)].apply(record.event)
         if case .raftStarted(let started) = record.event { initialCommits[member] = started.commit }
-        if case .timeoutDrawn(let drawn) = record.event { electionTimeouts[member] = drawn.ticks }
-
-        // The first timeout after a restart usually isn't recorded. Forget the old one, so it isn't shown in its place.
-        if replicas[member]?.activity == .down { electionTimeouts[member] = nil }
 
         let linkChange = links.apply(record)
         return AnnotatedEvent(
@@ -146,26 +140,6 @@ package struct HistoryCursor: Sendable {
             guard let rejection = VoteRejection(current.record.event, by: replicas[member]) else { return nil }
             return .voteRejection(rejection)
         }
-    }
-
-    /// If the event restarted its member's election timer, returns the timeout in ticks, provided that it's known.
-    package func restartedTimer(at current: AnnotatedEvent) -> Int? {
-        // Timer restarts aren't traced, because that would double the cost of tracing a heartbeat. We deduce them from
-        // the events that Elections.swift emits at the same points.
-        let member = current.record.member
-        let didRestart: Bool
-        switch current.record.event {
-        case .timeoutDrawn, .timeoutFired: didRestart = true
-        case .roleChanged(let changed):
-            // A member that steps down draws its timeout before it reports its new role.
-            didRestart = changed.role == .follower
-        case .voteDecided(let vote): didRestart = vote.granted && !vote.pre
-        case .raftMessageReceived(let received):
-            let isFromLeader = [.app, .heartbeat, .snap].contains(received.message.type)
-            didRestart = isFromLeader && received.message.term >= currentTerm(of: member)
-        default: didRestart = false
-        }
-        return didRestart ? electionTimeouts[member] : nil
     }
 }
 

@@ -27,6 +27,9 @@ const relatedMilestoneTime = 15_000;
 /** If a member's history has more revisions than this, we assume that older ones may have been dropped. */
 const longHistoryLength = 100;
 
+/** A new cluster's logs already have a few entries, so the first election's caption says where they come from. */
+const setupExplanation = "The “setup” entries that follow record each member's URLs and the cluster's version";
+
 /** @type {Packet["type"][]} */
 const electionMessageTypes = ["preVote", "preVoteResp", "vote", "voteResp"];
 
@@ -164,6 +167,7 @@ export class LiveAnimation extends ClusterAnimation {
     const context = [call ? describeLatency(call, note) : describePreviousMilestone(notes, note)];
     const outage = this.intervalAt("outage", time);
     if (!call && !outage && !note.namesLeader) context.push(this.describeLeader(time));
+    if (notes.length === 1 && note.namesLeader) context.push(setupExplanation);
     if (outage) context.push("Writes are unavailable");
     else if (this.isUnderLoad(time)) context.push("The cluster is under load");
     return { text: note.texts[0], reasonPrefix: "", reason: context.filter(Boolean).join(". ") };

@@ -13,7 +13,7 @@
 // READ NEXT  Packets.js
 
 import { countBefore, untracedRanges } from "ChapterFacts.js";
-import { clamp, median, microsecondsPerMillisecond } from "Numbers.js";
+import { clamp, microsecondsPerMillisecond } from "Numbers.js";
 import { callsOf, packetsOf, typicalLatency } from "Packets.js";
 
 /** @import { ChapterFacts } from "ChapterFacts.js" */
@@ -56,8 +56,6 @@ const memberTables = /** @type {const} */ ([
 const secondsPerPacket = 0.9;
 /** The playback speed while there's nothing to follow, in cluster milliseconds per second. */
 const idleRate = 220;
-/** etcd's default tick length, in milliseconds. The sandbox uses it too. */
-const defaultTick = 100;
 
 // Each frame only looks at the most recent packets and requests, which bounds its cost on a busy cluster.
 const maxPacingPackets = 50;
@@ -87,8 +85,6 @@ export class ClusterAnimation {
   headlines;
   /** The sandbox's labels for log entries, by "index@term". */
   #entryLabels;
-  /** @type {number} The length of a tick, which is the unit of election timeouts. */
-  #tick;
   /** @type {StepState | undefined} Cached because many consecutive frames show the same step. */
   #stepState;
 
@@ -106,7 +102,6 @@ export class ClusterAnimation {
     this.end = sandbox?.end ?? this.timeOf(chapter.last);
     this.latency = sandbox?.latency ?? typicalLatency(this);
     this.#entryLabels = new Map(sandbox?.entryLabels.map(({ entry, text }) => [entry, text]));
-    this.#tick = sandbox ? defaultTick : this.#estimateTick();
 
     this.calls = findCalls(this);
     this.packets = packetsOf(this);
@@ -311,13 +306,16 @@ export class ClusterAnimation {
   }
 
   /**
-   * Returns the fraction of an election timeout that remains, from 1 down to 0.
+   * Returns the fraction of an election timeout that remains, from 1 down to 0, or null if we don't know.
    * @param {Replay.TimerFact & { pausedAt: number }} timer
    * @param {number} time
    */
   #remainingTimeout(timer, time) {
+    const isUnknown = timer.knownUntil >= 0 && time > timer.knownUntil / microsecondsPerMillisecond;
+    if (isUnknown) return null;
+
     // If the timer is going to fire, we use its actual duration, so that it reaches 0 at exactly that moment.
-    const duration = this.runsOut(timer) ? this.#elapsed(timer, this.timeOf(timer.endStep)) : timer.ticks * this.#tick;
+    const duration = this.runsOut(timer) ? this.#elapsed(timer, this.timeOf(timer.endStep)) : timer.milliseconds;
     const elapsed = this.#elapsed(timer, Math.min(time, timer.pausedAt));
     return clamp(1 - elapsed / (duration || 1), 0, 1);
   }
@@ -343,15 +341,6 @@ export class ClusterAnimation {
    */
   runsOut(timer) {
     return this.step(timer.endStep)?.event === "timeout-fired";
-  }
-
-  /** Traces don't record the tick length, so we estimate it from the timers that fired. It's at least the default. */
-  #estimateTick() {
-    const fired = this.chapter.tables.timers.filter((timer) =>
-      this.runsOut(timer) && timer.startStep >= this.chapter.first
-    );
-    const estimates = fired.map((timer) => (this.timeOf(timer.endStep) - this.timeOf(timer.startStep)) / timer.ticks);
-    return Math.max(defaultTick, median(estimates) ?? 0);
   }
 }
 

@@ -1,0 +1,84 @@
+"""test_election_timers.py: a replay only has an arc for an election timer whose length the trace shows.
+
+Each test edits the trace of a simulated failover, and reads the timers from its replay. test_playground_page.py watches
+the arcs of a real cluster.
+"""
+
+import json
+
+import pytest
+from replay_facts import Facts
+
+from harness.ui.visualizer import printed
+
+pytestmark = pytest.mark.programs
+
+#: The fields that every event has.
+HEADER = ["wall", "mono", "member", "epoch", "seq"]
+
+
+@pytest.fixture
+def events():
+    return [json.loads(line) for line in printed("demo", "leader-dies", "--format", "ndjson").splitlines()]
+
+
+def replay(events, directory):
+    trace = directory / "trace.ndjson"
+    trace.write_text("".join(json.dumps(event, separators=(",", ":")) + "\n" for event in events))
+    page = directory / "replay.html"
+    printed("replay", trace, "-o", page)
+    return Facts(page.read_text())
+
+
+def last_timeout(facts):
+    """The step in which the next leader's timer expires."""
+    return [step for step in facts["steps"] if step["event"] == "timeout-fired"][-1]
+
+
+def expiring_timers(facts):
+    """The timers that are still drawn when that happens."""
+    timeout = last_timeout(facts)
+    return [
+        timer
+        for timer in facts["timers"]
+        if timer["member"] == timeout["member"] and timer["endStep"] == timeout["startStep"]
+    ]
+
+
+def replace_last_reply(events, **fields):
+    """Replaces the last message that the next leader sent before its timer expired with another event."""
+    timeout = [event for event in events if event["event"] == "timeout-fired"][-1]
+    earlier = [event for event in events[: events.index(timeout)] if event["member"] == timeout["member"]]
+    reply = [event for event in earlier if event["event"] == "raft-message-sent"][-1]
+    events[events.index(reply)] = {**{name: reply[name] for name in HEADER}, **fields}
+    return reply
+
+
+@pytest.mark.parametrize("tick", [100, 500])
+def test_a_timer_lasts_10_to_19_of_the_recorded_ticks(events, tmp_path, tick):
+    for event in events:
+        if event["event"] == "member-started":
+            event["tick_milliseconds"] = tick
+    facts = replay(events, tmp_path)
+    assert expiring_timers(facts)
+    assert all(10 * tick <= timer["milliseconds"] < 20 * tick for timer in facts["timers"])
+    assert all(timer["knownUntil"] == -1 for timer in facts["timers"])
+
+
+def test_a_trace_without_the_tick_length_has_no_timers(events, tmp_path):
+    for event in events:
+        event.pop("tick_milliseconds", None)
+    assert replay(events, tmp_path)["timers"] == []
+
+
+def test_a_timer_that_an_early_election_shortens_is_not_drawn(events, tmp_path):
+    replace_last_reply(events, event="leader-known", leader="0", term=2)
+    facts = replay(events, tmp_path)
+    assert facts["timers"] and expiring_timers(facts) == []
+
+
+def test_a_timer_is_only_known_until_heartbeats_are_missing_from_the_trace(events, tmp_path):
+    reply = replace_last_reply(events.copy())
+    replace_last_reply(events, event="idle-removed", first=reply["seq"])
+    facts = replay(events, tmp_path)
+    assert 0 <= facts["timers"][0]["knownUntil"] < last_timeout(facts)["time"]
