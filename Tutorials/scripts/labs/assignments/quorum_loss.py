@@ -1,6 +1,7 @@
 """quorum_loss.py: the graded version of the lost-quorum lab.
 
-The student has to work out which copy of the data to recover from.
+The student has to work out which copy of the data to recover from. `etcdutl recover` can tell them, which is why
+grading.md suggests a low weight.
 
 One of the supplied databases necessarily has all the accounts, so they alone don't show a repair. The ticket does: a
 cluster without quorum can serve a snapshot, but it can't accept a write.
