@@ -3,6 +3,7 @@
 The check follows the steps of the repair: remove the old member, add a new one, start it, and let it catch up.
 """
 
+import re
 import shutil
 import signal
 
@@ -17,6 +18,7 @@ HINTS = [
 ]
 MEMBERS = ["n1", "n2", "n3"]
 PHOTO_COUNT = 10
+LEARNER_FLAG = re.compile(r"--learner(=true)?(\s|$)")
 
 
 def start(lab, rng):
@@ -80,23 +82,35 @@ def check_survivors_untouched(lab, lost):
         lab.check_keys_kept(lab.secrets["keys"], name)
 
 
-def check_old_member_removed(lab, lost, members):
-    was_add_rejected = any(not command.succeeded for command in lab.recorded_commands("member add"))
-    has_old_member = any(int(member.hex_id, 16) == lab.secrets["old"] for member in members)
-    if len(members) > len(MEMBERS) or (has_old_member and was_add_rejected):
+def check_nothing_added_early(lab):
+    """Explains the student's last `member add` while the old member is still there, if they've tried one."""
+    attempts = lab.recorded_commands("member add")
+    if not attempts:
+        return
+
+    advice = f"Remove the old member, {lab.secrets['old']:x}, first."
+    rejection = events.named("request-rejected", why="etcdserver: unhealthy cluster")
+    if LEARNER_FLAG.search(attempts[-1].line):
         raise Mistake(
-            "added before the old one was removed",
-            f"""The failed member is still part of the cluster. Adding a fourth would raise the quorum to 3 with only 2
-            members running, which would block all writes. That's why etcd rejects `member add` with `unhealthy
-            cluster`. Remove the old member, {lab.secrets["old"]:x}, first.""",
-            [
-                "etcdctl .*member add",
-                events.named("request-rejected", why="etcdserver: unhealthy cluster").with_remark(
-                    "2 of 4 would not be a quorum"
-                ),
-            ],
+            "a learner added before the old one was removed",
+            f"""The failed member is still part of the cluster. A learner doesn't vote, so the quorum would stay at 2,
+            but etcd applies the same health check to every `member add`. With one of three members down, it answers
+            `unhealthy cluster`. {advice}""",
+            ["etcdctl .*member add", rejection.with_remark("a member is down")],
         )
+    raise Mistake(
+        "added before the old one was removed",
+        f"""The failed member is still part of the cluster. Adding a fourth voter would raise the quorum to 3 with only
+        2 members running, which would block all writes. That's why etcd rejects `member add` with `unhealthy
+        cluster`. {advice}""",
+        ["etcdctl .*member add", rejection.with_remark("2 of 4 would not be a quorum")],
+    )
+
+
+def check_old_member_removed(lab, lost, members):
+    has_old_member = any(int(member.hex_id, 16) == lab.secrets["old"] for member in members)
     if has_old_member:
+        check_nothing_added_early(lab)
         raise Mistake(
             "the old member is still in the list",
             f"""The old {lost} is still a member. It acknowledged writes that aren't on the new disk, so it mustn't
@@ -114,6 +128,13 @@ def check_new_member_added(lab, lost, members):
             "removed but not replaced",
             "The cluster has only two members, so it will lose quorum if either one fails. Add a third.",
             [events.removal_proposed(lost), events.reconfigured().with_remark("both are needed for quorum")],
+        )
+    if len(members) > len(MEMBERS):
+        raise Mistake(
+            "too many members",
+            f"""The cluster has {len(members)} members, but you only needed to replace {lost}. Use `etcdctl member list`
+            and `etcdctl member remove ID` to get back to three.""",
+            ["etcdctl .*member add", events.reconfigured()],
         )
 
     peer_url = lab.values["lost_peer"]

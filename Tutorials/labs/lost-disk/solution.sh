@@ -8,5 +8,6 @@ sed -i 's/--initial-cluster-state=new/--initial-cluster-state=existing/' "$LOST.
 member start "$LOST"
 
 # Think further: after `member remove`, the cluster has 2 members and a quorum of 2, and both are running. After `member add`, it
-# has 3 members and the quorum is still 2. If you added first, it would have 4 members and a quorum of 3, with only 2 running.
-# That's why etcd rejects such a `member add` by default, with `unhealthy cluster`.
+# has 3 members and the quorum is still 2. If you added a voter first, it would have 4 members and a quorum of 3, with only 2
+# running. That's why etcd rejects such a `member add` by default, with `unhealthy cluster`. A learner would leave the quorum at 2,
+# but etcd applies the same health check and rejects it too.
