@@ -7,3 +7,4 @@ client-transport-security:
   key-file: server.key
   trusted-ca-file: ca.crt
   client-cert-auth: true
+wal-file-bytes: 1048576  # Only to keep this tutorial's files small.
