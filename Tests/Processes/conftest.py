@@ -76,7 +76,10 @@ def version_for(test_or_file):
 def scope_of_test(request):
     """Gives each test its own scope, and stores it on the test so that a failure report can find its servers."""
     with servers.scope(version_for(request.node)) as request.node.scope_of_servers:
-        yield
+        with pytest.MonkeyPatch.context() as patch:
+            # `labs start` would otherwise write to the real home directory, and resume another test's lab.
+            patch.setenv("LABS_DIR", os.path.join(servers.work_directory(), ".etcd-labs"))
+            yield
 
 
 @pytest.hookimpl(wrapper=True)

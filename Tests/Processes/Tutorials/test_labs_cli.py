@@ -54,7 +54,8 @@ def test_bad_arguments_are_reported_and_change_nothing(lab):
         "start what-happened --stud=ben": "unrecognized arguments: --stud",
         "start what-happened --student=": "expected a name",
         "start --student ben": "only applies to a new lab",
-        f"start {NAME}": "already exists",
+        f"start {NAME} --student=ben": "belongs to anna",
+        "reset": "add --yes",
         "test nothing": "no lab named `nothing`",
         "member kill n9": "no member named `n9`",
         "tool versions": "no tool named `versions`",
@@ -68,7 +69,8 @@ def test_bad_arguments_are_reported_and_change_nothing(lab):
 
 def test_unexpected_files_get_an_error_instead_of_a_traceback(lab):
     (lab.parent / "what-happened").touch()
-    assert run(LABS, "start", "what-happened", folder=lab.parent) == (1, "labs: what-happened: Not a directory.\n")
+    expected = f"labs: {lab.parent}/what-happened: Not a directory.\n"
+    assert run(LABS, "start", "what-happened", folder=lab.parent) == (1, expected)
     (lab / "solution/mine").mkdir(parents=True)
     assert "solution already exists" in run(LABS, "solve", lab)[1] and (lab / "solution/mine").exists()
     (lab / ".lab/state.json").write_text("[]")
@@ -77,7 +79,7 @@ def test_unexpected_files_get_an_error_instead_of_a_traceback(lab):
 
 def test_the_name_and_hint_count_survive_a_reset(lab):
     output(LABS, "hint", lab)
-    output(LABS, "reset", lab)
+    output(LABS, "reset", "--yes", lab)
     assert (state(lab)["student"], state(lab)["hints"]) == ("anna", 1)
 
 
@@ -143,7 +145,7 @@ def test_the_package_has_no_import_cycles():
         module: {name if name in files else name.rpartition(".")[0] for name in imported_modules(path)}
         for module, path in files.items()
     }
-    assert "labs.catalog" in graph["labs.cli"]
+    assert "labs.commands" in graph["labs.cli"]
     # This raises CycleError if there's a cycle.
     graphlib.TopologicalSorter(graph).prepare()
 

@@ -55,7 +55,8 @@ def labs_of(number):
 @pytest.mark.kubernetes
 @pytest.mark.namespaces
 @pytest.mark.own_network
-def test_all_tutorials_and_their_labs_fit_in_one_gibibyte():
+def test_all_tutorials_and_their_labs_fit_in_one_gibibyte(monkeypatch):
+    monkeypatch.delenv("LABS_DIR")  # The labs go in the terminal's home directory, which is on the small disk.
     disk = Path(work_directory(), "small")
     disk.mkdir()
     output("mount", "-t", "tmpfs", "-o", "size=1g", "small", disk)
@@ -74,7 +75,7 @@ def test_all_tutorials_and_their_labs_fit_in_one_gibibyte():
 
         # `labs solve` works on a copy, so each lab takes twice the space that it would for a reader who solves it.
         for lab in labs_of(number):
-            printed = shell.paste([f"Tutorials/labs/labs start {lab}", f"cd ../{lab} || cd {lab}; source ./env"])
+            printed = shell.paste([f"Tutorials/labs/labs start {lab}", f"cd ~/etcd-labs/{lab}; source ./env"])
             printed += shell.paste(["labs solve; labs stop"])
             assert any("This solved a copy" in line for line in printed), printed
             solved.append(lab)
@@ -173,7 +174,8 @@ def test_a_restore_rejects_a_segment_size_that_the_server_would(size):
 @pytest.mark.own_network
 def test_the_next_tutorial_and_lab_start_from_a_labs_directory():
     shell = terminal(work_directory())
-    shell.paste([BEGIN, "Tutorials/labs/labs start mvcc-and-watch", "cd mvcc-and-watch; source ./env; labs stop"])
+    shell.paste([BEGIN, "Tutorials/labs/labs start mvcc-and-watch"])
+    shell.paste(["cd $LABS_DIR/mvcc-and-watch; source ./env; labs stop"])
     lab = Path(shell.paste(["pwd"])[0])
 
     shell.paste(["Tutorials/labs/labs start linearizable-or-not", "cd ../linearizable-or-not; source ./env"])

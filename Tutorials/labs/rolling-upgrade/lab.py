@@ -65,10 +65,14 @@ def start(lab, rng):
     upgrade(lab, broken, extra_flags=[BAD_FLAG])
     labs.wait_for(lambda: not lab.is_running(broken), f"{broken} has exited")
 
+    start_shop(lab)
+    lab.write("answers.txt", "# What is the cluster version, now that one member is running 3.7?\nprediction:\n")
+
+
+def start_shop(lab):
     # The client bypasses the etcdctl wrapper in bin, which would record its commands as the student's.
     binaries = os.path.dirname(labs.program("etcdctl"))
     lab.start_program("client", ["sh", "-c", SHOP], PATH=f"{binaries}:{os.environ['PATH']}")
-    lab.write("answers.txt", "# What is the cluster version, now that one member is running 3.7?\nprediction:\n")
 
 
 def upgrade(lab, name, extra_flags=()):
@@ -90,6 +94,8 @@ def wait_for_storage_version(lab, version):
 
 def check(lab):
     prediction = lab.answer("prediction")
+    if not lab.is_running("client"):
+        raise Mistake("the lab is stopped", "The shop's client isn't running. Run `labs start` to continue.")
     lab.check_restarted(*MEMBERS)
     check_quorum_kept(lab)
     check_members_respond(lab)
@@ -168,10 +174,10 @@ def acknowledged_orders(lab):
 
 
 def check_quorum_kept(lab):
-    """Raises a Mistake if the cluster lost quorum during the upgrade."""
+    """Raises a Mistake if the cluster lost quorum during the upgrade, since the lab was last resumed."""
     for row in timeline(lab):
         down = [name for name in MEMBERS if row.versions[name] == DOWN]
-        if len(down) > 1:
+        if len(down) > 1 and row.time > lab.secrets.get("resumed", 0):
             raise Mistake(
                 "two members down at once",
                 f"""{" and ".join(down)} were down at the same time, so the shop couldn't write. Before you restart a
@@ -246,7 +252,21 @@ def versions(lab):
     print(diagram(lab))
 
 
-LAB = labs.LocalLab(
+class UpgradeLab(labs.LocalLab):
+    def resume(self, lab):
+        """Reopens the shop after `labs stop` or a reboot. That outage mustn't count against the student."""
+        super().resume(lab)
+        if lab.is_running("client"):
+            return
+        labs.wait_for(
+            lambda: all(not lab.is_running(name) or lab.is_healthy(name) for name in MEMBERS), "the cluster has quorum"
+        )
+        lab.secrets["resumed"] = datetime.datetime.now().timestamp()
+        lab.save()
+        start_shop(lab)
+
+
+LAB = UpgradeLab(
     HINTS,
     start,
     check,

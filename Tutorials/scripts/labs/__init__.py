@@ -7,6 +7,7 @@ Tutorials/labs. From the top layer down:
     grading/, handout.py   the teacher's side
     assignments/           graded recovery assignments
     catalog.py             finds a lab's definition by name
+    started.py             decides where a student's lab goes, and finds it again
     source/                labs in which the student edits the server's source
     node.py                labs that run on Kubernetes nodes
     local.py               labs whose members are local processes; start here to write a new lab

@@ -12,9 +12,10 @@ import signal
 import sys
 from collections.abc import Callable, Sequence
 
-from labs import assignments, catalog, commands, handout
+from labs import assignments, commands, handout
 from labs.grading import grade, submission
 from labs.mistake import Mistake
+from labs.workspace import CorruptState
 
 #: By shell convention, a process that a signal ended exits with this plus the signal's number.
 SIGNAL_STATUS_BASE = 128
@@ -50,12 +51,11 @@ def add_start_command(subparsers: argparse._SubParsersAction[argparse.ArgumentPa
         subparsers,
         "start",
         commands.start,
-        "Start a new lab, or restart this lab's servers.",
-        "A new lab gets its own directory, with the task in task.md. Run `labs` to list the labs.",
+        "Start a lab, or resume the one you started before.",
+        "A new lab gets its own directory, with the task in task.md. It goes in the current directory, or in "
+        "~/etcd-labs ($LABS_DIR) if that's a tutorial's scratch directory. Run `labs` to list the labs.",
     )
-    start.add_argument(
-        "lab", nargs="?", metavar="LAB", help="the lab to start; omit it to continue after `labs stop` or a reboot"
-    )
+    start.add_argument("lab", nargs="?", metavar="LAB", help="the lab to start or resume (default: the current lab)")
     start.add_argument(
         "--student",
         type=student_name,
@@ -72,7 +72,7 @@ def add_lab_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentPar
     ) -> argparse.ArgumentParser:
         parser = add_command(subparsers, name, handler, summary, details)
         parser.add_argument(
-            "directory", nargs="?", metavar="DIR", help="the lab's directory (default: the current lab)"
+            "directory", nargs="?", metavar="DIR", help="the lab's directory or name (default: the current lab)"
         )
         return parser
 
@@ -85,28 +85,30 @@ def add_lab_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentPar
         "Check your work and explain what's wrong.",
         "Exits with status 0 if the lab is solved and 1 if it isn't.",
     )
-    add_directory_command(
+    solve = add_directory_command(
         "solve",
         commands.solve,
         "Show a solution, leaving your work as it is.",
         "An operator lab is solved in a copy named `solution`, and a source lab prints a diff. "
         "This counts as using every hint.",
     )
-    add_directory_command(
+    reset = add_directory_command(
         "reset",
         commands.reset,
         "Start the lab over.",
-        "This deletes everything in the lab's directory, including your own files.",
+        "This deletes everything in the lab's directory, including your own files, so it asks first.",
     )
     add_directory_command(
         "stop", commands.stop, "Stop the lab's servers and keep its files.", "Use `labs start` to continue later."
     )
-    add_directory_command(
+    cluster = add_directory_command(
         "cluster",
         commands.cluster,
         "Start three servers built from your code.",
         "Needs a source lab and Linux. Each run starts with no data.",
     )
+    for parser in solve, reset, cluster:
+        parser.add_argument("-y", "--yes", action="store_true", help="don't ask before deleting files")
     check.add_argument(
         "--all", action="store_true", help="instead, list the last recorded result of every lab under DIR"
     )
@@ -158,8 +160,7 @@ def build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="labs",
         description="Self-checking exercises with real etcd servers.\n"
-        "Run `labs COMMAND --help` for details on a command.",
-        epilog="labs:\n" + "\n".join(f"    {name:22} {topic}" for name, topic in catalog.summaries()),
+        "Run `labs` to list the labs, and `labs COMMAND --help` for details on a command.",
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
     )
@@ -180,8 +181,13 @@ def exit_on_signal(signal_number: int, _frame: object) -> None:
 
 
 def main(arguments: Sequence[str]) -> int:
-    # `labs` means `labs --help`, and `labs help COMMAND` means `labs COMMAND --help`.
-    if not arguments or arguments[0] == "help":
+    if not arguments:
+        build_parser().print_help()
+        commands.list_labs()
+        return 0
+
+    # `labs help COMMAND` means `labs COMMAND --help`.
+    if arguments[0] == "help":
         arguments = [*arguments[1:2], "--help"]
 
     # parse_args would reject leftovers too, but with the top-level usage instead of the command's.
@@ -200,5 +206,7 @@ def main(arguments: Sequence[str]) -> int:
             f"labs: {mistake.explanation} Look in the lab's `logs` directory for the cause, "
             "or run `labs reset` in the lab to try again."
         )
+    except CorruptState as error:
+        sys.exit(f"labs: {error}")
     except OSError as error:
         sys.exit(f"labs: {error.filename}: {error.strerror}." if error.filename else f"labs: {error}.")

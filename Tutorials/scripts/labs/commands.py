@@ -9,15 +9,17 @@ import os
 import signal
 import sys
 import tempfile
+import textwrap
 import time
 from argparse import ArgumentParser, Namespace
 from pathlib import Path
 
-from labs import catalog
-from labs.definition import Definition
-from labs.diagram import draw
+from labs import catalog, started
+from labs.definition import SOLVED, Definition
+from labs.diagram import WIDTH, draw
 from labs.grading import submission
 from labs.lab import Lab
+from labs.started import shell_path
 from labs.workspace import is_workspace
 
 #: How long `member start` gives a misconfigured member to exit, so that it can report why.
@@ -26,7 +28,10 @@ DEFAULT_CLIENT_URL = "http://localhost:2379"
 
 
 def open_lab(directory: str | None = None) -> tuple[Lab, Definition]:
-    """Opens the given lab. The default is the one whose `env` this terminal sourced, or else the current directory."""
+    """Opens a lab, given its directory or its name.
+
+    The default is the one whose `env` this terminal sourced, or else the current directory.
+    """
     if directory is None:
         directory = os.environ.get("LAB", ".")
         # If the two disagree, guessing could make `labs reset` delete the wrong lab.
@@ -35,10 +40,12 @@ def open_lab(directory: str | None = None) -> tuple[Lab, Definition]:
                 f"labs: this terminal still uses the lab in {directory}. "
                 "Run `source ./env` to switch to the one in this directory."
             )
+    elif not is_workspace(directory) and (named := started.find(directory, student=None)):
+        directory = named.directory
     if not is_workspace(directory):
         sys.exit(
             f"labs: {os.path.realpath(directory)} isn't a lab directory. "
-            "Change to one, or create one with `labs start LAB`."
+            "Run `labs` to see where your labs are, or `labs start LAB` to start or resume one."
         )
     lab = Lab(directory)
     return lab, catalog.find(lab.name)
@@ -52,38 +59,131 @@ def require_host_shell(lab: Lab, command: str) -> None:
         )
 
 
+def confirm_deletion(lab: Lab, names: list[str], options: Namespace) -> None:
+    """Exits unless the student agrees to lose these files and directories in the lab."""
+    if not names or options.yes:
+        return
+    print(f"This deletes the following from {lab.student}'s lab in {shell_path(lab.directory)}, with any work in them:")
+    print(textwrap.indent(textwrap.fill("  ".join(sorted(names)), WIDTH, break_on_hyphens=False), "    "), flush=True)
+    if not sys.stdin.isatty():
+        sys.exit("labs: there's no terminal to ask on, so nothing was deleted. To go ahead, add --yes.")
+    print("Delete them? [y/N] ", end="", flush=True)
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        sys.exit("labs: nothing was deleted.")
+
+
+def list_labs() -> None:
+    """Prints every lab's state. The student's own come last, where they won't scroll off the screen."""
+    labs = started.all_labs()
+    print("\nlabs:")
+    for name, topic in catalog.summaries():
+        if not any(lab.name == name for lab in labs):
+            print(f"    {name:22} {'not started':17} {topic}")
+    for lab in labs:
+        owner = "" if started.belongs_to(lab, started.default_student()) else f" ({lab.student})"
+        print(f"    {lab.name:22} {describe_state(lab):17} {shell_path(lab.directory)}{owner}")
+    report_abandoned_servers()
+
+
+def describe_state(lab: Lab) -> str:
+    report = submission.lab_report(Path(lab.directory), Path(lab.directory).parent)
+    progress = "solved" if report.result == SOLVED else "started"
+    if lab.has_running_programs():
+        return f"{progress}, running"
+    return f"{progress}, stopped" if lab.programs() else progress
+
+
+def report_abandoned_servers() -> None:
+    if servers := started.abandoned_servers():
+        print(f"\nA lab that you deleted is still running. Stop it with `kill {' '.join(map(str, servers))}`.")
+
+
 def start(options: Namespace) -> int:
     if options.lab is None:
-        return resume(options)
-    # From inside a lab, the next one goes beside it and keeps the student's name.
-    if is_workspace("."):
-        directory = f"../{options.lab}"
-        student = Lab(".").student
+        if options.student:
+            options.parser.error("--student only applies to a new lab or one that you name, so add the lab's name")
+        lab, definition = open_lab()
+        require_set_up(lab)
+        resume(lab, definition)
+        print("In a new terminal, run `source ./env` first.")
+        return 0
+
+    definition = catalog.find(options.lab)
+
+    # From inside a lab, the next one keeps the student's name.
+    current_lab = started.enclosing_lab()
+    named_student = options.student or (current_lab.student if current_lab else None)
+    student = named_student or started.default_student()
+    directory = started.new_directory(options.lab, student)
+
+    if existing := find_existing(options.lab, named_student, directory):
+        lab = existing
+        started.remember(lab.directory)
+        require_set_up(lab)
+        print(f"Resuming the lab that {lab.student} started earlier. To start over instead, use `labs reset`.")
+        # Leave a running lab alone, because a member may be down on purpose.
+        if lab.is_stopped():
+            resume(lab, definition)
     else:
-        directory = options.lab
-        student = os.environ.get("USER", "student")
-    catalog.find(options.lab).create(options.lab, options.student or student, directory)
-    print(f"Your task is in {directory}/task.md. To get started:\n\n    cd {directory}; source ./env; less task.md")
+        # Remember it first, so that `labs` can show where to look even if setup fails.
+        started.remember(os.path.realpath(directory))
+        lab = definition.create(options.lab, student, directory)
+
+    path = shell_path(lab.directory)
+    print(f"Your task is in {path}/task.md. To work on it:\n\n    cd {path}; source ./env; less task.md")
+    report_other_running_labs(lab)
     return 0
 
 
-def resume(options: Namespace) -> int:
-    if options.student:
-        options.parser.error("--student only applies to a new lab, so name the lab to start")
-    lab, definition = open_lab()
-    definition.resume(lab)
-    if lab.programs():
-        print("Started the servers. In a new terminal, run `source ./env` first.")
-    else:
+def find_existing(name: str, student: str | None, directory: str) -> Lab | None:
+    """Returns the lab to resume instead of creating one in `directory`. A lab that's already there comes first."""
+    if not is_workspace(directory):
+        return started.find(name, student)
+
+    lab = Lab(directory)
+    is_same_account = os.stat(directory).st_uid == os.geteuid()
+    if lab.name == name and is_same_account and started.belongs_to(lab, student or lab.student):
+        return lab
+    if own := started.find(name, student):
+        return own
+    sys.exit(f"labs: the lab in {directory} belongs to {lab.student}. Start yours in a directory of your own.")
+
+
+def require_set_up(lab: Lab) -> None:
+    if not lab.is_set_up():
+        path = shell_path(lab.directory)
+        sys.exit(
+            f"labs: the lab in {path} was either moved or never fully set up. "
+            f"Move it back, or start over with `labs reset {path}`."
+        )
+
+
+def resume(lab: Lab, definition: Definition) -> None:
+    """Restarts the lab's servers, and says which of them are running."""
+    if not lab.programs():
         print("This lab has no servers to start.")
-    return 0
+        return
+    definition.resume(lab)
+
+    # A member can fail to start because that's the exercise, or because something has taken its port overnight.
+    time.sleep(STARTUP_SECONDS)
+    for name in member_names(lab):
+        print_member_status(lab, name)
+
+
+def report_other_running_labs(current: Lab) -> None:
+    for lab in started.all_labs():
+        is_other = lab.directory != current.directory and started.belongs_to(lab, current.student)
+        if is_other and lab.has_running_programs():
+            print(f"\n{lab.name} is still running. If you're done with it: labs stop {shell_path(lab.directory)}")
+    report_abandoned_servers()
 
 
 def stop(options: Namespace) -> int:
     lab, _ = open_lab(options.directory)
     require_host_shell(lab, "stop")
     lab.stop()
-    print("The servers are stopped. To restart them, run `labs start` in the lab's directory.")
+    print(f"The servers are stopped. To restart them, run `labs start {lab.name}`.")
     return 0
 
 
@@ -91,6 +191,7 @@ def reset(options: Namespace) -> int:
     lab, definition = open_lab(options.directory)
     require_host_shell(lab, "reset")
     definition.check_requirements()
+    confirm_deletion(lab, os.listdir(lab.directory), options)
     lab.stop()
     lab.clear()
     fresh = definition.create(lab.name, lab.student, lab.directory)
@@ -121,6 +222,7 @@ def solve(options: Namespace) -> int:
     require_host_shell(lab, "solve")
     if not definition.has_solution(lab.name):
         sys.exit("labs: this copy of the labs has no solutions. Try `labs hint`, or ask your teacher.")
+    confirm_deletion(lab, definition.deleted_by_solve(lab), options)
     lab.hints_used = len(definition.hints)
     lab.save()
     return definition.solve(lab)
@@ -164,13 +266,14 @@ def run(options: Namespace) -> int:
 
 def cluster(options: Namespace) -> int:
     lab, definition = open_lab(options.directory)
+    confirm_deletion(lab, definition.deleted_by_cluster(lab), options)
     return definition.cluster(lab)
 
 
 def member(options: Namespace) -> int:
     """A small stand-in for systemctl."""
     lab, _ = open_lab()
-    known = sorted(name.removesuffix(".flags") for name in os.listdir(lab.directory) if name.endswith(".flags"))
+    known = member_names(lab)
     if unknown := [name for name in options.names if name not in known]:
         options.parser.error(f"there is no member named `{unknown[0]}`. This lab has: {', '.join(known) or 'none'}")
 
@@ -185,6 +288,10 @@ def member(options: Namespace) -> int:
     else:
         start_members(lab, names, restart=options.action == "restart")
     return 0
+
+
+def member_names(lab: Lab) -> list[str]:
+    return sorted(name.removesuffix(".flags") for name in os.listdir(lab.directory) if name.endswith(".flags"))
 
 
 def start_members(lab: Lab, names: list[str], restart: bool) -> None:

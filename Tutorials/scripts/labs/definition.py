@@ -91,6 +91,14 @@ class Definition(ABC):
         """Adapts the paths and URLs in a task, hint or script to this machine."""
         return text
 
+    def deleted_by_solve(self, lab: Lab) -> list[str]:
+        """Returns the files and directories in the lab that `solve` would replace, so the student can be asked."""
+        return []
+
+    def deleted_by_cluster(self, lab: Lab) -> list[str]:
+        """The same for `cluster`."""
+        return []
+
     def resume(self, lab: Lab) -> None:
         """Restarts the servers.
 

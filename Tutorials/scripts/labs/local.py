@@ -100,6 +100,11 @@ class LocalLab(Definition):
         """False in a handout."""
         return Path(CONTENT, name, "solution.sh").exists()
 
+    def deleted_by_solve(self, lab: Lab) -> list[str]:
+        if not is_workspace(lab.path("solution")):
+            return []
+        return [f"solution/{name}" for name in os.listdir(lab.path("solution"))]
+
     def solve(self, lab: Lab) -> int:
         """Runs solution.sh in a fresh copy, because the script expects the lab's initial state."""
         copy = lab.path("solution")

@@ -66,6 +66,10 @@ class RecordedCommand(NamedTuple):
         return self.status == 0
 
 
+class CorruptState(Exception):
+    """A workspace's state.json can't be understood."""
+
+
 def is_workspace(directory: str) -> bool:
     return os.path.exists(os.path.join(directory, STATE))
 
@@ -73,12 +77,7 @@ def is_workspace(directory: str) -> bool:
 def initialize(directory: str, name: str, student: str) -> None:
     """Turns a new or empty directory into a workspace."""
     if os.path.exists(directory) and os.listdir(directory):
-        advice = (
-            "Change to it to continue, or run `labs reset` there to start over."
-            if is_workspace(directory)
-            else "Move it out of the way first."
-        )
-        sys.exit(f"labs: {os.path.realpath(directory)} already exists. {advice}")
+        sys.exit(f"labs: {os.path.realpath(directory)} already exists. Move it out of the way first.")
     os.makedirs(os.path.join(directory, ".lab"))
     with open(os.path.join(directory, STATE), "w", encoding="utf-8") as file:
         json.dump({"lab": name, "student": student, "hints": 0, "values": {}, "secrets": scramble({})}, file)
@@ -110,7 +109,7 @@ class Workspace:
             self.secrets = unscramble(state["secrets"])  # What the check expects.
             self.folder = os.path.join(CONTENT, self.name)  # The lab's content, which all students share.
         except (ValueError, LookupError, TypeError, zlib.error):
-            sys.exit(f"labs: {self.path(STATE)} is corrupt. Start the lab again in another directory.")
+            raise CorruptState(f"{self.path(STATE)} is corrupt. Start the lab again in another directory.") from None
         self.needs_commands = False  # Whether the check has looked at the recorded commands.
         self.since = 0.0  # Diagrams ignore events before this Unix time.
 
@@ -157,6 +156,10 @@ class Workspace:
             f'export PATH={quote(self.directory)}/bin:{quote(binaries_directory())}:"$PATH" ETCDCTL_API=3\n'
             f"export ETCD_WAL_FILE_BYTES={WAL_FILE_BYTES}\n{exports}",
         )
+
+    def is_set_up(self) -> bool:
+        """False if setup never got as far as writing `env`, or did so in another directory."""
+        return f"PATH={quote(self.directory)}/bin:" in self.read("env")
 
     def link_to_book(self) -> None:
         """Lets a student who has finished the lab paste the next tutorial's first command without leaving."""
@@ -290,6 +293,12 @@ class Workspace:
 
     def is_running(self, name: str) -> bool:
         return self.process(name) is not None
+
+    def has_running_programs(self) -> bool:
+        """Whether `stop` would have anything to stop."""
+        if any(self.is_running(name) for name in self.programs()):
+            return True
+        return is_workspace(self.path("solution")) and Workspace(self.path("solution")).has_running_programs()
 
     def is_stopped(self) -> bool:
         """Whether the lab has background processes and all of them are down."""

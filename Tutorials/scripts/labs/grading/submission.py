@@ -26,7 +26,7 @@ from pathlib import Path, PurePosixPath
 from typing import NamedTuple, Optional
 
 import labs
-from labs import assignments
+from labs import assignments, started
 from labs.assignments.snapshot import MAX_BYTES as MAX_SNAPSHOT_BYTES
 from labs.assignments.snapshot import SECTOR_BYTES, has_magic
 from labs.definition import SOLVED
@@ -282,6 +282,28 @@ def lab_report(lab: Path, top: Path) -> LabReport:
         return LabReport(student="?", lab=printable(os.path.relpath(lab, top)), hints="?", result="cannot be read")
 
 
+def reports_from_elsewhere(student: str, reports: list[LabReport]) -> list[LabReport]:
+    """The last result of each lab that the student has started, but that isn't among these reports.
+
+    `labs start` resumes a lab wherever it is, so some of the work may be outside the directory that's handed in.
+    """
+    elsewhere = {}
+    for lab in started.all_labs():
+        is_own = started.belongs_to(lab, student) or started.belongs_to(lab, started.default_student())
+        if is_own and not any(report.lab == lab.name for report in reports):
+            elsewhere[lab.name] = lab_report(Path(lab.directory), Path(lab.directory).parent)
+    return list(elsewhere.values())
+
+
+def is_submission(path: Path) -> bool:
+    """Whether `pack` wrote this file."""
+    try:
+        with zipfile.ZipFile(path) as archive:
+            return "submission.json" in archive.namelist()
+    except (OSError, zipfile.BadZipFile):
+        return False
+
+
 def warn_about_skipped_snapshots(listing: Listing) -> None:
     """Only its name says which assignment a snapshot is for, so we can't pack one that's called something else."""
     names = [f"{name}.db" for name in assignments.NAMES]
@@ -320,11 +342,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def main(options: argparse.Namespace) -> int:
     if not re.fullmatch(r"\w[\w .'@+-]{0,60}", options.name):
         sys.exit("labs: give your name first, such as `labs submit anna`.")
+    target = Path(f"{options.name}.zip")
+    if target.exists() and not is_submission(target):
+        sys.exit(f"labs: {target} already exists and isn't an earlier submission. Move it out of the way first.")
     try:
         listing = files.list_directory(options.directory)
         warn_about_skipped_snapshots(listing)
         work = find_work(listing, ASSIGNMENTS)
         reports = list(lab_reports(options.directory))
+        reports += reports_from_elsewhere(options.name, reports)
         if work.problems:
             raise Unreadable("; ".join(work.problems))
         for name, snapshot in work.snapshots.items():
@@ -332,7 +358,7 @@ def main(options: argparse.Namespace) -> int:
                 raise Unreadable(f"{name}.db is empty. Save it again with `etcdctl snapshot save`")
         if not (work.raft or work.urls or work.snapshots or reports):
             raise Unreadable(f"{options.directory.resolve()} has no lab, run-raft, snapshot or challenge URL")
-        pack(work, reports, Path(f"{options.name}.zip"))
+        pack(work, reports, target)
     except (Unreadable, OSError) as error:
         sys.exit(f"labs: nothing was packed: {error}.")
     print(f"Raft:        {printable(' '.join(work.raft), 2000) or 'none'}")

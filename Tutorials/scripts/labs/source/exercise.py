@@ -41,6 +41,8 @@ from labs.source import package, report, scripts
 from labs.source.edits import Bug, Edit, Stub
 
 CHECKS = pathlib.Path(labs.CONTENT, "source/Checks")
+#: The members that `labs cluster` starts.
+MEMBERS = ["n1", "n2", "n3"]
 
 #: The files that each player needs besides Checks.swift.
 PLAYER_DEPENDENCIES: dict[str, list[str | pathlib.Path]] = {
@@ -325,6 +327,10 @@ class Exercise(Definition):
                 sys.stdout.writelines(diff)
         return 0
 
+    def deleted_by_cluster(self, lab: labs.Lab) -> list[str]:
+        names = [f"{member}.{suffix}" for member in MEMBERS for suffix in ("etcd", "flags")]
+        return [name for name in names if pathlib.Path(lab.path(name)).exists()]
+
     def cluster(self, lab: labs.Lab) -> int:
         """Each call begins with empty data directories, because an earlier version of the student's code may have
         corrupted them."""
@@ -334,10 +340,9 @@ class Exercise(Definition):
         lab.stop()
         with self.built(lab, "etcd") as program:
             shutil.copy(program, lab.path("bin/etcd"))
-        names = ["n1", "n2", "n3"]
-        for name in names:
+        for name in MEMBERS:
             shutil.rmtree(lab.path(f"{name}.etcd"), ignore_errors=True)
-        lab.create_members(names)
+        lab.create_members(MEMBERS)
         lab.save()
         lab.write_env()
         print(

@@ -7,6 +7,7 @@ wrong return value or a missing reply gets the transcript alone.
 
 from __future__ import annotations
 
+import itertools
 import json
 import shutil
 from pathlib import Path
@@ -56,13 +57,28 @@ KEY_EVENTS = events.any_of(
 
 def report_failure(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:
     """Saves the failing script in the lab's directory, and returns the report to show the student."""
-    lab.write(SCRIPT_FILE, "\n".join(run.steps) + "\n")
+    kept = save_script(lab, "\n".join(run.steps) + "\n")
     sections = [f"{shorten(run.transcript)}    ^ {run.problem}"]
     if key_events := events_until_problem(lab, binary, run):
         sections.append("The last key events, with their time in milliseconds and a column per member:")
         sections.append(format_timeline(key_events))
     sections.append(f"Replay it with `labs run {SCRIPT_FILE}`. commands.txt explains the commands.")
+    if kept:
+        sections.append(f"You had edited {SCRIPT_FILE}, so your version is now in {kept}.")
     return "\n\n".join(sections)
+
+
+def save_script(lab: labs.Lab, script: str) -> str | None:
+    """Writes failure.txt. If the student has edited the previous one, renames it first and returns its new name."""
+    kept = None
+    unedited = f".lab/{SCRIPT_FILE}"
+    if lab.read(SCRIPT_FILE) not in ("", lab.read(unedited)):
+        names = (f"failure-{number}.txt" for number in itertools.count(1))
+        kept = next(name for name in names if not Path(lab.path(name)).exists())
+        Path(lab.path(SCRIPT_FILE)).rename(lab.path(kept))
+    lab.write(SCRIPT_FILE, script)
+    lab.write(unedited, script)
+    return kept
 
 
 def shorten(transcript: str) -> str:
