@@ -163,6 +163,7 @@ def resume(lab: Lab, definition: Definition) -> None:
     if not lab.programs():
         print("This lab has no servers to start.")
         return
+    print("Starting the lab's servers.", flush=True)
     definition.resume(lab)
 
     # A member can fail to start because that's the exercise, or because something has taken its port overnight.
