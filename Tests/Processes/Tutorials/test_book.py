@@ -12,7 +12,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from tutorials import BOOK, LABS, TUTORIALS, output, run, tool_path
+from tutorials import BOOK, LABS, TUTORIALS, output, path_with_mdbook, run, tool_path
 
 from harness.clients.web_server import serve_directory
 from harness.servers import CHECKOUT, work_directory
@@ -146,9 +146,7 @@ def small_book():
 def build_with(paragraph, book, *arguments):
     """Builds the book with this paragraph on its first page, and returns the exit status and output."""
     (book / "README.md").write_text(f"# Start\n\n{paragraph}\n")
-    return run(
-        book / "scripts/book/build", *arguments, PATH=f"{os.path.dirname(tool_path('mdbook'))}:{os.environ['PATH']}"
-    )
+    return run(book / "scripts/book/build", *arguments, PATH=path_with_mdbook())
 
 
 def visit(browser, address):
@@ -210,6 +208,29 @@ def test_the_build_accepts_a_correct_book_but_empties_no_folder_with_other_files
     assert status == 0 and "1 excerpts" in printed, printed
     assert build_with("[`wide`](A.swift)", small_book, small_book)[0] == 1
     assert (small_book / "A.swift").exists()
+
+
+@pytest.mark.programs
+def test_the_links_of_a_handwritten_html_page_follow_it_into_the_site(small_book):
+    page = small_book.parent / "Visualizer/Pictures/cluster.html"
+    page.parent.mkdir(parents=True)
+    page.touch()
+    sheet = small_book / "internals/sheet.html"
+    sheet.write_text(
+        '<a href="../../Visualizer/Pictures/cluster.html#sandbox&amp;do=0:put+a/b+1">'
+        '<a href="README.md#guide"><a href="https://example.org/a.md">'
+    )
+    status, printed = build_with("Print [the sheet](internals/sheet.html).", small_book)
+    assert status == 0, printed
+    assert re.findall(r'href="(.*?)"', (small_book.parent / ".build/site/internals/sheet.html").read_text()) == [
+        "../Visualizer/Pictures/cluster.html#sandbox&amp;do=0:put+a/b+1",
+        "index.html#guide",
+        "https://example.org/a.md",
+    ]
+
+    sheet.write_text('<a href="no-such.html">')
+    status, printed = build_with("Print [the sheet](internals/sheet.html).", small_book)
+    assert status == 1 and "no-such.html does not exist" in printed, printed
 
 
 def test_each_page_is_listed_in_the_section_that_matches_its_directory():

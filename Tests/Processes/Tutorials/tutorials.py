@@ -45,6 +45,11 @@ def tool_path(name):
     return output("bash", BOOK / "tool.sh", name).splitlines()[-1]
 
 
+def path_with_mdbook():
+    """Returns a PATH that has mdBook, so that a copy of the checkout doesn't install its own."""
+    return f"{os.path.dirname(tool_path('mdbook'))}:{os.environ['PATH']}"
+
+
 def check_page(page, *options, **variables):
     """Runs a page's commands and checks its output, diagrams and links.
 
