@@ -151,4 +151,8 @@ printf 'Now try the interactive playground:  %q\n' "$programs/playground"
 if [[ -e .toolchain/usr && -z $archive ]] && ! is_macos; then
     printf 'If you want to use `swift` in this terminal, type:  export PATH=%q:$PATH\n' "$PWD/.toolchain/usr/bin"
 fi
-echo 'To learn etcd step by step, start with Tutorials/tutorials/02-first-keys.md.'
+if [[ -e START-HERE.html ]]; then
+    echo "To learn etcd step by step, open $PWD/START-HERE.html in a browser and start with tutorial 2."
+else
+    echo 'To learn etcd step by step, start with Tutorials/tutorials/02-first-keys.md.'
+fi

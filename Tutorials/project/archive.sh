@@ -8,6 +8,7 @@
 # with the commit. The checksums go in SHA256SUMS. An archive can be unpacked anywhere:
 #
 #     etcd-swift-v0.1.0-linux-amd64/
+#       START-HERE.html         opens the rendered book in book/, which works without a network
 #       bin/etcd, ...           wrapper scripts that start the binaries
 #       lib/                    the binaries and all their shared libraries
 #       lib/loader/             symlinks to the dynamic loader, one named after each binary
@@ -15,7 +16,7 @@
 #       share/                  completion for bash, zsh and fish: `cp -r share /usr/local/`
 #       etcd.service            a systemd unit file
 #       THIRD-PARTY.txt         the version, source and license of everything in lib/ that isn't ours
-#       Tutorials/              the book, and the labs without their solutions. The labs use the binaries in bin/
+#       Tutorials/              the book's Markdown, and the labs without their solutions. The labs use the binaries in bin/
 #
 # WHY SCRIPTS? A binary hardcodes the path to the dynamic loader, which is part of the system's C library. On older distributions,
 # that library is too old for our binaries, so the archive ships its own. Each wrapper needs only a shell, and runs the bundled
@@ -131,6 +132,17 @@ cat >"$folder/lib/fonts/fonts.conf" <<'FONTS'
 FONTS
 
 Tutorials/scripts/licenses.py "${bundled[@]}" >"$folder/THIRD-PARTY.txt"
+cat >>"$folder/THIRD-PARTY.txt" <<'NOTICE'
+
+================================================================================
+The rendered book
+================================================================================
+
+The pages in book/ use the templates, styles and scripts of mdBook, which is
+under the Mozilla Public License 2.0. Its source and the license are at
+https://github.com/rust-lang/mdBook. The libraries and icons that come with it
+name their licenses in comments, and the fonts' licenses are in book/fonts.
+NOTICE
 cp LICENSE Tutorials/deploy/{etcd.service,alerts.yml,dashboard.json} "$folder/"
 tar -C .build/archive -czf ".build/archive/$name.tar.gz" "$name"
 (cd .build/archive && sha256sum etcd-swift-*.tar.gz >SHA256SUMS)

@@ -422,6 +422,14 @@ def test_without_openssl_a_lab_says_that_it_needs_it(unpacked, monkeypatch):
     assert result.stderr.startswith("labs: can't find the openssl binary. Install it")
 
 
+def test_both_archives_have_the_rendered_book_but_the_class_has_no_answers(unpacked, class_archive, tmp_path):
+    answer = "Revision 2, like the first write to any empty store"
+    for directory, has_answers in (unpacked, True), (unpack(class_archive, tmp_path), False):
+        assert (directory / "START-HERE.html").exists()
+        assert (answer in (directory / "book/print.html").read_text()) == has_answers
+        assert "mdBook" in (directory / "THIRD-PARTY.txt").read_text()
+
+
 def test_the_archives_pages_have_no_broken_links(unpacked):
     links = [
         (page, target)

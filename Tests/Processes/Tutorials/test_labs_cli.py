@@ -150,6 +150,7 @@ def test_the_package_has_no_import_cycles():
     graphlib.TopologicalSorter(graph).prepare()
 
 
+@pytest.mark.programs
 def test_a_handout_works_through_a_symlink_with_only_the_standard_library(tmp_path):
     output(LABS, "handout", tmp_path / "handout")
     (tmp_path / "labs").symlink_to(tmp_path / "handout/Tutorials/labs/labs")

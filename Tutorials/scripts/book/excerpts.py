@@ -25,7 +25,8 @@ TUTORIALS = pathlib.Path(__file__).resolve().parents[2]
 EXCERPT = re.compile(
     r"(?m)^(?P<words>```.* from=(?P<path>\S+)(?: name=(?P<name>.+))?)\n"  # The opening fence and its info string.
     r"(?P<code>(?:.*\n)*?)```$"
-    r"(?:\n\n(?P<link>\[.*, lines? \d.*\]\(.*\))$)?"  # The source link from an earlier refresh.
+    # The source link from an earlier refresh. A handout has no source, so only the link's text is left there.
+    r"(?:\n\n(?P<link>\[.*, lines? \d.*\]\(.*\)|\S+, lines? \d+(?: to \d+)?)$)?"
 )
 INDENT = "    "
 #: The attributes and modifiers before a Swift keyword, such as `@inlinable public private(set) `.

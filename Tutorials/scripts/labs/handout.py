@@ -7,10 +7,20 @@ Each of the three filters is built so that forgetting about it leaves something 
     pages        lose the contents of every <details> block, since that's where the book puts its answers
     challenges   lose their hints, which add up to complete solutions
 
+We then render the book from the filtered copy, so its pages, search index and source views can't contain anything that
+the filters removed:
+
+    handout/
+      START-HERE.html         opens the rendered book
+      book/                   the rendered book, which works without a network
+      Tutorials/              its Markdown, the scripts and the labs
+      Visualizer/Pictures/    cluster.html and the diagrams
+
 Tutorials/teaching/README.md lists what students can still find. Tutorials/project/archive.sh adds the binaries.
 """
 
 import argparse
+import os
 import re
 import shutil
 import subprocess
@@ -22,9 +32,17 @@ import labs
 
 CHECKOUT = Path(labs.CONTENT).parents[1]
 CLUSTER_PAGE = "Visualizer/Pictures/cluster.html"
-#: This tag tells the page which files are next to it, so that it doesn't link to the source (ProjectLinks.js).
+#: This tag tells the page which files are next to it, so that it links to our rendered book (ProjectLinks.js).
 CHECKOUT_LAYOUT = '<meta name="layout" content="checkout">'
 ARCHIVE_LAYOUT = '<meta name="layout" content="archive">'
+START_PAGE = "START-HERE.html"
+START_PAGE_HTML = """<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta http-equiv="refresh" content="0; url=book/index.html">
+<title>etcd in Swift</title>
+<a href="book/index.html">Open the book</a>
+"""
 #: The labs and the Raft course keep their solutions next to their tasks, so we name their files one by one.
 STUDENT_FILES = re.compile(
     r"""
@@ -53,6 +71,8 @@ ANSWER = re.compile(
 ANSWER_START = re.compile(r"(?i)(?<!`)<details\b(?!><summary>The goal:)")
 #: A Markdown link to a local file: [text](file#heading).
 LINK = re.compile(r"\[(?P<text>[^][]*)\]\((?P<file>[\w./+-]+)(#[^)]*)?\)")
+#: A line of the table of contents that has lost its link, because the handout lacks that page.
+MISSING_CHAPTER = re.compile(r"(?m)^ *- (?!\[).*\n")
 #: cluster.html embeds its JavaScript modules as URLs.
 MODULE = re.compile(r'(?<="data:text/javascript;charset=utf-8,)[^"]*hint\([^"]*')
 #: A challenge's `hints: [...]` property, on one line or several.
@@ -80,7 +100,7 @@ def main(options: argparse.Namespace) -> int:
         write(CHECKOUT, options.directory, options.self_study)
     except (OSError, ValueError) as error:
         sys.exit(f"labs: can't write the handout: {error}")
-    print(f"The handout is in {options.directory}. Students also need the binaries.")
+    print(f"The handout is in {options.directory}, where {START_PAGE} opens the book. Students also need the binaries.")
     return 0
 
 
@@ -103,9 +123,27 @@ def write(checkout: Path, directory: Path, self_study: bool = False) -> None:
         page = directory / CLUSTER_PAGE
         html = page.read_text(encoding="utf-8").replace(CHECKOUT_LAYOUT, ARCHIVE_LAYOUT)
         page.write_text(html if self_study else without_hints(html), encoding="utf-8")
+        render_book(checkout, directory)
     except BaseException:
         shutil.rmtree(directory)
         raise
+
+
+def render_book(checkout: Path, directory: Path) -> None:
+    """Adds the rendered book to a handout whose answers have already been removed."""
+    contents = directory / "Tutorials/SUMMARY.md"
+    contents.write_text(MISSING_CHAPTER.sub("", contents.read_text(encoding="utf-8")), encoding="utf-8")
+
+    # The handout's own copy of the script refuses links that leave the handout, so it can't reach the checkout's files.
+    # It shares the checkout's mdBook, and -B keeps Python's cache out of the handout.
+    build = subprocess.run(
+        [sys.executable, "-B", directory / "Tutorials/scripts/book/build", directory / "book"],
+        env={"ETCD_TOOLS": str(checkout / ".build/tools"), **os.environ},
+        stdout=subprocess.DEVNULL,
+    )
+    if build.returncode != 0:
+        raise ValueError("its book couldn't be rendered. Fix the error above and try again.")
+    (directory / START_PAGE).write_text(START_PAGE_HTML, encoding="utf-8")
 
 
 def student_files(checkout: Path, *command: str) -> list[str]:
@@ -130,7 +168,7 @@ def without_answers(page: Path) -> str:
     """Returns a page with each answer block reduced to its summary, working outward through nested blocks."""
     text = page.read_text(encoding="utf-8")
     while ANSWER.search(text):
-        text = ANSWER.sub(lambda block: f"**{block['summary'] or 'Details'}** (see the full book)", text)
+        text = ANSWER.sub(lambda block: f"**{block['summary'] or 'Details'}** (not in the handout)", text)
     if ANSWER_START.search(text):
         raise ValueError(f"{page.name} has a malformed <details> block. Write its tags in lowercase, and close it.")
     return text
