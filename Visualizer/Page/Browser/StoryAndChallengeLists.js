@@ -63,6 +63,7 @@ export function showChallengeList() {
     element("p", {}, introduction),
     groupSections(groups, "challenge"),
     nextSection({ title: "The sandbox", about: "Your own cluster to break and repair." }, "sandbox"),
+    footer(),
   );
 }
 
