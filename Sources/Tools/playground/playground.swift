@@ -94,7 +94,10 @@ enum Playground {
         -> LocalCluster
     {
         guard let cluster = LocalCluster(named: name) else { return try LocalCluster.create(name, arguments.options) }
-        if let option = arguments.creationOptions.first {
+
+        // The command that created a cluster with --standard-ports can also resume it.
+        let rejectedOptions = arguments.creationOptions.filter { $0 != "--standard-ports" || !cluster.hasStandardPorts }
+        if let option = rejectedOptions.first {
             throw PlaygroundError(
                 "the cluster \(name) already exists, and \(option) is for new ones. `playground clean --tag \(name)` "
                     + "removes the old one")
@@ -134,9 +137,18 @@ enum Playground {
         // Without a tag, we create a cluster just for this prompt.
         var temporary: TemporaryCluster?
         defer { temporary?.remove() }
+        var portConflict: String?
         let cluster = try LocalCluster.withCreationLock { () throws(PlaygroundError) in
             if let name = arguments.tag { return try openOrCreateCluster(name, arguments) }
-            let created = try TemporaryCluster(arguments.options)
+
+            // In a terminal, someone is watching this cluster and it ends when they leave, so it can have the standard
+            // ports without being asked.
+            var options = arguments.options
+            if Prompt.isTerminal, !options.hasStandardPorts {
+                portConflict = StandardPorts.conflict(members: options.size)
+                options.hasStandardPorts = portConflict == nil
+            }
+            let created = try TemporaryCluster(options)
             temporary = created
             return created.cluster
         }
@@ -157,6 +169,7 @@ enum Playground {
         try kubernetes?.install()
         try session.start([])
         session.printWelcome()
+        if let portConflict { session.printPortWarning(portConflict) }
         if let kubernetes { try session.startKubernetes(kubernetes) }
         defer { kubernetes?.stop() }
         let pagePrompt = arguments.pagePort == nil ? nil : PagePrompt(sharing: session)
@@ -185,10 +198,22 @@ extension Session {
         }
     }
 
+    /// Warns that a cluster which would normally be on the standard ports isn't.
+    fileprivate func printPortWarning(_ conflict: String) {
+        let warning = """
+            This cluster is NOT on port \(StandardPorts.all[0]), because \(conflict).
+            Use the --endpoints above. Without them, etcdctl may change another server's data.
+            """
+        printLine(isColored ? EscapeCodes.styled(warning, .bold) : warning)
+    }
+
     fileprivate func printWelcome() {
         // A prompt in a terminal has `StatusPanel` to show the members instead.
         if !isInteractive || !StandardStream.output.isTerminal { try? status([]) }
         printLine("From another terminal:\n  \(cluster.etcdctlCommandLine("get color"))")
+        if cluster.hasStandardPorts, !cluster.hasTLS, let first = cluster["n1"] {
+            printLine("n1 is on etcdctl's default endpoint, 127.0.0.1:\(first.advertisedPort).")
+        }
         if isInteractive { printLine("Try `put color blue`, `kill leader` and `draw`. `help` lists all commands.") }
     }
 }

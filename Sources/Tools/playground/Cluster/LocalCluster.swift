@@ -5,6 +5,7 @@
 //
 //     ~/.etcd-playground/class/      the cluster for `--tag class`
 //         port                       the start of its port range (Ports.swift)
+//         standard-ports             exists if n1 to n3 also listen on 2379 and so on (StandardPorts.swift)
 //         flags                      the flags that all members share, one argument per line
 //         temporary                  exists if the data is removed when the prompt ends
 //         certificate.pem, key.pem   only with --tls
@@ -36,6 +37,7 @@ struct LocalCluster: Sendable {
     let name: String
     /// The start of the cluster's port range.
     let basePort: Int
+    let hasStandardPorts: Bool
     let hasTLS: Bool
 
     /// The directory that holds all clusters.
@@ -53,6 +55,7 @@ struct LocalCluster: Sendable {
         guard let line = disk.lines(of: joinPath(directory, "port"))?.first, let port = Int(line) else { return nil }
         self.name = name
         basePort = port
+        hasStandardPorts = disk.contains(joinPath(directory, "standard-ports"))
         hasTLS = disk.contains(joinPath(directory, "certificate.pem"))
     }
 
@@ -78,6 +81,7 @@ struct LocalCluster: Sendable {
         var size = 3
         var isSlowMotion = false
         var hasTLS = false
+        var hasStandardPorts = false
     }
 
     /// Runs `body` while holding a file lock that excludes other playground processes. Without it, two clusters created
@@ -102,11 +106,16 @@ struct LocalCluster: Sendable {
         guard isValidTag(name) else {
             throw PlaygroundError("a tag consists of letters, digits, `-`, `_` and `.`, and `\(name)` does not")
         }
+        if options.hasStandardPorts, let conflict = StandardPorts.conflict(members: options.size) {
+            throw PlaygroundError("\(conflict).\nStop it first, or leave out --standard-ports to use other ports.")
+        }
+
         let disk = FileSystem()
         let directory = Self.directory(of: name)
         try disk.wrapDiskErrors { () throws(DiskError) in try disk.createDirectories(directory) }
         let port = try Ports.choose(for: directory, members: options.size)
         try disk.write(sharedFlags(for: name, options), to: joinPath(directory, "flags"))
+        if options.hasStandardPorts { try disk.write([], to: joinPath(directory, "standard-ports")) }
         try disk.write(["\(port)"], to: joinPath(directory, "port"))
 
         // Now that it has a port file, the directory counts as a cluster and we can add the members.
@@ -185,7 +194,7 @@ struct LocalCluster: Sendable {
 
     // MARK: Connecting
 
-    /// How to connect to the members.
+    /// How the playground connects to the members.
     var clientSettings: ClientSettings {
         var settings = ClientSettings(endpoints: members.map(\.clientURL))
         if hasTLS { settings.tls.trustedCA = certificate }
@@ -205,8 +214,8 @@ struct LocalCluster: Sendable {
 
     /// Returns a line that the user can paste into a shell to run an `etcdctl` command against this cluster.
     func etcdctlCommandLine(_ command: String) -> String {
-        let endpoints = members.map { hasTLS ? $0.clientURL : "127.0.0.1:\($0.clientPort)" }.joined(separator: ",")
-        var words = [Self.etcdctlPath, "--endpoints=\(endpoints)"]
+        let endpoints = members.map { hasTLS ? $0.advertisedURL : "127.0.0.1:\($0.advertisedPort)" }
+        var words = [Self.etcdctlPath, "--endpoints=\(endpoints.joined(separator: ","))"]
         if hasTLS { words.append("--cacert=\(certificate)") }
         return "\(commandLine(words)) \(command)"
     }

@@ -27,11 +27,22 @@ struct MemberProcess: Sendable {
     }
 
     var name: String { "n\(number)" }
+    /// The client port in the cluster's own range, where the playground sends its requests.
     var clientPort: Int { cluster.basePort + number }
     var peerPort: Int { cluster.basePort + Ports.peerOffset + number }
     private var scheme: String { cluster.hasTLS ? "https" : "http" }
     var clientURL: String { "\(scheme)://127.0.0.1:\(clientPort)" }
     var peerURL: String { "\(scheme)://127.0.0.1:\(peerPort)" }
+
+    /// A second client port such as 2379, or nil if this member has none.
+    private var standardPort: Int? {
+        guard cluster.hasStandardPorts, StandardPorts.all.indices.contains(number - 1) else { return nil }
+        return StandardPorts.all[number - 1]
+    }
+
+    /// The client port that we show to the user.
+    var advertisedPort: Int { standardPort ?? clientPort }
+    var advertisedURL: String { "\(scheme)://127.0.0.1:\(advertisedPort)" }
 
     var directory: String { joinPath(cluster.directory, name) }
     var commandFile: String { joinPath(directory, "command") }
@@ -46,9 +57,10 @@ struct MemberProcess: Sendable {
         let disk = FileSystem()
         try disk.wrapDiskErrors { () throws(DiskError) in try disk.createDirectories(directory) }
         let initialCluster = members.map { "\($0.name)=\($0.peerURL)" }.joined(separator: ",")
+        let clientURLs = standardPort == nil ? clientURL : "\(advertisedURL),\(clientURL)"
         let memberCommand = [
             siblingExecutable("etcd"), "--name", name, "--data-dir", dataDirectory,
-            "--listen-client-urls", clientURL, "--advertise-client-urls", clientURL,
+            "--listen-client-urls", clientURLs, "--advertise-client-urls", advertisedURL,
             "--listen-peer-urls", peerURL, "--initial-advertise-peer-urls", peerURL,
             "--initial-cluster", initialCluster, "--initial-cluster-state", state.rawValue,
         ]
@@ -81,17 +93,25 @@ struct MemberProcess: Sendable {
     /// finds a server that someone else started.
     var processID: Int32? { ChildProcess.find(["--data-dir", dataDirectory]) }
 
+    /// Throws if another process has one of this member's ports.
+    func requireFreePorts() throws(PlaygroundError) {
+        if let standardPort, !StandardPorts.isFree(standardPort) { throw takenPortError(standardPort, for: "clients") }
+        if !Ports.isFree(clientPort) { throw takenPortError(clientPort, for: "clients") }
+        if !Ports.isFree(peerPort) { throw takenPortError(peerPort, for: "other members") }
+    }
+
+    private func takenPortError(_ port: Int, for audience: String) -> PlaygroundError {
+        PlaygroundError(
+            """
+            \(name) cannot start: another process is using port \(port), where it listens for \(audience).
+            `ss -ltnp sport = :\(port)` or `lsof -i :\(port)` shows which one. \
+            Stop that process, or use another --tag.
+            """)
+    }
+
     /// Launches the server without waiting for it to be ready. With `endsWithCaller`, it's killed when the playground
-    /// exits.
+    /// exits. Call `requireFreePorts` first.
     func start(endsWithCaller: Bool, adding flags: [String] = []) throws(PlaygroundError) {
-        for (port, audience) in [(clientPort, "clients"), (peerPort, "other members")] where !Ports.isFree(port) {
-            throw PlaygroundError(
-                """
-                \(name) cannot start: another process is using port \(port), where it listens for \(audience).
-                `ss -ltnp sport = :\(port)` or `lsof -i :\(port)` shows which one. \
-                Stop that process, or use another --tag.
-                """)
-        }
         let command = command + flags
         try FileSystem().wrapDiskErrors { () throws(DiskError) in
             try ChildProcess.start(command, log: logFile, endsWithCaller: endsWithCaller)

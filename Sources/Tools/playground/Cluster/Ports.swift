@@ -11,7 +11,7 @@
 //
 // We stay below 32,768 because Linux assigns the ports from there up to outgoing connections.
 //
-// READ NEXT  PlaygroundError.swift
+// READ NEXT  StandardPorts.swift
 
 import EventLoop
 

@@ -20,12 +20,20 @@ struct TemporaryCluster {
 
     /// Removes the clusters left behind by killed prompts. Call this inside `LocalCluster.withCreationLock`.
     static func removeAbandoned() throws(PlaygroundError) {
+        for cluster in LocalCluster.all where isMarkerLocked(of: cluster) == false { try cluster.remove() }
+    }
+
+    /// Whether this is a temporary cluster whose prompt is still open. Call this inside
+    /// `LocalCluster.withCreationLock`.
+    static func isInUse(_ cluster: LocalCluster) -> Bool { isMarkerLocked(of: cluster) == true }
+
+    /// Returns nil if the cluster isn't temporary, or if we can't tell.
+    private static func isMarkerLocked(of cluster: LocalCluster) -> Bool? {
         let disk = FileSystem()
-        for cluster in LocalCluster.all {
-            let markerPath = joinPath(cluster.directory, Self.markerFileName)
-            guard disk.contains(markerPath), let file = try? disk.open(markerPath, .writing) else { continue }
-            if (try? file.tryLock(.exclusive)) == true { try cluster.remove() }
-        }
+        let markerPath = joinPath(cluster.directory, markerFileName)
+        guard disk.contains(markerPath), let file = try? disk.open(markerPath, .writing) else { return nil }
+        guard let gotLock = try? file.tryLock(.exclusive) else { return nil }
+        return !gotLock
     }
 
     /// Creates a cluster with the first unused name out of demo, demo-2 and so on. Call this inside

@@ -15,7 +15,7 @@ import Files
 extension Session {
     /// Runs `etcdctl` against this cluster, expanding member names in `--endpoints` to URLs.
     func etcdctl(_ words: [String]) throws(PlaygroundError) {
-        var environment = ["ETCDCTL_ENDPOINTS": cluster.members.map(\.clientURL).joined(separator: ",")]
+        var environment = ["ETCDCTL_ENDPOINTS": cluster.members.map(\.etcdctlURL).joined(separator: ",")]
         if cluster.hasTLS { environment["ETCDCTL_CACERT"] = cluster.certificate }
 
         // etcdctl warns if it gets both a flag and its variable.
@@ -26,7 +26,7 @@ extension Session {
         let words = replacingValues(in: words) { flag, value in
             guard flag == "--endpoints" else { return value }
             let names = value.split(separator: ",").map(String.init)
-            return names.map { cluster[$0]?.clientURL ?? $0 }.joined(separator: ",")
+            return names.map { cluster[$0]?.etcdctlURL ?? $0 }.joined(separator: ",")
         }
         try runProgram([siblingExecutable("etcdctl")] + words, adding: environment)
     }
@@ -61,6 +61,12 @@ extension Session {
         }
         return result
     }
+}
+
+extension MemberProcess {
+    /// etcdctl prints its endpoints, so it gets the URL that `status` shows. But while the member is down, its standard
+    /// port may belong to a real etcd.
+    fileprivate var etcdctlURL: String { processID == nil ? clientURL : advertisedURL }
 }
 
 /// Returns the path to a binary that's installed next to the playground.

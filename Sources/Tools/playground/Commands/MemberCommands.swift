@@ -53,6 +53,9 @@ extension Session {
             return printLine(words.isEmpty ? "All members are running." : "\(words[0]) is running.")
         }
 
+        // Check every member before starting any, so that a taken port doesn't leave half a cluster running.
+        for member in stopped { try member.requireFreePorts() }
+
         let startTime = SystemClock.monotonicNanoseconds
         for member in stopped { try member.start(endsWithCaller: ownsMembers, adding: extraFlags) }
         let names = stopped.map(\.name).joined(separator: ", ")
@@ -117,6 +120,7 @@ extension Session {
         guard member.number <= Ports.maxMemberNumber else {
             throw PlaygroundError("this cluster has run out of ports; start a new one")
         }
+        try member.requireFreePorts()
 
         // An earlier `add` may have registered the member before it was interrupted by Ctrl-C.
         if try memberListEntry(of: member) == nil {

@@ -87,9 +87,9 @@ struct MemberStatus {
     }
 
     private var cells: [String] {
-        guard let reply else { return [member.name, role, "-", "-", "-", health.rawValue, member.clientURL] }
+        guard let reply else { return [member.name, role, "-", "-", "-", health.rawValue, member.advertisedURL] }
         let databaseSize = Self.formatSize(reply.dbSize)
-        return [member.name, role, "\(term)", "\(revision)", databaseSize, health.rawValue, member.clientURL]
+        return [member.name, role, "\(term)", "\(revision)", databaseSize, health.rawValue, member.advertisedURL]
     }
 
     private var rowStyle: EscapeCodes.Style {

@@ -19,8 +19,10 @@ struct Prompt {
     private static let maxListedCompletions = 50
     private static let controlC: UInt8 = 0x03
 
+    /// Whether a person is at the prompt, as opposed to a script.
+    static let isTerminal = Keyboard.isTerminal && StandardStream.output.isTerminal
+
     private let session: Session
-    private let isTerminal = Keyboard.isTerminal && StandardStream.output.isTerminal
     private var editor = LineEditor()
     private var panel: StatusPanel?
     /// Script input that we've read but haven't run yet.
@@ -43,12 +45,12 @@ struct Prompt {
 
     /// Runs commands until `exit` or the end of the input. Returns false if a command in a script failed.
     mutating func run() -> Bool {
-        if isTerminal { panel = StatusPanel(of: session.cluster) }
+        if Self.isTerminal { panel = StatusPanel(of: session.cluster) }
         defer {
             session.stopWatches()
             panel?.close()
         }
-        while let line = isTerminal ? readTerminalLine() : readScriptLine() {
+        while let line = Self.isTerminal ? readTerminalLine() : readScriptLine() {
             let words = InputLine(line).words
             if words == ["exit"] || words == ["quit"] { break }
             do throws(PlaygroundError) { try session.run(line: line) } catch {
@@ -59,11 +61,11 @@ struct Prompt {
 
             // Carry on after Ctrl-C in a terminal. Other signals, and Ctrl-C during a script, end the loop.
             if Keyboard.isInterrupted {
-                guard isTerminal, Keyboard.isCommandInterrupted else { break }
+                guard Self.isTerminal, Keyboard.isCommandInterrupted else { break }
                 Keyboard.forgetInterrupt()
             }
         }
-        return isTerminal || !hasFailed
+        return Self.isTerminal || !hasFailed
     }
 
     /// Lets the user edit a line, and returns it when they press Enter. Returns nil if the prompt should exit.
