@@ -475,7 +475,7 @@ let tools: [Target] = [
         "Sources/Tools/playground",
         dependencies: [
             "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC",
-            "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "KubernetesStory", "OptionReader",
+            "GoText", "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "KubernetesStory", "OptionReader",
             "ProjectVersion", "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd",
             "etcdctl", "etcdutl",
         ], settings: [neverOptimized]),

@@ -258,10 +258,19 @@ _page_start() {
     stop --all
     jobs >/dev/null # Keeps bash from reporting the killed jobs in the middle of the new page.
     _page_offer "$previous"
-    if [[ $- == *i* ]] && timeout 2 bash -c ': </dev/tcp/127.0.0.1/2379' 2>/dev/null; then
-        echo "Don't continue yet: port 2379 belongs to a server that no page started, and this page's commands would change ITS data."
-        echo "Find it with \`jobs\`, \`sudo ss -ltnp sport = 2379\` or \`sudo lsof -i :2379\`. Stop it, or use another machine."
-    fi
+    if [[ $- == *i* ]]; then _page_check_ports; fi
+}
+
+# Warns about a server on one of the standard client ports. A playground whose n1 is down still has the other two.
+_page_check_ports() {
+    local port
+    for port in 2379 22379 32379; do
+        timeout 2 bash -c ": </dev/tcp/127.0.0.1/$port" 2>/dev/null || continue
+        echo "Don't continue yet: port $port belongs to a server that no page started, and this page's commands could change ITS data."
+        echo "If it's a playground, type \`exit\` at its prompt, or run \`playground stop\` if it's in the background."
+        echo "Otherwise, find it with \`jobs\`, \`sudo ss -ltnp sport = $port\` or \`sudo lsof -i :$port\`. Stop it, or use another machine."
+        return
+    done
 }
 
 _page_resume() {

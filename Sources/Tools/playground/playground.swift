@@ -54,6 +54,11 @@ enum Playground {
             try cluster.remove()
             StandardStream.output.write("The cluster \(cluster.name) and its data were removed.\n")
         case "start" where arguments.words.count == 1: try startInBackground(arguments)
+        case "start" where !clusterExists(tag: arguments.tag):
+            let cluster = arguments.tag.map { "cluster `\($0)`" } ?? "cluster"
+            let member = arguments.words[1]
+            throw PlaygroundError(
+                "there is no \(cluster) with a member `\(member)`; to create one, leave out `\(member)`")
         case "draw": try draw(Array(arguments.words.dropFirst()), tag: arguments.tag)
         case "replay": try draw(arguments.words, tag: arguments.tag)
         default:
@@ -123,6 +128,10 @@ enum Playground {
             throw PlaygroundError("choose a cluster with --tag: \(candidates.map(\.name).joined(separator: ", "))")
         }
         return first
+    }
+
+    private static func clusterExists(tag: String?) -> Bool {
+        LocalCluster.all.contains { tag == nil || $0.name == tag }
     }
 
     private static var runningClusters: [LocalCluster] {

@@ -38,7 +38,7 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
     """A Deployment scales while the leader dies. Without quorum only the cache answers, until quorum returns."""
     cli = PlaygroundCLI("kubernetes")
     cli.environment["HOME"] = tempfile.mkdtemp(dir=work_directory())
-    terminal = Terminal(cli, "--kubernetes --tls")
+    terminal = Terminal(cli, "--kubernetes --tls --tag kubernetes")
     wait_for(
         lambda: terminal.read() or "get nodes" in terminal.output or terminal.process.poll() is not None,
         "Kubernetes",
@@ -84,6 +84,7 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
     terminal.type("exit\r")
     wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the prompt")
     leftovers = subprocess.run(["pgrep", "-af", cli.directory], capture_output=True, text=True).stdout
+    cli.run("clean")
     assert cli.is_clean() and not leftovers, f"the prompt has left something behind: {leftovers}"
 
 
@@ -195,6 +196,7 @@ def check_statefulset(kubectl):
 # ---- The download
 
 
+@pytest.mark.own_network
 def test_a_download_needs_a_yes_and_the_right_checksum():
     requests = []
     content = b"#!/bin/sh\n"

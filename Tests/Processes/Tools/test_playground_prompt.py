@@ -6,13 +6,14 @@ The first tests are short enough for CI. Some of them give their commands from a
 import os
 import re
 import signal
+import subprocess
 import time
 
 import pytest
 
 from harness.members import wait_for
 from harness.servers import work_directory
-from harness.ui.playground import PlaygroundCLI, Terminal
+from harness.ui.playground import PLAYGROUND, PlaygroundCLI, Terminal
 
 CTRL_C = "\x03"
 
@@ -23,6 +24,7 @@ def cli(monkeypatch):
     return PlaygroundCLI()
 
 
+@pytest.mark.own_network
 def test_tab_completes_keys_flags_and_endpoints(cli):
     terminal = Terminal(cli, "--members 1")
     terminal.expect("playground> ")
@@ -52,6 +54,81 @@ def test_flags_from_a_shell_are_never_stored_as_data(cli):
 
     cli.run("kill n2")
     assert "n2 is not running" in cli.run("put a 2 --endpoints=n2", status=1)
+
+
+MISTYPED = [
+    # The command line, and what its error must contain.
+    ("start --tag g --standard-port", "--standard-port ", "`--standard-ports`?"),
+    ("start --member 5 --tag g", "--member ", "`--members`?"),
+    ("--slowmotion start --tag g", "`--slowmotion`", "`--slow-motion`?"),
+    ("start -tag g", "-tag ", "`--tag`?"),
+    ("start —tls", "—tls ", "`--tls`?"),
+    ("start --tag g tls", "`tls`"),
+    ("start --tag --tls", "--tag needs a name"),
+    ("start n1 --standard-ports", "--standard-ports is for creating"),
+    ("--page --tsl", "`--tsl`"),
+    ("-x", "`-x`"),
+    ("-tag g status", "`-tag`"),
+    ("-w table --tga g member list", "`--tga`"),
+    ("--tga g etcdctl get a", "`--tga`"),
+    ("status --tga=g", "--tga "),
+    ("kill leader --tga g", "--tga "),
+    ("get a --endpoints=n2 --prefx --tag g", "--prefx"),
+    ("txn mod(x) = 0 --tga g then put x 1", "`--tga`"),
+    ("draw --tga g", "`--tga`"),
+    ("clean --tga g", "`--tga`"),
+    ("help --al", "`--al`"),
+    ("--version --short", "`--short`"),
+    ("stauts --tag g", "`status`?"),
+]
+
+
+@pytest.mark.parametrize("case", MISTYPED, ids=lambda case: case[0])
+def test_an_error_names_the_mistyped_option_even_without_a_cluster(cli, case):
+    command, *texts = case
+    output = cli.run(command, status=1)
+    assert all(text in output for text in texts), output
+    assert not os.path.exists(cli.directory), "nothing should have been created"
+
+
+def test_a_mistyped_clean_deletes_nothing(cli):
+    cli.run("start --tag precious --members 1")
+    for command in "clean --tga other", "clean other":
+        cli.run(command, status=1)
+    assert cli.processes()
+
+
+def test_sleep_delays_a_script_and_rejects_bad_durations(cli):
+    cli.run("start --tag demo --members 1")
+    begin = time.monotonic()
+    assert "OK" in cli.run("--tag demo", script="sleep 0.5\nsleep 500ms\nsleep 0\nput a 1\n")
+    assert time.monotonic() - begin >= 1
+    for duration in "-1", "soon", "nan", "1,5", "9" * 30:
+        assert f"`{duration}` is not a duration" in cli.run(f"sleep {duration}", status=1)
+    assert "usage: sleep" in cli.run("sleep", status=1)
+
+
+def test_ctrl_c_during_sleep_skips_the_rest_of_a_script_or_a_paste(cli):
+    cli.run("start --tag demo --members 1")
+    lines = "sleep 1000\nput late 1\n"
+
+    script = cli.spawn([PLAYGROUND, "--tag", "demo"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    script.stdin.write(lines)
+    script.stdin.close()
+    assert "> sleep 1000\n" in script.stdout
+    script.send_signal(signal.SIGINT)
+    assert script.wait() == 1
+
+    terminal = Terminal(cli, "--tag demo")
+    terminal.expect("playground> ")
+    terminal.type(lines.replace("\n", "\r"))
+    terminal.expect("sleep 1000\r\n")
+    # Until the terminal has left raw mode, a typed Ctrl-C would be queued as input.
+    wait_for(terminal.sends_signals, "the start of the command")
+    terminal.type(CTRL_C)
+    terminal.expect("interrupted")
+    terminal.type("del late\r")
+    terminal.expect("\n0\r\n")
 
 
 def test_healing_a_link_after_isolate_leaves_the_other_link_cut(cli):
@@ -86,6 +163,7 @@ def test_a_wiped_member_is_replaced_step_by_step(cli):
 
 @pytest.mark.prerelease
 @pytest.mark.slow
+@pytest.mark.own_network
 def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(cli):
     terminal = Terminal(cli, "--members 5")
     terminal.expect("playground> ")
@@ -114,6 +192,7 @@ def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(cli):
 
 @pytest.mark.prerelease
 @pytest.mark.slow
+@pytest.mark.own_network
 def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(cli):
     one = Terminal(cli)
     two = Terminal(cli, "--members 1")
@@ -205,12 +284,14 @@ TYPED = [
     ("replay typed.html", "The replay is"),
     ("wipe n2", "its data was deleted"),
     ("remove n2", "n2"),
+    ("sleep 0.2", "> "),
 ]
 
 
 @pytest.mark.etcd
 @pytest.mark.prerelease
 @pytest.mark.slow
+@pytest.mark.own_network
 def test_each_command_works_at_the_prompt(cli):
     listed = {banner.split()[0] for banner in cli.run("help").split("\n\n")[-1].splitlines() if banner.startswith("  ")}
     assert listed, "found no commands in the help"
@@ -245,6 +326,7 @@ def interrupt(terminal, command, delay):
 
 @pytest.mark.prerelease
 @pytest.mark.slow
+@pytest.mark.own_network
 def test_ctrl_c_ends_only_the_running_command(cli):
     terminal = Terminal(cli)
     terminal.expect("playground> ")
@@ -303,6 +385,7 @@ def test_without_a_majority_a_command_waits_and_says_why(cli):
 
 @pytest.mark.prerelease
 @pytest.mark.slow
+@pytest.mark.own_network
 def test_a_killed_prompt_ends_its_own_members_and_no_others(cli):
     cli.run("start --tag stays --members 1")
     for signal_number in (signal.SIGKILL, signal.SIGTERM, signal.SIGHUP):

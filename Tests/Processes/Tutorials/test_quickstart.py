@@ -41,12 +41,12 @@ def test_the_readme_starts_with_the_two_commands_that_we_test():
 
 
 @pytest.mark.debug_build
+@pytest.mark.own_network
 def test_the_readmes_transcript_works_when_typed_in_order(tmp_path):
     transcript = readme_block("console")
-    # Turn the transcript's `$` lines into a script that uses the binaries under test and this cluster's ports. It stops
-    # at the first command that fails, and takes a moment to type each one.
+    # Turn the transcript's `$` lines into a script that uses the binaries under test. It stops at the first command
+    # that fails, and takes a moment to type each one.
     script = "\nsleep 1\n".join(re.findall(r"(?m)^\$ (.*)", transcript)).replace("$PWD/.build/debug", BUILT)
-    script = re.sub(r"ENDPOINTS=.*", "ENDPOINTS=$(playground status | grep -o '127.0.0.1:[0-9]*' | paste -sd,)", script)
     printed = output("bash", "-ec", script, folder=tmp_path, PLAYGROUND_DIR=str(tmp_path))
     assert "put color green" in (tmp_path / "run.svg").read_text().replace("&#160;", " ")
 

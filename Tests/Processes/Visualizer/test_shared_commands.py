@@ -103,6 +103,10 @@ def test_a_command_that_only_one_cluster_has_says_so(sandbox):
         assert [output["text"] for output in line["outputs"]] == [
             f"Error: `{line['text'].split()[0]}` only works in the playground's terminal"
         ]
+    # The sandbox and the live page keep running between commands, and neither reads scripts.
+    (line,) = simulate(sandbox, ["sleep 1"], gap=10)
+    for text in line["outputs"][0]["text"], real.attempt("sleep 1")[1]:
+        assert "`sleep` only works in the playground's terminal; try waiting" in text
     for command in (
         "timeout n2",
         "drop n1 n2",

@@ -30,13 +30,14 @@ extension CommandSyntax {
     /// Former command names. They still work in scripts and saved URLs, but help and completion don't list them.
     static let aliases = ["mend": "heal", "mend-disk": "heal"]
 
-    /// What to use on the real cluster instead of a command that only the sandbox has.
+    /// What to try instead of a command that the user's prompt doesn't have.
     static let alternatives = [
         "drop": "`cut` and `heal`",
         "timeout": "`transfer` or `pause leader`",
         "power-cut": "`kill`",
         "disk": "`etcdutl wal dump n1` in the terminal",
         "snapshot": "`etcdctl snapshot` and `etcdutl snapshot` in the terminal",
+        "sleep": "waiting before you enter the next command, since the cluster keeps running",
     ]
 
     /// The valid range of each numeric placeholder. All but NUMBER must fit an `Int`, which has 32 bits in the browser.
@@ -157,6 +158,9 @@ extension CommandSyntax {
             example: "snapshot save backup.db",
             requestFlags: "--name=NAME --initial-cluster=LIST --initial-cluster-token=WORD --data-dir=DIRECTORY "
                 + "--bump-revision=NUMBER --mark-compacted --write-out=simple|table", onlyAt: .sandbox),
+        CommandSyntax(
+            "sleep DURATION", "wait this many seconds before a script's next command", example: "sleep 2.5",
+            onlyAt: .playground),
         CommandSyntax("exit", "leave the prompt", example: "exit"),
     ]
 }

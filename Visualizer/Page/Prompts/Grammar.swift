@@ -32,10 +32,14 @@ package struct Grammar {
     package var closestMatch: (String, [String]) -> String? = { _, _ in nil }
     /// Lists the stored keys, for completion.
     package var keys: () -> [String] = { [] }
+    /// The playground's own options, which we suggest for an unknown flag on its command line.
+    package var shellOptions: [String] = []
 
     /// The words that can stand in for a member's name.
     static let roles = ["leader", "follower"]
     private static let defaultSlowDiskMilliseconds = 500
+    /// The flags that etcdctl's users write before a command's name. Each takes a value.
+    private static let leadingFlags = ["--endpoints", "--write-out", "-w"]
     /// These commands pass their arguments to another program unchecked.
     package static let passthroughCommands = ["etcdctl", "etcdutl", "kubectl"]
     /// These commands leave their arguments to `DrawGrammar`.
@@ -64,9 +68,9 @@ package struct Grammar {
         }
         if isAvailable(syntax) { return syntax }
 
-        guard syntax.onlyAt == .sandbox else { throw PromptError("`\(name)` only works in the playground's terminal") }
+        let place = syntax.onlyAt == .sandbox ? "the simulated cluster (cluster.html)" : "the playground's terminal"
         let advice = CommandSyntax.alternatives[name].map { "; try \($0)" } ?? ""
-        throw PromptError("`\(name)` only works in the simulated cluster (cluster.html)\(advice)")
+        throw PromptError("`\(name)` only works in \(place)\(advice)")
     }
 
     /// Turns the words of an input line into a validated command.
@@ -79,6 +83,7 @@ package struct Grammar {
 
         // Once the flags are out of the way, the remaining words are the positional arguments.
         if !Self.passthroughCommands.contains(name) { try extractFlags(of: syntax, from: &command) }
+        try validateFlags(of: syntax, in: &command)
         guard syntax.argumentCounts.contains(command.words.count) else {
             throw PromptError("usage: \(syntax.usage)\nexample: \(syntax.example)")
         }
@@ -109,15 +114,60 @@ package struct Grammar {
         if hasRangeEnd, command.isPrefix { throw PromptError("a prefix can't be combined with a range end") }
     }
 
+    // MARK: - Shell commands
+
+    /// Checks the name and the flags of a command that was given in a shell. Unlike `parse`, this needs no members, so
+    /// the playground can do it before it looks for a cluster.
+    package func checkShellCommand(_ words: [String]) throws(PromptError) {
+        // An unknown option's value would be mistaken for the command's name, so we report the option first.
+        let leadingWords = words.prefix(Self.indexOfName(in: words))
+        try rejectFlags(in: Array(leadingWords), except: Self.leadingFlags)
+
+        let line = Self.movingNameToFront(words)
+        let syntax = try syntax(named: line.first ?? "")
+        if Self.drawingCommands.contains(syntax.name) || Self.passthroughCommands.contains(syntax.name) { return }
+        var command = PromptCommand(name: syntax.name, words: Array(line.dropFirst()))
+        try extractFlags(of: syntax, from: &command)
+
+        // A transaction's operations aren't parsed until it runs, but we can already spot a flag that no command has.
+        if syntax.name == "txn" {
+            let knownFlags = CommandSyntax.all.flatMap(\.flags).map(\.name)
+            try rejectFlags(in: Array(command.words.prefix { $0 != "--" }), except: knownFlags)
+        }
+    }
+
+    /// Throws if one of these words from a shell is a flag, other than the allowed ones.
+    package func rejectFlags(in words: [String], except allowed: [String] = []) throws(PromptError) {
+        for word in words where FlagWord.isFlag(word) {
+            let name = FlagWord(word).name
+            if allowed.contains(name) { continue }
+            let question = shellOption(resembling: name).map { "did you mean `\($0)`? " } ?? ""
+            throw PromptError("unknown option `\(name)`; \(question)`playground --help` lists the options")
+        }
+    }
+
+    /// Compares the names without their dashes, which would make any two short flags look alike.
+    private func shellOption(resembling flag: String) -> String? {
+        let name = String(flag.drop { !$0.isLetter })
+        let candidates = shellOptions.map { String($0.dropFirst("--".count)) }
+        return closestMatch(name, candidates).map { "--\($0)" }
+    }
+
     // MARK: - Flags
+
+    /// Returns the index of the first word that's neither a flag nor its value. It's past the end if there is none.
+    private static func indexOfName(in words: [String]) -> Int {
+        var index = 0
+        while index < words.count, FlagWord.isFlag(words[index]) {
+            let valueFollows = leadingFlags.contains(words[index])
+            index += valueFollows ? 2 : 1
+        }
+        return index
+    }
 
     /// Moves the command's name ahead of any flags that precede it, as etcdctl allows: `-w table member list`.
     private static func movingNameToFront(_ words: [String]) -> [String] {
-        var nameIndex = 0
-        while nameIndex < words.count, FlagWord.isFlag(words[nameIndex]) {
-            let valueFollows = ["--endpoints", "--write-out", "-w"].contains(words[nameIndex])
-            nameIndex += valueFollows ? 2 : 1
-        }
+        let nameIndex = indexOfName(in: words)
         guard nameIndex < words.count else { return words }
 
         var otherWords = words
@@ -143,10 +193,10 @@ package struct Grammar {
 
             let flag = FlagWord(word)
             let name = flag.name == "-w" ? "--write-out" : flag.name
-            if let valueSyntax = syntax.valueSyntax(ofFlag: name) {
+            if syntax.valueSyntax(ofFlag: name) != nil {
                 // The value is either attached with an equals sign or in the next word.
                 guard let value = flag.value ?? remaining.popFirst() else { throw PromptError("\(name) needs a value") }
-                command.flags[name] = try validate(value, as: valueSyntax, of: name)
+                command.flags[name] = value
             } else if syntax.flags.contains(where: { $0.name == name }) {
                 guard flag.value == nil else { throw PromptError("\(name) takes no value") }
                 command.flags[name] = ""
@@ -154,13 +204,22 @@ package struct Grammar {
                 command.words.append(word)
             } else {
                 // If we let an unknown flag through, `put` would store it as part of the value.
+                let question = shellOption(resembling: flag.name).map { " (did you mean `\($0)`?)" } ?? ""
                 let hint = syntax.name == "put" ? "; to store it as data, write `--` before it" : ""
-                throw PromptError("unknown flag \(flag.name)\(hint)\nusage: \(syntax.usage)")
+                throw PromptError("unknown flag \(flag.name)\(question)\(hint)\nusage: \(syntax.usage)")
             }
         }
     }
 
     // MARK: - Values
+
+    /// Checks the values of the command's flags, and puts them in canonical form.
+    private func validateFlags(of syntax: CommandSyntax, in command: inout PromptCommand) throws(PromptError) {
+        for name in syntax.flags.map(\.name) {
+            guard let value = command.flags[name], let valueSyntax = syntax.valueSyntax(ofFlag: name) else { continue }
+            command.flags[name] = try validate(value, as: valueSyntax, of: name)
+        }
+    }
 
     /// Checks a word against an argument of the command or flag called `name`, and returns it in canonical form.
     private func validate(

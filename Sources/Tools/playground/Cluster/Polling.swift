@@ -12,6 +12,7 @@ import EtcdAPI
 import EtcdCaller
 import EventLoop
 import Files
+import GoText
 
 /// A duration, in the unit that timers and the monotonic clock use.
 typealias Nanoseconds = UInt64
@@ -57,6 +58,19 @@ struct WaitNotice {
 
 extension Session {
     private static let interruptCheckInterval: Nanoseconds = .milliseconds(20)
+
+    /// Runs `sleep`, which takes seconds as a shell's `sleep` does, or a duration with a unit as etcdctl's flags do.
+    func sleep(_ words: [String]) throws(PlaygroundError) {
+        let text = words[0]
+        guard let duration = GoValues.duration(text) ?? GoValues.duration(text + "s"), duration >= 0 else {
+            throw PlaygroundError(
+                "`\(text)` is not a duration; use seconds, such as `2` or `0.5`, or a unit, as in `500ms`")
+        }
+        sleepUnlessInterrupted(for: Nanoseconds(duration))
+
+        // A script that was cut short mustn't exit as if it had succeeded.
+        if Keyboard.isInterrupted { throw PlaygroundError("`sleep` was interrupted") }
+    }
 
     /// Starts a callback-based operation and runs the client's event loop until it delivers a result. Throws on Ctrl-C.
     func waitForResult<Value>(of operation: (@escaping (Value) -> Void) -> Void) throws(PlaygroundError) -> Value {

@@ -71,6 +71,7 @@ extension Session {
         case "add": try add(words)
         case "remove": try remove(words)
         case "member": try changeMembers(command)
+        case "sleep": try sleep(words)
 
         // The terminal's prompt handles `exit` itself, before it gets here.
         case "exit": throw PlaygroundError("`exit` leaves a prompt; `stop` shuts down the members")

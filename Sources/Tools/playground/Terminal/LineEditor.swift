@@ -77,6 +77,9 @@ struct LineEditor {
     /// Input that we haven't processed yet, such as the rest of a multiline paste.
     private var pendingInput: [Character] = []
 
+    /// Forgets the rest of a multiline paste.
+    mutating func discardPendingInput() { pendingInput = [] }
+
     /// Processes keyboard input until it runs out or the caller has to act. Anything left is kept for the next call.
     /// `completions` returns the candidates for a partial line's last word.
     mutating func handleInput(_ bytes: [UInt8], completions: (String) -> [String]) -> Outcome {

@@ -63,6 +63,9 @@ struct Prompt {
             if Keyboard.isInterrupted {
                 guard Self.isTerminal, Keyboard.isCommandInterrupted else { break }
                 Keyboard.forgetInterrupt()
+
+                // Pasted lines are a script too. Ctrl-C during their `sleep` shouldn't run the `kill` that follows it.
+                editor.discardPendingInput()
             }
         }
         return Self.isTerminal || !hasFailed

@@ -97,6 +97,9 @@ class Terminal:
     """`playground` in a pseudo-terminal of 80 columns."""
 
     def __init__(self, cli, arguments=""):
+        assert "--tag" in arguments or "TEST_HAS_OWN_NETWORK" in os.environ, (
+            "an untagged playground takes port 2379, which other tests need; use --tag or the mark `own_network`"
+        )
         self.output = ""
         self.descriptor, child_end = pty.openpty()
         # struct winsize: rows, columns and two unused pixel sizes.
@@ -138,6 +141,11 @@ class Terminal:
 
     def type(self, text):
         os.write(self.descriptor, text.encode())
+
+    def sends_signals(self):
+        """Whether Ctrl-C would interrupt a command, as opposed to reaching the line editor."""
+        _, _, _, local_modes, *_ = termios.tcgetattr(self.descriptor)
+        return bool(local_modes & termios.ISIG)
 
     def wait(self):
         """Waits for the process to exit. Returns its exit code, or the negated signal number."""
