@@ -45,13 +45,18 @@ def expiring_timers(facts):
     ]
 
 
+def last_timeout_event(events):
+    return [event for event in events if event["event"] == "timeout-fired"][-1]
+
+
 def replace_last_reply(events, **fields):
     """Replaces the last message that the next leader sent before its timer expired with another event."""
-    timeout = [event for event in events if event["event"] == "timeout-fired"][-1]
+    timeout = last_timeout_event(events)
     earlier = [event for event in events[: events.index(timeout)] if event["member"] == timeout["member"]]
     reply = [event for event in earlier if event["event"] == "raft-message-sent"][-1]
-    events[events.index(reply)] = {**{name: reply[name] for name in HEADER}, **fields}
-    return reply
+    replacement = {**{name: reply[name] for name in HEADER}, **fields}
+    events[events.index(reply)] = replacement
+    return replacement
 
 
 @pytest.mark.parametrize("tick", [100, 500])
@@ -78,7 +83,8 @@ def test_a_timer_that_an_early_election_shortens_is_not_drawn(events, tmp_path):
 
 
 def test_a_timer_is_only_known_until_heartbeats_are_missing_from_the_trace(events, tmp_path):
-    reply = replace_last_reply(events.copy())
-    replace_last_reply(events, event="idle-removed", first=reply["seq"])
+    # The marker has the time of the last event that was removed, so this one hides everything up to the timeout.
+    marker = replace_last_reply(events, event="idle-removed")
+    marker.update(first=marker["seq"], **{clock: last_timeout_event(events)[clock] for clock in ("wall", "mono")})
     facts = replay(events, tmp_path)
     assert 0 <= facts["timers"][0]["knownUntil"] < last_timeout(facts)["time"]
