@@ -125,7 +125,7 @@ struct Arguments {
 
     /// Catches a forgotten name, as in `--tag --tls`, which would otherwise swallow the next option.
     private static func parseTag(_ text: String) throws(PlaygroundError) -> String {
-        guard !text.hasPrefix("--") else { throw PlaygroundError("--tag needs a name, not `\(text)`") }
+        guard !text.hasPrefix("-") else { throw PlaygroundError("--tag needs a name, not `\(text)`") }
         return text
     }
 

@@ -116,6 +116,7 @@ def test_a_stopped_cluster_never_touches_the_etcd_that_took_its_port(cli):
     assert [start.wait() for start in starts] == [0, 0]
     cli.run("load 1")
     cli.run("etcdctl put stray 1 --endpoints=n1 --command-timeout=200ms", status=1)
+    assert "2379" in cli.run("etcdctl defrag --cluster", status=1)
     assert etcdctl("get --from-key a") == "load/mine\n1\n"
 
     real.kill()

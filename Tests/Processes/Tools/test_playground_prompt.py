@@ -65,6 +65,8 @@ MISTYPED = [
     ("start —tls", "—tls ", "`--tls`?"),
     ("start --tag g tls", "`tls`"),
     ("start --tag --tls", "--tag needs a name"),
+    ("start --tag -tls", "--tag needs a name"),
+    ("start --tag g --version", "--version\n"),
     ("start n1 --standard-ports", "--standard-ports is for creating"),
     ("--page --tsl", "`--tsl`"),
     ("-x", "`-x`"),

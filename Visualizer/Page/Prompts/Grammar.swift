@@ -150,7 +150,8 @@ package struct Grammar {
     private func shellOption(resembling flag: String) -> String? {
         let name = String(flag.drop { !$0.isLetter })
         let candidates = shellOptions.map { String($0.dropFirst("--".count)) }
-        return closestMatch(name, candidates).map { "--\($0)" }
+        let suggestion = closestMatch(name, candidates).map { "--\($0)" }
+        return suggestion == flag ? nil : suggestion
     }
 
     // MARK: - Flags

@@ -15,6 +15,7 @@ import Files
 extension Session {
     /// Runs `etcdctl` against this cluster, expanding member names in `--endpoints` to URLs.
     func etcdctl(_ words: [String]) throws(PlaygroundError) {
+        if words.contains(where: { $0.hasPrefix("--cluster") }) { try requireOwnAdvertisedURLs() }
         var environment = ["ETCDCTL_ENDPOINTS": cluster.members.map(\.etcdctlURL).joined(separator: ",")]
         if cluster.hasTLS { environment["ETCDCTL_CACERT"] = cluster.certificate }
 
@@ -29,6 +30,16 @@ extension Session {
             return names.map { cluster[$0]?.etcdctlURL ?? $0 }.joined(separator: ",")
         }
         try runProgram([siblingExecutable("etcdctl")] + words, adding: environment)
+    }
+
+    /// With --cluster, etcdctl takes its endpoints from the member list, which has the standard ports. It would then
+    /// defragment a real etcd that has taken one of them from a stopped member.
+    private func requireOwnAdvertisedURLs() throws(PlaygroundError) {
+        for member in cluster.members where member.processID == nil && !StandardPorts.isFree(member.advertisedPort) {
+            throw PlaygroundError(
+                "\(member.name) is down and another process has its port, \(member.advertisedPort), so --cluster "
+                    + "would reach that process. Leave out --cluster")
+        }
     }
 
     /// Runs `etcdutl`, expanding member names to data directories, except in `--name`, which really takes a name.
