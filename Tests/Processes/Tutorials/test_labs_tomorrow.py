@@ -192,6 +192,12 @@ def test_a_moved_or_corrupt_lab_is_reported_and_kept(home):
     assert "state.json is corrupt" in output(LABS)
 
 
+def test_a_lab_starts_and_resumes_from_a_directory_that_has_been_deleted(home):
+    script = 'mkdir gone; cd gone; rmdir ../gone; "$0" start "$1"'
+    assert directory_in(output("bash", "-ec", script, LABS, NAME, folder=home)) == home / "etcd-labs" / NAME
+    assert f"`labs reset ~/etcd-labs/{NAME}`" in output("bash", "-ec", script, LABS, NAME, folder=home)
+
+
 def test_a_lab_starts_even_if_it_cannot_be_remembered(home):
     (home / "etcd-labs").touch()
     assert "LABS_DIR" in output(LABS, "start", NAME, folder=home / "course")
@@ -203,8 +209,8 @@ def test_a_lab_starts_even_if_it_cannot_be_remembered(home):
 
 def test_students_who_share_an_account_get_their_own_labs(home):
     annas = start_from_a_tutorial(NAME, "--student=anna")
-    # While she's the only student here, she needn't repeat her name.
-    assert start_from_a_tutorial(NAME) == annas
+    status, printed = run(LABS, "start", NAME, folder=home)
+    assert status != 0 and "--student" in printed, "this could be Anna, or the next student"
 
     bens = start_from_a_tutorial(NAME, "--student=../Ben O'Neil")
     assert bens != annas and bens.is_relative_to(home / "etcd-labs")
@@ -220,12 +226,24 @@ def test_students_who_share_an_account_get_their_own_labs(home):
 
 
 def test_a_submission_has_the_students_labs_wherever_they_were_resumed(home):
+    def submit():
+        printed = output(LABS, "submit", "Anna Smith", "course", folder=home)
+        assert "~/etcd-labs/what-happened" in printed
+        reports = json.loads(zipfile.ZipFile(home / "Anna Smith.zip").read("submission.json"))["labs"]
+        return [(report["student"], report["lab"]) for report in reports]
+
     start_from_a_tutorial("what-happened")
-    start_from_a_tutorial(NAME, "--student=ben")
     output(LABS, "start", NAME, "--student=anna", folder=home / "course")
-    output(LABS, "submit", "anna", "course", folder=home)
-    reports = json.loads(zipfile.ZipFile(home / "anna.zip").read("submission.json"))["labs"]
-    assert [(report["student"], report["lab"]) for report in reports] == [("anna", NAME), ("student", "what-happened")]
+    assert submit() == [("anna", NAME), ("student", "what-happened")]
+
+    # Once Ben uses the same account, the lab without a name could be his.
+    start_from_a_tutorial(NAME, "--student=ben")
+    assert submit() == [("anna", NAME)]
+
+
+def test_a_second_copy_under_a_name_points_out_the_first(home):
+    start_from_a_tutorial(NAME)
+    assert f"~/etcd-labs/{NAME}" in output(LABS, "start", NAME, "--student=anna", folder=home / "course")
 
 
 # ---- Nothing is deleted without asking

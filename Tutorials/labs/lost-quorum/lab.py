@@ -1,5 +1,6 @@
 """Lost quorum: two of three members have lost their disks. The student rebuilds the cluster from the third one."""
 
+import shlex
 import shutil
 import signal
 
@@ -197,4 +198,14 @@ def check_membership(lab, survivor, members):
         )
 
 
-LAB = labs.LocalLab(HINTS, start, check)
+class LostQuorumLab(labs.LocalLab):
+    def resume(self, lab):
+        """Warns that step 1 of the task only works while the survivor's original process is running."""
+        super().resume(lab)
+        print(
+            "A member that restarts without quorum doesn't serve any reads. If you haven't tried step 1 of the task\n"
+            f"yet, start over with `labs reset {shlex.quote(lab.directory)}`."
+        )
+
+
+LAB = LostQuorumLab(HINTS, start, check)

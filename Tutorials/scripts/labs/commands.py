@@ -6,6 +6,7 @@ Each takes the options that cli.py parsed and returns an exit status.
 from __future__ import annotations
 
 import os
+import shlex
 import signal
 import sys
 import tempfile
@@ -80,7 +81,7 @@ def list_labs() -> None:
         if not any(lab.name == name for lab in labs):
             print(f"    {name:22} {'not started':17} {topic}")
     for lab in labs:
-        owner = "" if started.belongs_to(lab, started.default_student()) else f" ({lab.student})"
+        owner = "" if started.is_unnamed(lab) else f" ({lab.student})"
         print(f"    {lab.name:22} {describe_state(lab):17} {shell_path(lab.directory)}{owner}")
     report_abandoned_servers()
 
@@ -120,7 +121,9 @@ def start(options: Namespace) -> int:
         lab = existing
         started.remember(lab.directory)
         require_set_up(lab)
-        print(f"Resuming the lab that {lab.student} started earlier. To start over instead, use `labs reset`.")
+        print(f"Resuming the lab that {lab.student} started earlier.")
+        print(f"To start over instead, run `labs reset {shell_path(lab.directory)}`.")
+        print(f"If this lab isn't yours, start your own with `labs start {lab.name} --student NAME`.")
         # Leave a running lab alone, because a member may be down on purpose.
         if lab.is_stopped():
             resume(lab, definition)
@@ -128,6 +131,7 @@ def start(options: Namespace) -> int:
         # Remember it first, so that `labs` can show where to look even if setup fails.
         started.remember(os.path.realpath(directory))
         lab = definition.create(options.lab, student, directory)
+        report_unnamed_copy(lab)
 
     path = shell_path(lab.directory)
     print(f"Your task is in {path}/task.md. To work on it:\n\n    cd {path}; source ./env; less task.md")
@@ -172,6 +176,16 @@ def resume(lab: Lab, definition: Definition) -> None:
         print_member_status(lab, name)
 
 
+def report_unnamed_copy(new: Lab) -> None:
+    """A tutorial starts a lab without --student, so someone who gives their name later may not want a second copy."""
+    for lab in started.all_labs():
+        if lab.name == new.name and lab.directory != new.directory and started.is_unnamed(lab):
+            path = shell_path(lab.directory)
+            print(
+                f"This is a new copy. The one that was started without --student is in {path}: {describe_state(lab)}."
+            )
+
+
 def report_other_running_labs(current: Lab) -> None:
     for lab in started.all_labs():
         is_other = lab.directory != current.directory and started.belongs_to(lab, current.student)
@@ -184,7 +198,8 @@ def stop(options: Namespace) -> int:
     lab, _ = open_lab(options.directory)
     require_host_shell(lab, "stop")
     lab.stop()
-    print(f"The servers are stopped. To restart them, run `labs start {lab.name}`.")
+    student = "" if started.is_unnamed(lab) else f" --student {shlex.quote(lab.student)}"
+    print(f"The servers are stopped. To restart them, run `labs start {lab.name}{student}`.")
     return 0
 
 

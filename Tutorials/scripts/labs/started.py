@@ -42,6 +42,11 @@ def belongs_to(lab: Lab, student: str) -> bool:
     return lab.student.casefold() == student.casefold()
 
 
+def is_unnamed(lab: Lab) -> bool:
+    """Whether the lab was started without --student."""
+    return belongs_to(lab, default_student())
+
+
 def shell_path(directory: str) -> str:
     """Returns an absolute path as the student would type it."""
     home = Path.home().resolve()
@@ -53,9 +58,17 @@ def shell_path(directory: str) -> str:
 # ---- Where a new lab goes
 
 
+def current_directory() -> Path:
+    """A terminal that was left open overnight may be in a scratch directory that has since been deleted."""
+    try:
+        return Path.cwd()
+    except FileNotFoundError:
+        return lasting_directory()
+
+
 def enclosing_lab() -> Lab | None:
     """Returns the lab that the current directory is in. If that's the copy from `labs solve`, returns its original."""
-    for directory in reversed([Path.cwd(), *Path.cwd().parents]):
+    for directory in reversed([current_directory(), *current_directory().parents]):
         if is_workspace(str(directory)):
             return Lab(str(directory))
     return None
@@ -65,7 +78,7 @@ def new_directory(name: str, student: str) -> str:
     """Returns the directory for a lab that's started from the current one."""
     # One lab never goes inside another, where `labs reset` would delete it.
     current_lab = enclosing_lab()
-    parent = Path(current_lab.directory).parent if current_lab else Path.cwd()
+    parent = Path(current_lab.directory).parent if current_lab else current_directory()
 
     is_scratch = any(directory.match(SCRATCH_PATTERN) for directory in [parent, *parent.parents])
     if is_scratch or parent == lasting_directory():
@@ -118,18 +131,15 @@ def all_labs() -> list[Lab]:
 def find(name: str, student: str | None) -> Lab | None:
     """Returns a student's copy of a lab, if they have one.
 
-    Without a student, it's the account's own copy. Someone who has only ever used one name needn't repeat it, but if
-    there are several names, we exit rather than hand out someone else's lab.
+    Without a student, it's the account's own copy. If all copies were started under other names, we can't tell who's
+    asking, so we exit rather than hand out someone else's lab or create a second one.
     """
-    labs = all_labs()
-    copies = [lab for lab in labs if lab.name == name]
+    copies = [lab for lab in all_labs() if lab.name == name]
     own_copies = [lab for lab in copies if belongs_to(lab, student or default_student())]
     if own_copies:
         return own_copies[-1]
     if student or not copies:
         return None
-    if all(belongs_to(lab, copies[-1].student) for lab in labs):
-        return copies[-1]
 
     owners = ", ".join(f"{lab.student} in {shell_path(lab.directory)}" for lab in copies)
     sys.exit(

@@ -32,6 +32,7 @@ from labs.assignments.snapshot import SECTOR_BYTES, has_magic
 from labs.definition import SOLVED
 from labs.grading import files
 from labs.grading.files import Listing, Unreadable
+from labs.lab import Lab
 
 ASSIGNMENTS = ("raft", "challenges", *assignments.NAMES)
 MAX_TEXT_BYTES = 1_000_000
@@ -283,15 +284,28 @@ def lab_report(lab: Path, top: Path) -> LabReport:
 
 
 def reports_from_elsewhere(student: str, reports: list[LabReport]) -> list[LabReport]:
-    """The last result of each lab that the student has started, but that isn't among these reports.
+    """Returns the results of the student's labs that aren't among these reports, and says which labs it considered.
 
     `labs start` resumes a lab wherever it is, so some of the work may be outside the directory that's handed in.
     """
+    own_names = [student, *(report.student for report in reports)]
+    started_labs = started.all_labs()
+
+    def is_named_as_own(lab: Lab) -> bool:
+        return any(started.belongs_to(lab, name) for name in own_names)
+
+    # If other students use this account too, a lab without a name could be anyone's.
+    is_shared = not all(is_named_as_own(lab) or started.is_unnamed(lab) for lab in started_labs)
     elsewhere = {}
-    for lab in started.all_labs():
-        is_own = started.belongs_to(lab, student) or started.belongs_to(lab, started.default_student())
-        if is_own and not any(report.lab == lab.name for report in reports):
+    for lab in started_labs:
+        if any(report.lab == lab.name for report in reports):
+            continue
+        description = f"{lab.student}'s lab in {started.shell_path(lab.directory)}"
+        if is_named_as_own(lab) or (started.is_unnamed(lab) and not is_shared):
+            print(f"Including {description}.")
             elsewhere[lab.name] = lab_report(Path(lab.directory), Path(lab.directory).parent)
+        else:
+            print(f"Leaving out {description}, which wasn't started under your name.")
     return list(elsewhere.values())
 
 
