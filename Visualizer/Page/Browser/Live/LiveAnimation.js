@@ -27,8 +27,8 @@ const relatedMilestoneTime = 15_000;
 /** If a member's history has more revisions than this, we assume that older ones may have been dropped. */
 const longHistoryLength = 100;
 
-/** A new cluster's logs already have a few entries, so the first election's caption says where they come from. */
-const setupExplanation = "The “setup” entries that follow record each member's URLs and the cluster's version";
+/** A new cluster's logs already have a few entries, so captions explain them until a client adds its own. */
+const setupExplanation = "The “setup” entries record each member's URLs and the cluster's version";
 
 /** @type {Packet["type"][]} */
 const electionMessageTypes = ["preVote", "preVoteResp", "vote", "voteResp"];
@@ -167,10 +167,19 @@ export class LiveAnimation extends ClusterAnimation {
     const context = [call ? describeLatency(call, note) : describePreviousMilestone(notes, note)];
     const outage = this.intervalAt("outage", time);
     if (!call && !outage && !note.namesLeader) context.push(this.describeLeader(time));
-    if (notes.length === 1 && note.namesLeader) context.push(setupExplanation);
     if (outage) context.push("Writes are unavailable");
     else if (this.isUnderLoad(time)) context.push("The cluster is under load");
+    else if (this.#isUnused(time)) context.push(setupExplanation);
     return { text: note.texts[0], reasonPrefix: "", reason: context.filter(Boolean).join(". ") };
+  }
+
+  /**
+   * Whether the cluster has a leader, but no client has used it yet.
+   * @param {number} time
+   */
+  #isUnused(time) {
+    const isUsed = this.intervals.some(({ kind, start }) => (kind === "call" || kind === "load") && start <= time);
+    return !isUsed && this.describeLeader(time) !== null;
   }
 
   /**
