@@ -203,6 +203,15 @@ def test_the_sandbox_hurries_while_a_command_or_an_election_is_pending(browser, 
     assert in_flight and max(in_flight) < 5
 
 
+def test_a_survivor_that_keeps_timing_out_does_not_hold_up_a_write_that_will_fail(browser):
+    # n3 has already timed out once, and each retry's caption has a different duration in it.
+    address = "sandbox&seed=13&do=0:timeout+n1&do=1000:kill+n1&do=1000:kill+n2&at=3200"
+    frames = watch(browser, address, ["put x 1"], printed("Error"))
+    print(f"a write to the survivor: {len(frames) * FRAME_SECONDS:.1f} s")
+    assert len({frame["caption"] for frame in frames if "election timeout" in frame["caption"]}) > 2
+    assert len(frames) * FRAME_SECONDS < 15
+
+
 @pytest.mark.parametrize(
     "address, commands",
     [

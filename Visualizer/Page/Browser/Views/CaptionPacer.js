@@ -2,7 +2,8 @@
 //
 // Events often follow each other faster than anyone can read. We can't queue their captions, because a caption has to
 // describe what's on screen. Instead, we estimate each caption's reading time, and slow the animation so that it
-// reaches the next caption no sooner than that. To keep things moving, redundant events get no caption.
+// reaches the next caption no sooner than that. To keep things moving, redundant events get no caption, and a
+// repeated timeout gets no reading time.
 //
 // READ NEXT  FastForward.js
 
@@ -22,7 +23,7 @@ const secondsPerWord = 0.2;
 export class CaptionPacer {
   /**
    * The captions in order, with their times in simulated milliseconds.
-   * @type {{ time: number, caption: Caption }[]}
+   * @type {{ time: number, caption: Caption, isRetry: boolean }[]}
    */
   schedule = [];
   /** The reading time that remains for the caption on screen. It's zero or negative once that's over. */
@@ -37,7 +38,8 @@ export class CaptionPacer {
     this.schedule = [];
     for (const headline of animation.headlines) {
       const time = headline.time / microsecondsPerMillisecond;
-      if (time >= startTime && !isRedundant(headline, animation)) this.schedule.push({ time, caption: headline });
+      if (time < startTime || isRedundant(headline, animation)) continue;
+      this.schedule.push({ time, caption: headline, isRetry: isRetry(headline, animation) });
     }
   }
 
@@ -79,16 +81,30 @@ export class CaptionPacer {
    * @param {string} introduction What to show before the first caption.
    */
   draw({ time, disk }, introduction) {
+    const scheduled = this.schedule[this.nextIndex(time) - 1];
     const caption = disk
       ? { text: disk.change.text, reasonPrefix: "", reason: disk.change.reason ?? "" }
-      : this.schedule[this.nextIndex(time) - 1]?.caption;
+      : scheduled?.caption;
     const node = byID("event-caption");
     const hasChanged = showCaption(node, caption, introduction);
     if (!hasChanged) return;
 
     const wordCount = node.textContent.trim().split(" ").length;
-    this.secondsLeft = secondsToNotice + secondsPerWord * wordCount;
+    const isFamiliar = !disk && scheduled?.isRetry;
+    this.secondsLeft = isFamiliar ? 0 : secondsToNotice + secondsPerWord * wordCount;
   }
+}
+
+/**
+ * Returns whether a member times out again while it's already campaigning. Without a quorum, it does that forever, and
+ * the user has read the same caption before.
+ * @param {BriefStep & HeadlineFact} headline
+ * @param {ClusterAnimation} animation
+ */
+function isRetry({ event, startStep: step, member }, { chapter }) {
+  if (event !== "timeout-fired") return false;
+  const [{ role }] = chapter.at(step, "roles", member);
+  return role === "pre-candidate" || role === "candidate";
 }
 
 /**
