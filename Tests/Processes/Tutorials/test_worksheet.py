@@ -29,7 +29,7 @@ READ_CASES = """[...document.querySelectorAll(".case")].map((section) => {
     const texts = (node, selector) => [...node.querySelectorAll(selector)].map((each) => each.textContent);
     return {
         link: section.querySelector(".setup a").href,
-        address: section.querySelector(".setup samp").textContent,
+        address: section.querySelector(".setup samp")?.textContent,
         commands: texts(section, ".setup code"),
         logs: [...section.querySelectorAll(".logs tr")].map((row) => texts(row, "td")),
         predictions: [...section.querySelectorAll(".predictions tr")].map((row) =>
@@ -111,8 +111,10 @@ def observe(prediction, before, after):
             return {"Yes" if after.acknowledges("put x 1") else "No"}
         case "1b":
             return {"Yes" if after.member("n4")["role"] == "leader" else "No"}
-        case "2b" | "7a":
+        case "2b" | "7b" | "8a":
             return set(before.winners(prediction["choices"])) or {"None"}
+        case "2c":
+            return {"It's acknowledged" if after.then("timeout n3").acknowledges("put x 1") else "It keeps waiting"}
         case "3":
             roles = {"leader": "The leader", "candidate": "A candidate", "follower": "A follower"}
             return {roles[after.member("n1")["role"]]}
@@ -120,9 +122,15 @@ def observe(prediction, before, after):
             return {"It's acknowledged" if after.acknowledges("put x 1") else "It keeps waiting"}
         case "6b":
             return {"Yes" if after.acknowledges("put y 1 --endpoints=n3") else "No"}
-        case "7b":
-            return set.union(*before.winners(everyone).values()) or {"None"}
+        case "7a":
+            return {f"{key}=1" for key in "abc" if after.acknowledges(f"put {key} 1")}
         case "7c":
+            return set.union(*after.winners(everyone[2:]).values())
+        case "8b":
+            writes = [kinds for command, kinds in before.state()[1].items() if command.startswith("put")]
+            assert writes == [["timeout"]] * 3, "the case says that they've all timed out"
+            return set.union(*before.winners(everyone).values()) or {"None"}
+        case "8c":
             return set.intersection(*before.winners(everyone).values()) or {"None"}
 
 
@@ -142,8 +150,6 @@ def check_cases(worksheet, page, open_case):
             run = open_case(browser, case)
             if case["logs"]:
                 assert run.logs() == case["logs"]
-                outputs = run.state()[1]
-                assert all(outputs[command] == ["timeout"] for command in case["commands"] if "put" in command)
 
             for prediction in case["predictions"]:
                 checked = run.then(*prediction["commands"])
@@ -159,18 +165,28 @@ def test_each_link_sets_up_what_its_commands_say(worksheet):
         path, _, fragment = case["link"].partition("#")
         fields = parse_qsl(fragment)
         assert path == f"file://{CHECKOUT}/Visualizer/Pictures/cluster.html"
+        if "address" not in case:
+            continue  # It's too long to type.
         assert [value.partition(":")[2] for name, value in fields if name == "do"] == ["timeout n1", *case["commands"]]
         assert set(parse_qsl(case["address"])) <= {("members", "3"), *fields}
 
 
-@pytest.mark.compilers
-def test_the_answer_key_is_right_for_each_link(worksheet):
-    check_cases(worksheet, built_page(), lambda browser, case: Run.at(browser, case["link"]))
+def follow_link(browser, case):
+    return Run.at(browser, case["link"])
+
+
+def type_commands(browser, case):
+    if "address" not in case:
+        return follow_link(browser, case)
+    return Run.at(browser, case["address"]).then(*case["commands"])
+
+
+@pytest.mark.parametrize("open_case", [follow_link, pytest.param(type_commands, marks=pytest.mark.prerelease)])
+def test_the_answer_key_is_right_for_the_page_that_students_get(worksheet, open_case):
+    check_cases(worksheet, f"{CHECKOUT}/Visualizer/Pictures/cluster.html", open_case)
 
 
 @pytest.mark.prerelease
-def test_the_answer_key_is_right_for_a_student_who_types_the_cases_into_the_published_page(worksheet):
-    def type_case(browser, case):
-        return Run.at(browser, case["address"]).then(*case["commands"])
-
-    check_cases(worksheet, f"{CHECKOUT}/Visualizer/Pictures/cluster.html", type_case)
+@pytest.mark.compilers
+def test_the_answer_key_is_right_for_the_next_release_of_the_page(worksheet):
+    check_cases(worksheet, built_page(), follow_link)
