@@ -213,16 +213,15 @@ def test_a_survivor_that_keeps_timing_out_does_not_hold_up_a_write_that_will_fai
 
 
 @pytest.mark.parametrize(
-    "address, commands",
+    "address, commands, rate",
     [
-        ("sandbox", ["lease grant 2", "put x 1 --lease=last", "watch x"]),
-        ("sandbox", ["isolate n3"]),
-        ("sandbox&style=manual", ["kill n1", "put x 1"]),
-        ("challenge=majority", ["pause n1", "put x 1 --endpoints=n1"]),
+        ("sandbox", ["lease grant 2", "put x 1 --lease=last", "watch x"], IDLE_RATE),
+        ("sandbox", ["isolate n3"], IDLE_RATE),
+        ("sandbox&style=manual", ["kill n1", "put x 1"], IDLE_RATE),
+        # This write will time out. A repair challenge always plays three times as fast.
+        ("challenge=undo", ["pause n1", "pause n2", "pause n3", "put x 1"], 3 * IDLE_RATE),
     ],
 )
-def test_an_idle_cluster_and_a_challenge_keep_their_pace(browser, address, commands):
-    frames = watch(browser, address, commands, "sandbox.time > 4000")
-    assert (
-        max(after["time"] - frame["time"] for frame, after in zip(frames, frames[1:])) < (IDLE_RATE + 1) * FRAME_SECONDS
-    )
+def test_an_idle_cluster_and_a_challenge_keep_their_pace(browser, address, commands, rate):
+    frames = watch(browser, address, commands, "sandbox.time > sandbox.arrivalTime + 3000")
+    assert max(after["time"] - frame["time"] for frame, after in zip(frames, frames[1:])) < (rate + 1) * FRAME_SECONDS
