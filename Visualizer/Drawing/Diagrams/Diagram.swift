@@ -48,6 +48,9 @@ package struct Diagram: Sendable {
     package var text: TextPage
     /// The facts that the diagram asserts. Tests check them against what really happened in the simulator.
     package var claims: [Claim] = []
+    /// Which commands or options show more. `text` already ends with these. The canvas doesn't have them, because an
+    /// image ends up on a slide, so whoever saves one prints them on the terminal.
+    package var hints: [String] = []
     /// The same diagram in Mermaid syntax, or nil if this kind of diagram has no Mermaid form.
     var mermaid: String?
 
