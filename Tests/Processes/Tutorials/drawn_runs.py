@@ -45,7 +45,7 @@ NOTHING_TO_DRAW = re.compile(r"there is no (cluster|episode)|no key changes|no r
 
 COMMAND = r"(?P<verb>put|get|delete) (?!via )(?P<key>[^\s:`]+)(?: (?!via )(?P<argument>[^:`;\n]+?))?"
 #: How a timeline and an episode's headline report a request.
-TIMELINE_REPLY = re.compile(rf"{COMMAND}(?: via \S+)?: (?P<result>.+?)(?: after [\d.]+ m?s)?(?=;| \(\+|$)", re.M)
+TIMELINE_REPLY = re.compile(rf"{COMMAND}(?: via \S+)?: (?P<result>.+?)(?: after [\d.]+ m?s)?(?=;| \((?:\+|lost|not in cluster)|$)", re.M)
 HEADLINE_REPLY = re.compile(rf"`{COMMAND}` (?:returned )?`?(?P<result>.+?)`? (?:in|after) [\d.]+ [mµ]?s")
 SUCCESS = r"succeeded|OK|revision \d+|no such key"
 FAILURE = r"failed.*|an error|client gave up"
@@ -66,7 +66,7 @@ class Recording:
         self.records = directory / "records"
         #: The value for ETCD_PROGRAMS.
         self.binaries = str(directory / "bin")
-        #: The text of each cluster's timeline, once the runs have been checked.
+        #: The text of each cluster's timeline and then the whole run's, once the runs have been checked.
         self.timelines = []
 
         Path(self.binaries).mkdir()
@@ -231,6 +231,10 @@ class Run:
                 break
             self.timelines.append(cluster.timeline)
             yield from (f"cluster {number}: {problem}" for problem in cluster.problems())
+
+        self.timelines.append(visualize("timeline", "--width", 400, "--from", *self.traces))
+        if ACCUSATION.search(self.timelines[-1]):
+            yield f"this reports a violation that didn't happen:\n{self.timelines[-1]}"
         yield from self.explanation_problems()
 
     def first_recovery(self):

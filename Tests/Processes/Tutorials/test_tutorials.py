@@ -14,8 +14,8 @@ MARKS = {"12": pytest.mark.programs, "18": pytest.mark.programs, "21": [pytest.m
 NAMES = [page.removeprefix("tutorials/") for page in PAGES if page.startswith("tutorials/")]
 #: What the timelines of the recovery tutorials must say. CI draws these two, and the pre-release check draws them all.
 LOSSES = {
-    "06": "Restored to revision 3. The 2 writes that were acknowledged after that revision are lost.",
-    "07": "that it didn't have",
+    "06": "A restore lost 3 acknowledged writes. Writes were unavailable for about",
+    "07": "Forcing a new cluster lost",
 }
 
 
@@ -35,7 +35,7 @@ def test_a_tutorial_shows_what_happens(name):
         return
     with drawing() as recording:
         check_page(f"tutorials/{name}", ETCD_PROGRAMS=recording.binaries)
-    assert LOSSES[name[:2]] in " ".join(recording.timelines[0].split())
+    assert LOSSES[name[:2]] in " ".join(recording.timelines[-1].split())
 
 
 @pytest.mark.parametrize(
@@ -59,4 +59,4 @@ def test_a_tutorial_can_be_resumed_in_a_new_terminal_at_any_block(name):
 def test_the_kubernetes_tutorial_is_drawn_truthfully():
     with drawing() as recording:
         check_page("tutorials/21-kubernetes.md", ETCD_PROGRAMS=recording.binaries)
-    assert "Restored to revision" in " ".join(recording.timelines)
+    assert "restored to revision" in " ".join(recording.timelines)

@@ -130,9 +130,9 @@ class Prompt:
         except AssertionError as error:
             raise AssertionError(f"{error}:\n{outputs[-1]}") from error
 
-    def live(self):
-        """Fetches the replay that the live page is showing."""
-        address = re.search(r"http://\S+token=\w+", self.greeting)[0].replace("/?", "/data?details=1&")
+    def live(self, at=""):
+        """Fetches the replay that the live page is showing, now or when it's rewound to a time in milliseconds."""
+        address = re.search(r"http://\S+token=\w+", self.greeting)[0].replace("/?", f"/data?details=1&at={at}&")
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
             address, timeout=10 * PATIENCE
         ) as response:

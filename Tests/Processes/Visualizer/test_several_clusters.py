@@ -1,10 +1,12 @@
 """test_several_clusters.py: draws runs in which one cluster ends and another begins.
 
 A restored, forced or newly founded cluster reuses the old one's terms, indexes, revisions and IDs. The diagrams must
-keep the two apart, and the sentence about the boundary must agree with what the client saw. The opposite matters as
-much: a member that rejoins its cluster must not split the run, or a real violation could hide behind the split.
+keep the two apart, except for the timeline, which shows both. What they say was lost must agree with what the client
+saw. The opposite matters as much: a member that rejoins its cluster must not split the run, or a real violation could
+hide behind the split.
 """
 
+import html
 import pathlib
 import re
 import shutil
@@ -12,6 +14,7 @@ import time
 
 import pytest
 from piped_prompt import Prompt, flat
+from timeline_rows import parse
 
 from harness.api import pb
 from harness.members import Cluster, retry, wait_for
@@ -27,9 +30,9 @@ DIAGRAMS = ["timeline", "election", "write", "read", "mvcc"]
 class Run:
     """A traced cluster, and a client that remembers the revisions of its acknowledged writes."""
 
-    def __init__(self, size=3):
+    def __init__(self, size=3, flags=()):
         self.traces = pathlib.Path(snapshots.folder())
-        self.cluster = Cluster(["ours"] * size, flags=[f"--trace-dir={self.traces}"]).start()
+        self.cluster = Cluster(["ours"] * size, flags=[*flags, f"--trace-dir={self.traces}"]).start()
         self.members = self.cluster.members
         self.acknowledged = []
 
@@ -69,6 +72,22 @@ class Run:
 
     def draw(self, *words):
         return flat(printed(*words, "--from", self.traces, "--width=200"))
+
+    def rows(self):
+        """Returns the rows of the whole run's timeline, which must have at least two lanes."""
+        return parse(printed("timeline", "--from", self.traces, "--width=400"))
+
+    def lost_values(self):
+        """Returns the values of the puts that the timeline marks as lost, once we know that the image agrees."""
+        values = re.findall(r"put color (\w+)[^:(]*: revision [^(:]*\(lost\)", self.draw("timeline"))
+        labels = self.image_labels()
+        struck_out = [label.split()[2] for label, following in zip(labels, labels[1:]) if following == "(lost)"]
+        assert struck_out == values, labels
+        return values
+
+    def image_labels(self, *words):
+        svg = printed("timeline", "--from", self.traces, "--format=svg", *words)
+        return [html.unescape(text) for text in re.findall("<text[^>]*>([^<]*)", svg)]
 
     def check_is_consistent(self, *words):
         """Draws every kind of diagram, and returns the timeline."""
@@ -123,17 +142,31 @@ def forced_run():
 def test_a_restore_starts_a_second_cluster(tool):
     run = restored_run(tool=tool)
     boundary = (
-        f"Restored to revision {run.backup_revision}. "
-        f"The {run.lost} writes that were acknowledged after that revision are lost."
+        f"Cluster 2 was restored to revision {run.backup_revision}. "
+        f"Cluster 1 had acknowledged {run.lost} later writes, which are lost."
     )
     timeline = run.check_is_consistent()
-    assert boundary in timeline and "cluster 2 of 2" in timeline and "--cluster 1" in timeline, timeline
-    for diagram in DIAGRAMS:
+    title = f"A restore lost {run.lost} acknowledged writes. Writes were unavailable for about"
+    assert timeline.startswith(title) and boundary in timeline, timeline
+    assert run.lost_values() == ["green", "yellow"]
+
+    # The backup ends between two writes, and the outage lasts from the old cluster's end until the new one's leader.
+    rows = run.rows()
+    story = ["put color blue", "the backup ends here", "put color green", "cluster 2: .* restored", "put color red"]
+    positions = [next(index for index, row in enumerate(rows) if re.match(step, row.note)) for step in story]
+    assert positions == sorted(positions) and list(rows[0].lanes) == [member.name for member in run.members], timeline
+    assert rows[positions[3]].is_outage and not any(row.episodes for row in rows[: positions[3]]), timeline
+    assert not next(row for row in rows if re.match("put color red.*revision", row.note)).is_outage, timeline
+
+    # Every other diagram shows the new cluster, and says whose writes were lost.
+    for diagram in DIAGRAMS[1:]:
         text = run.draw(diagram)
-        assert boundary in text and not re.search("green|yellow", text), text
+        assert boundary in text and "--cluster 1" in text and not re.search("green|yellow", text), text
+    assert "green" not in run.draw("timeline", "--cluster=2")
 
     # The first cluster is still there, and knows nothing of `red`.
-    assert boundary in run.check_is_consistent("--cluster=1")
+    old_timeline = run.check_is_consistent("--cluster=1")
+    assert boundary in old_timeline and "color red" not in old_timeline, old_timeline
     revisions = run.draw("mvcc", "--cluster=1")
     assert "is `yellow` at revision" in revisions and not re.search(r"\bred\b", revisions), revisions
     assert "this run has 2 clusters" in visualizer("timeline", run.traces, "--cluster=3", status=1).stderr
@@ -150,8 +183,9 @@ def test_a_restore_starts_a_second_cluster(tool):
 def test_a_bumped_restore_counts_from_the_backups_revision():
     run = restored_run(["--bump-revision=1000", "--mark-compacted"], size=1)
     timeline = run.draw("timeline")
-    assert f"Restored to revision {run.backup_revision}, and bumped to {run.backup_revision + 1000}." in timeline
-    assert f"The {run.lost} writes that were acknowledged after revision {run.backup_revision} are lost." in timeline
+    assert f"restored to revision {run.backup_revision}, and bumped to {run.backup_revision + 1000}." in timeline
+    assert f"the backup ends here, at revision {run.backup_revision}" in timeline, timeline
+    assert run.lost_values() == ["green", "yellow"]
 
 
 def test_clusters_with_the_same_ids_can_have_separate_trace_directories():
@@ -170,10 +204,7 @@ def test_clusters_with_the_same_ids_can_have_separate_trace_directories():
     run.stop()
     for sources in (old_traces, run.traces), (run.traces, old_traces):
         text = flat(printed("timeline", *sources))
-        assert "The 1 write that was acknowledged after that revision is lost." in text and "cluster 2 of 2" in text, (
-            text
-        )
-        assert not re.search("incomplete|green", text), text
+        assert text.startswith("A restore lost 1 acknowledged write.") and "incomplete" not in text, text
 
 
 @pytest.mark.parametrize("is_killed", [False, True])
@@ -197,8 +228,9 @@ def test_going_back_to_the_old_directory_resumes_the_old_cluster(is_killed):
     time.sleep(0.3)
     run.stop()
     timeline = run.check_is_consistent()
-    assert "cluster 1 of 2" in timeline and "ran again afterward" in timeline, timeline
-    assert not re.search(r"\bred\b|lost", timeline), timeline
+    assert timeline.startswith("A restored cluster was given up") and "lost" not in timeline, timeline
+    assert re.search(r"put color red[^(]*revision[^(]*\(cluster 2\)", timeline), timeline
+    assert "cluster 1 of 2" in run.draw("mvcc")
 
 
 @pytest.mark.parametrize("is_killed", [False, True])
@@ -223,7 +255,7 @@ def test_going_back_after_starting_on_an_empty_directory_resumes_the_old_cluster
     assert run.get() == "blue"
     run.stop()
     timeline = run.check_is_consistent()
-    assert "cluster 1 of 2" in timeline and "ran again afterward" in timeline and "lost" not in timeline, timeline
+    assert timeline.startswith("A new, empty cluster was given up") and "lost" not in timeline, timeline
     assert "blue" not in run.draw("timeline", "--cluster=2")
 
 
@@ -252,33 +284,38 @@ def test_a_rollback_that_no_trace_records_is_not_blamed_on_raft(how):
     run.put("red")
     assert run.get() == "red"
     run.stop()
-    assert "don't fit together" in run.check_is_consistent()
+    timeline = run.check_is_consistent()
+    assert "don't fit together" in timeline and run.lost_values() == ["green"], timeline
+    assert timeline.startswith("Going back to older data lost 1 acknowledged write."), timeline
 
 
 def test_the_count_of_lost_writes_is_only_exact_if_the_traces_prove_it():
     run = Run(1)
+    count = r"had acknowledged ((?:at least )?\d+) later write"
 
-    def restore_and_count(backup):
+    def restore_and_count(backup, number):
         run.stop()
         run.restore(backup)
         run.start()
-        return wait_for(lambda: re.search(r"(The|At least) (\d+) write", run.draw("timeline")), "a count").groups()
+        return wait_for(lambda: re.search(count, run.draw("timeline", "--cluster", number)), "a count")[1]
 
     run.put("blue")
     older, _ = run.back_up()
     run.put("green")
     newer, _ = run.back_up()
     run.put("yellow")
-    assert restore_and_count(newer) == ("The", "1")
+    assert restore_and_count(newer, 2) == "1"
 
     # An older backup also lacks what the first restore had kept.
     run.put("red")
-    assert restore_and_count(older) == ("The", "3")
+    assert restore_and_count(older, 3) == "3"
+    assert run.lost_values() == ["green", "yellow", "red"]
 
     # Every cluster so far has had a revision 3, and the traces don't say which one this backup is from.
     run.put("pink")
     run.put("white")
-    assert restore_and_count(newer) == ("At least", "1")
+    assert restore_and_count(newer, 4) == "at least 1"
+    assert "The backup could be from any of clusters 1, 2 and 3" in run.draw("timeline")
 
     # Here, a boot without a trace acknowledges one of the two writes.
     run = Run(1)
@@ -289,7 +326,7 @@ def test_the_count_of_lost_writes_is_only_exact_if_the_traces_prove_it():
         run.cluster.flags = flags
         run.start()
         run.put("green")
-    assert restore_and_count(backup) == ("At least", "1")
+    assert restore_and_count(backup, 2) == "at least 1"
 
 
 def test_an_empty_member_that_starts_before_the_restored_ones_is_in_their_cluster():
@@ -305,7 +342,7 @@ def test_an_empty_member_that_starts_before_the_restored_ones_is_in_their_cluste
     empty.wait_until_ready()
     run.stop()
     timeline = run.draw("timeline")
-    assert "cluster 2 of 2" in timeline and "Restored to revision" in timeline, timeline
+    assert "Cluster 2 was restored to revision" in timeline and "cluster 3" not in timeline, timeline
 
 
 def test_a_forced_cluster_does_not_inherit_a_write_that_it_missed():
@@ -318,8 +355,8 @@ def test_a_forced_cluster_does_not_inherit_a_write_that_it_missed():
     assert run.get(survivor) == "red"
     survivor.stop()
     timeline = run.check_is_consistent()
-    assert "The 1 acknowledged write that it didn't have is lost." in timeline, timeline
-    assert "cluster 2 of 2" in timeline and "Unknown" not in timeline, timeline
+    assert timeline.startswith("Forcing a new cluster lost 1 acknowledged write.") and run.lost_values() == ["green"]
+    assert not re.search("cluster 3|Unknown|backup", timeline), timeline
     assert "green" not in run.draw("mvcc")
 
     run.forget_how_members_started()
@@ -336,7 +373,7 @@ def test_writes_are_not_lost_while_a_forced_cluster_still_has_them():
     assert run.get(survivor) == "blue"
     run.stop([stray, survivor])
     timeline = run.draw("timeline", "--cluster=3")
-    assert "Founded as a new cluster" in timeline and "lost" not in timeline, timeline
+    assert "Cluster 3 started over" in timeline and "lost" not in timeline, timeline
 
 
 def test_joining_a_member_that_was_forced_without_a_trace_starts_another_cluster():
@@ -377,7 +414,7 @@ def test_forcing_a_cluster_while_the_old_one_runs_is_reported():
     run.stop()
     for choice in "--cluster=1", "--cluster=2":
         timeline = run.check_is_consistent(choice)
-        assert "two clusters ran at once" in timeline and "It lacks 1 acknowledged write" in timeline, timeline
+        assert "clusters 1 and 2 ran at the same time" in timeline and "It lacks 1 acknowledged write" in timeline, timeline
 
 
 def test_members_restored_from_different_backups_are_one_cluster_that_says_so():
@@ -393,7 +430,7 @@ def test_members_restored_from_different_backups_are_one_cluster_that_says_so():
     run.stop()
     timeline = run.draw("timeline")
     assert f"different backups, at revisions {first_revision} and {second_revision}." in timeline, timeline
-    assert "cluster 2 of 2" in timeline
+    assert "cluster 3" not in timeline
 
 
 def test_a_member_that_is_restored_by_mistake_does_not_hide_the_running_cluster():
@@ -407,7 +444,9 @@ def test_a_member_that_is_restored_by_mistake_does_not_hide_the_running_cluster(
     time.sleep(0.3)
     run.put("green")
     run.stop()
-    assert "cluster 1 of 2" in run.draw("timeline") and "`green` now" in run.draw("mvcc")
+    assert "cluster 1 of 2" in run.draw("mvcc") and "`green` now" in run.draw("mvcc")
+    timeline = run.draw("timeline")
+    assert timeline.startswith("A restored cluster ran beside the old one") and "lost" not in timeline, timeline
     assert "--cluster 1" in visualizer("mvcc", run.traces, "--cluster=2", status=1).stderr
 
 
@@ -424,7 +463,7 @@ def test_late_founders_and_replacements_stay_in_their_cluster():
     late = run.members[2].spawn()
     wait_for(late.known_members, "the late member to start")
     late.stop()
-    assert "cluster 2 of 2" in run.draw("timeline")
+    assert "cluster 2 of 2" in run.draw("election")
 
     run.cluster.flags.append("--strict-reconfig-check=false")
     run.start()
@@ -432,7 +471,8 @@ def test_late_founders_and_replacements_stay_in_their_cluster():
     run.cluster.add("ours")
     run.put("red")
     run.stop()
-    assert "cluster 2 of 2" in run.draw("timeline")
+    assert "cluster 2 of 2" in run.draw("election")
+    assert list(run.rows()[0].lanes) == sorted([late.name, *(member.name for member in run.cluster.members)])
 
 
 def test_wiped_members_that_rejoin_do_not_hide_a_violation():
@@ -447,7 +487,7 @@ def test_wiped_members_that_rejoin_do_not_hide_a_violation():
         shutil.rmtree(member.directory)
     run.start(wiped)
     assert run.get(wiped[0]) is None
-    assert "Founded as a new cluster" in run.draw("timeline")
+    assert "Cluster 2 started over" in run.draw("timeline")
 
     # Once the third one talks to them, it's all one cluster, which has lost an acknowledged write.
     kept.spawn()
@@ -459,16 +499,21 @@ def test_a_long_run_is_split_in_the_same_way():
     run = Run(1)
     run.put("blue")
     backup, revision = run.back_up()
+    written = 0
     while sum(path.stat().st_size for path in run.traces.glob("*.ndjson")) < 7_000_000:
-        for _ in range(200):
+        for _ in range(100):
             run.members[0].ask("Put", pb.PutRequest(key=b"color", value=b"green"), timeout=60)
+            run.members[0].ask("Put", pb.PutRequest(key=b"load/1"), timeout=60)
+            written += 2
     run.stop()
     run.restore(backup)
     run.start()
     run.put("red")
     assert run.get() == "red"
     run.stop()
-    assert f"Restored to revision {revision}." in run.check_is_consistent()
+    timeline = run.check_is_consistent()
+    assert f"restored to revision {revision}." in timeline and f"lost at least {written} acknowledged" in timeline
+    assert f"{written} writes lost" in run.image_labels()
     assert "green" not in run.draw("write") and "green" in run.draw("write", "--cluster=1")
 
 
@@ -482,10 +527,112 @@ def test_wiping_every_member_of_a_playground_founds_a_new_cluster():
         prompt.until("get color", "red")
 
         timeline = flat(prompt.type("draw"))
-        assert "Founded as a new cluster" in timeline and "--cluster 1" in timeline, timeline
-        assert not re.search("violat|green", timeline), timeline
+        assert timeline.startswith("Starting over without data lost") and "violat" not in timeline, timeline
+        assert re.search(r"put color green[^(]*\(lost\).*put color red", timeline), timeline
         old_timeline = flat(prompt.type("draw --cluster 1"))
         assert "green" in old_timeline and "color red" not in old_timeline, old_timeline
 
-        strip = str(prompt.live().timeline)
-        assert "Founded as a new cluster" in strip and "green" not in strip, strip
+        # The live page's strip goes on through the wipe, and rewinding it shows the old cluster's keys.
+        strip = prompt.live().timeline
+        [lost] = [item for item in strip if item["style"] == "lost"]
+        [boundary] = [item for item in strip if "Cluster 2 started over" in str(item["texts"])]
+        assert "green" in lost["texts"][0] and 0 < lost["start"] < boundary["start"], strip
+        assert any(item["kind"] == "outage" and item["start"] < boundary["start"] < item["end"] for item in strip)
+        assert "green" not in str(prompt.live().chapter)
+        assert "green" in str(prompt.live(at=max(0, lost["start"] // 1000 - 50)).chapter)
+
+
+# ---- The timeline of the whole run
+
+
+def test_a_drill_beside_a_serving_cluster_has_no_outage_and_loses_nothing():
+    run = Run(1)
+    run.put("blue")
+    backup, _ = run.back_up()
+    run.put("green")
+
+    # The drill uses the same name, so it needs a lane of its own. While it runs, the idle member records nothing.
+    drill = Cluster(["ours"], flags=[f"--trace-dir={run.traces}"])
+    pathlib.Path(drill.members[0].directory).mkdir(exist_ok=True)
+    run.restore(backup, drill.members)
+    drill.start()
+    run.put("pink", drill.members[0])
+    timeline = wait_for(lambda: "pink: revision" in (text := run.draw("timeline")) and text, "the drill's write")
+    assert not re.search(r"lost|were unavailable|crashes", timeline), timeline
+
+    time.sleep(0.3)
+    run.stop(drill.members)
+    time.sleep(1.1)
+    run.put("red")
+    run.stop()
+    timeline = run.draw("timeline")
+    assert timeline.startswith("A restored cluster ran beside the old one, which kept serving."), timeline
+    assert not re.search("lost|were unavailable", timeline), timeline
+    name = run.members[0].name
+    rows = run.rows()
+    assert list(rows[0].lanes) == [name, f"{name}(2)"] and not any(row.is_outage for row in rows[:-2]), timeline
+    assert any(all("█" in cell for cell in row.lanes.values()) for row in rows), timeline
+    assert "`red` now" in run.draw("mvcc")
+
+
+def test_successive_restores_add_up_and_a_killed_cluster_ends_at_its_last_event():
+    run = Run(1)
+    for *kept, lost in ("blue", "green"), ("red", "white", "pink"):
+        for value in kept:
+            run.put(value)
+        backup, _ = run.back_up()
+        run.put(lost)
+        wait_for(lambda lost=lost: re.search(f"{lost}: revision", run.draw("timeline")), "the put to be traced")
+        run.members[0].kill()
+        time.sleep(0.2)
+        run.restore(backup)
+        run.start()
+    run.stop()
+
+    timeline = run.draw("timeline")
+    assert re.match(r"2 recoveries lost (at least )?2 acknowledged writes in all\. Writes were unavailable", timeline)
+    assert run.lost_values() == ["green", "pink"], timeline
+    assert timeline.count("the backup ends here") == timeline.count("crashes") == 2, timeline
+
+
+def test_a_survivor_that_reaches_nobody_has_not_rejoined():
+    run = Run()
+    survivor = run.cluster.followers()[0]
+    others = [member for member in run.members if member is not survivor]
+    run.put("blue")
+    survivor.stop()
+    run.put("green")
+    run.stop(others)
+    wait_for(survivor.spawn().known_members, "the survivor to start")
+    wait_for(lambda: "restarts" in run.draw("timeline"), "the restart to be traced")
+    labels = " ".join(run.image_labels())
+    assert "rejoined" not in labels and "Writes are unavailable at the end" in labels, labels
+
+    # Once quorum is back it has, and the election's headline must not make the outage sound as short as the vote.
+    time.sleep(1.5)
+    run.start(others[:1])
+    assert run.get(survivor) == "green"
+    wait_for(lambda: f"{survivor.name} rejoined" in " ".join(run.image_labels()), "the survivor to rejoin")
+    headline = run.draw("election")
+    outage = re.search(r"was elected[^.]*(?:\.\d[^.]*)?\. Writes were unavailable for about ([\d.]+) s", headline)
+    assert outage and float(outage[1]) >= 1.5, headline
+
+
+def test_a_timeline_from_logs_names_a_leader_whose_term_was_used_before_the_restore():
+    run = Run(1, flags=["--log-level=info"])
+    [first] = run.members
+    run.put("blue")
+    backup, _ = run.back_up()
+    run.stop()
+    other = Cluster(["ours", "ours"], flags=["--log-level=info"])
+    second = other.members.pop()
+    other.introduce(second, [second], "new")
+    pathlib.Path(second.directory).mkdir(exist_ok=True)
+
+    # Each restored cluster elects its leader in term 2, just as the first one did.
+    for member in second, first:
+        run.restore(backup, [member])
+        run.start([member])
+        run.stop([member])
+    timeline = flat(printed("timeline", first.log, second.log))
+    assert timeline.startswith(f"{first.name} was leader, then {second.name}, then {first.name}."), timeline

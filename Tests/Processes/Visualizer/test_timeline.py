@@ -5,6 +5,7 @@ caught up. test_true_headlines.py checks the timelines of random runs.
 """
 
 import dataclasses
+import html
 import re
 import resource
 import subprocess
@@ -184,6 +185,35 @@ def test_the_latest_episode_is_drawn_unless_a_member_or_key_is_named(scripted):
         printed("replication", "n1", "--from", scripted.directory),
     )
     assert scripted.type("draw 999").startswith("Error:")
+
+
+def test_every_fault_has_its_caption_on_one_slide(scripted):
+    svg = printed("timeline", "--from", scripted.directory, "--format", "svg")
+    text = flat(" ".join(re.findall("<text[^>]*>([^<]*)", html.unescape(svg))))
+    for caption in ["The leader n. crashed", "n. was paused", "partitioned n.", "lost the link", "disk slowed by 20 ms"]:
+        assert re.search(caption, text), text
+    assert "the time axis is compressed" in text, text
+
+
+def test_a_slow_disk_shows_in_the_latency_of_a_load(prompt):
+    prompt.type("load")
+    time.sleep(1)
+    for name in prompt.names:
+        prompt.until(f"slow-disk {name} 300", "^(?!.*Error)")
+
+    def slow_write_count():
+        """Counts the blue dots that are above the grid line for 100 ms."""
+        dot = printed("timeline", "--from", prompt.directory, "--format", "dot")
+        line = re.search(r'pos="[^,]+,([^"]+)".*label="100 ms', dot)
+        heights = re.findall(r'pos="[^,]+,([^"]+)".*shape=circle.*#0072B2', dot)
+        return line and sum(float(height) > float(line[1]) for height in heights)
+
+    wait_for(lambda: (slow_write_count() or 0) >= 3, "slow writes in the latency plot")
+    prompt.type("load stop")
+
+    # On a busy machine, writes can be so slow beforehand that the change isn't worth a note.
+    if CHECKS_TIMING:
+        row_of(prompt, r"load: median write latency goes from .* to \d{3} ms")
 
 
 # ---- Leases, locks, watches and timeouts
@@ -383,7 +413,7 @@ def test_the_playground_saves_every_format(scripted, extension, signature):
 
 @pytest.mark.parametrize(
     ("picture", "title", "caption", "label"),
-    [("timeline", "Writes were", "Open an episode", "n3"), ("write", "succeeded", "request reached", "fsync")],
+    [("timeline", "Writes were", "was elected", "n3"), ("write", "succeeded", "request reached", "fsync")],
 )
 def test_a_figure_has_no_title_or_captions(scripted, picture, title, caption, label):
     for options in ([], ["--figure"]):

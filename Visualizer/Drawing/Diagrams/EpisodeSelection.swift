@@ -42,13 +42,15 @@ extension DiagramRequest {
             switch kind {
             case .election, .replication: true
             case .mvcc: false
-            case .write, .read, .timeline: !names.members(called: subject).isEmpty
+            case .write, .read: !names.members(called: subject).isEmpty
+            case .timeline: history.wholeRun.contains { !MemberNames($0).members(called: subject).isEmpty }
             }
-        if isMember {
+        if isMember, kind == .timeline {
+            filter.members = [subject]
+        } else if isMember {
             var memberFilter = Filter()
             memberFilter.members = [subject]
             subjects = try memberFilter.chosenMembers(names)
-            if kind == .timeline { filter.members = [subject] }
         } else {
             prefersWholeKey = !subject.hasSuffix("*")
             filter.keys = [prefersWholeKey ? subject : String(subject.dropLast())]

@@ -4,7 +4,8 @@
 // reported when it started, such as "n3", and only fall back to the ID if the traces have no name for it.
 //
 // Names aren't always unique. A member that's removed and added again gets a new ID, but often keeps its name. We tell
-// the two apart by appending the start of each ID, as in "n3:52db".
+// the two apart by appending the start of each ID, as in "n3:52db". If two clusters use a name at the same time, a
+// timeline that shows both appends the later cluster's number, as in "n3(2)".
 
 package import Identifiers
 package import TraceModel
@@ -17,16 +18,15 @@ package struct MemberNames: Sendable {
     private static let maxLengthWithDomain = 16
 
     /// All members in the traces, sorted by name. Diagrams show them in this order.
-    package let members: [MemberID]
+    package private(set) var members: [MemberID]
     private var names: [MemberID: String]
-    /// The names that belong to more than one member.
-    private let ambiguousNames: Set<String>
+    /// What we append to the names that belong to more than one member.
+    private var suffixes: [MemberID: String] = [:]
 
     /// Uses the given names, which are assumed to be unique.
     package init(_ names: [MemberID: String]) {
         self.names = names
         members = names.sorted { $0.value < $1.value }.map(\.key)
-        ambiguousNames = []
     }
 
     /// Uses the names recorded in the traces.
@@ -35,19 +35,43 @@ package struct MemberNames: Sendable {
         self.names = names
         members = history.members.sorted { left, right in (names[left] ?? "", left) < (names[right] ?? "", right) }
 
-        var memberCounts: [String: Int] = [:]
-        for name in names.values { memberCounts[name, default: 0] += 1 }
-        ambiguousNames = Set(memberCounts.filter { $0.value > 1 }.keys)
+        for (member, name) in names where names.values.count(where: { $0 == name }) > 1 {
+            suffixes[member] = Self.suffix(for: member)
+        }
     }
+
+    /// Names the tracks of a run with several clusters. Each cluster's new tracks come after those of earlier ones.
+    init(_ run: WholeRun) {
+        members = []
+        names = [:]
+        for (id, track) in run.tracks {
+            names[id] = track.name ?? "\(track.member ?? id)"
+            var suffix = ""
+            if track.name != nil, let member = track.member { suffix += Self.suffix(for: member) }
+            if let cluster = track.cluster { suffix += "(\(cluster))" }
+            suffixes[id] = suffix
+        }
+        for cluster in run.clusters {
+            let tracks = Set(cluster.history.members.compactMap { cluster.trackIDs[$0] }).subtracting(members)
+            members += tracks.sorted { (self[$0], $0) < (self[$1], $1) }
+        }
+    }
+
+    /// Gives a cluster's members the names of their tracks.
+    func forMembers(of cluster: WholeRun.Cluster) -> MemberNames {
+        var result = MemberNames(cluster.history)
+        result.names = cluster.trackIDs.compactMapValues { names[$0] }
+        result.suffixes = cluster.trackIDs.compactMapValues { suffixes[$0] }
+        return result
+    }
+
+    private static func suffix(for member: MemberID) -> String { ":" + "\(member)".prefix(idPrefixLength) }
 
     /// The member's display name, with unprintable characters escaped.
     package subscript(member: MemberID) -> String {
         if member == .none { return "no member" }
         guard let name = names[member] else { return "\(member)" }
-        guard ambiguousNames.contains(name) else { return Typography.printable(name) }
-
-        let idPrefix = "\(member)".prefix(Self.idPrefixLength)
-        return "\(Typography.printable(name)):\(idPrefix)"
+        return Typography.printable(name) + (suffixes[member] ?? "")
     }
 
     /// A copy in which long host names are cut at the first dot, unless that would make two different names equal.

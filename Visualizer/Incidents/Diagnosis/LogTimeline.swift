@@ -78,9 +78,9 @@ extension Evidence {
                 ? "Times are in UTC if the logs have a time zone, starting on \(Timestamp(seconds: start).day)."
                 : "The sources have no timestamps.",
             "Logs don't show requests, leases or keys, and can't tell a crash from a pause or a partition. "
-                + "An outage can begin an election timeout or more before a member logs anything. "
-                + "For the full picture, run this project's server with --trace-dir.",
+                + "An outage can begin an election timeout or more before a member logs anything.",
         ]
+        timeline.hints = ["For the full picture, run this project's server with --trace-dir."]
         return timeline
     }
 
@@ -145,6 +145,8 @@ extension Evidence {
     private func stateChanges(of run: ProcessRun, ids: [String: MemberID], disconnects: [Fact]) -> [StateChange] {
         var changes: [StateChange] = []
         func record(_ state: MemberState, at time: Double) {
+            var state = state
+            state.cluster = run.cluster
             changes.append(StateChange(time: time, member: ids[run.member] ?? .none, state: state))
         }
 

@@ -36,12 +36,17 @@ struct Recording: Sendable {
 
     var stepCount: Int { context.events.count }
 
-    /// If the request's history is an excerpt, `outlines` supply the timeline of the whole run, with one for each
-    /// cluster. `isRingOnly` skips the data that only the detailed views need.
-    init(_ request: DiagramRequest, outlines: [CausalHistory], isRingOnly: Bool) {
-        timeline = Self.timeline(of: request, outlines: outlines)
+    /// If the request's history is an excerpt, `overview` supplies the timeline of the whole run. `isRingOnly` skips the
+    /// data that only the detailed views need.
+    init(_ request: DiagramRequest, overview: CausalHistory?, isRingOnly: Bool) {
+        // Without an overview, the user can't step into another cluster, so the timeline doesn't show any.
+        var wholeRun = overview.map { DiagramRequest($0) } ?? request
+        if overview == nil { wholeRun.history.otherHistories = [] }
+        timeline = TimelineStrip(wholeRun, omissions: request.history.omissions)
+
+        let runStart = wholeRun.history.otherHistories.isEmpty ? nil : wholeRun.history.wholeRun[0].span.lowerBound
         var cursor = isRingOnly ? HistoryCursor(ofMembers: request.history) : HistoryCursor(request.history)
-        context = ReplayContext(request, events: cursor.remainingEvents)
+        context = ReplayContext(request, events: cursor.remainingEvents, runStart: runStart)
         title = request.title
         members = MemberFacts(context, isRingOnly: isRingOnly)
         ring = RingFacts(context)
@@ -70,23 +75,6 @@ struct Recording: Sendable {
             if isRingOnly { addBriefStep(step) } else { addDetailedStep(step) }
             addMessage(step, cursor)
         }
-    }
-
-    private static func timeline(of request: DiagramRequest, outlines: [CausalHistory]) -> TimelineStrip {
-        let first = outlines.first.map { DiagramRequest($0) } ?? request
-        let omissions = request.history.omissions
-        var timeline = TimelineStrip(first, omissions: omissions)
-        timeline.addBoundary(of: first.history, hint: outlines.count > 1 ? nil : first.history.otherClusters)
-
-        for outline in outlines.dropFirst() {
-            let start = outline.span.lowerBound
-            let laterOmissions = omissions.filter { $0.upperBound > start }
-            var next = TimelineStrip(
-                DiagramRequest(outline), omissions: laterOmissions.map { max($0.lowerBound, start)...$0.upperBound })
-            next.addBoundary(of: outline)
-            timeline.append(next, from: start)
-        }
-        return timeline
     }
 
     /// Records only where and when an event happened, and its type.

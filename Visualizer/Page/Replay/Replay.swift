@@ -38,17 +38,18 @@ package struct Replay: Sendable {
 
     /// With `predicts`, the page hides votes and commits until the viewer has predicted them. `alternative` is a
     /// second run, shown alongside under its own title. Only the request's key filters apply, because the page has
-    /// its own controls. If the history is an excerpt, the timeline comes from `outlines`, oldest cluster first.
+    /// its own controls. If the history is an excerpt, the timeline comes from `overview`, with any other clusters
+    /// that it has.
     /// `isRingOnly` skips the data that only the detailed views need, which is most of the work.
     package init(
         _ request: DiagramRequest, predicts: Bool = false, alternative: DiagramRequest? = nil,
-        outlines: [CausalHistory] = [], isRingOnly: Bool = false
+        overview: CausalHistory? = nil, isRingOnly: Bool = false
     ) {
         let memberNames = request.names.members.map { request.names[$0] }
         title = request.title ?? "Replay of " + memberNames.joined(separator: " ")
         self.predicts = predicts
         recordings = [request, alternative].compactMap(\.self).map {
-            Recording($0, outlines: outlines, isRingOnly: isRingOnly)
+            Recording($0, overview: overview, isRingOnly: isRingOnly)
         }
     }
 

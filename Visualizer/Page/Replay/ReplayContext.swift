@@ -28,8 +28,11 @@ struct ReplayContext: Sendable {
     /// The inverse of `events`, with `noStep` for the events that the replay skips.
     private var stepsByEvent: [Int]
     private let columns: [MemberID: Int]
+    /// When the run's first cluster began, if the timeline shows several. Times then count from there.
+    private let runStart: Int64?
 
-    init(_ request: DiagramRequest, events: [Int]) {
+    init(_ request: DiagramRequest, events: [Int], runStart: Int64?) {
+        self.runStart = runStart
         history = request.history
         names = request.names
         narrator = Narrator(request)
@@ -56,7 +59,7 @@ struct ReplayContext: Sendable {
     /// Converts a time on the history's clock in the same way.
     func time(at moment: Int64) -> Int64 {
         guard history.hasTimes else { return moment }
-        return (moment &- history.moment(of: events[0])) / Self.nanosecondsPerMicrosecond
+        return (moment &- (runStart ?? history.moment(of: events[0]))) / Self.nanosecondsPerMicrosecond
     }
 
     /// Formats a key for the page.

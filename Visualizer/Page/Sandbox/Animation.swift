@@ -45,17 +45,15 @@ extension Sandbox {
     /// The run so far, as JSON.
     package var animation: String {
         // The ring shows machines, so it keeps going through a restore. The timeline draws conclusions from the events,
-        // so each cluster gets its own part.
+        // so it needs each cluster's own history.
         var request = DiagramRequest(history(of: .all), title: "The cluster in this tab")
         request.history.detailedRange = fullTraceStart...Int64.max
-        let clusters = request.history.clusters
-        let shownClusters = clusters.count > 1 ? clusters.filter { !$0.isAbandoned } : []
-        let outlines = shownClusters.map { history(of: .number($0.number)) }
+        let overview = request.history.clusters.count > 1 ? history(of: .latest) : nil
         let losses = lostWriteDetector.loss.map { [$0] } ?? []
 
         return jsonObject { json in
             json.key("replay")
-            json.raw(json: Replay(request, outlines: outlines).json)
+            json.raw(json: Replay(request, overview: overview).json)
             json.list("members", request.names.members) { json, id in
                 json.field("id", "\(id)")
                 json.field("name", cluster.name(of: id))

@@ -58,7 +58,7 @@
  * @property {number} end
  * @property {string} member A member's name, or empty.
  * @property {string[]} texts Labels, longest first. For a call: the command, the result and the latency.
- * @property {"" | "leader" | "follower" | "leaderless" | "inactive" | "milestone" | "ok" | "failed" | "open"} style
+ * @property {"" | "leader" | "follower" | "leaderless" | "inactive" | "milestone" | "lost" | "ok" | "failed" | "open"} style
  * @property {number} number The term of a role, or the episode number of an episode or a call.
  * @property {1} [isUnknown] Set on a role if the traces don't show the member's state.
  * @property {1} [namesLeader] Set on a note that says who leads which term.

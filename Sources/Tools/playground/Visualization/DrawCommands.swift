@@ -35,7 +35,7 @@ extension LocalCluster {
         request.filter.hiddenKeys = [LoadRequest.prefix]
         var overview = overview
         overview.promptRequests = typedRequests
-        return Replay(request, predicts: command?.has(.predict) == true, outlines: [overview], isRingOnly: isRingOnly)
+        return Replay(request, predicts: command?.has(.predict) == true, overview: overview, isRingOnly: isRingOnly)
     }
 }
 
@@ -194,7 +194,10 @@ extension Session {
             cluster.traceFiles(), on: FileSystem(), budget: Self.replayBytes, hasBoundedOutlines: true)
         reader.cluster = chosenCluster
         reader.running = cluster.runningMemberNames
-        let overview = try reader.overview()
+
+        // A replay steps through one cluster.
+        var overview = try reader.overview()
+        overview.otherHistories = []
         guard reader.isOutlined else { return (overview, overview) }
         return (overview, try reader.excerpt(from: nil, bytes: Self.replayBytes))
     }

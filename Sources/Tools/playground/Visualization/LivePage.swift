@@ -227,12 +227,18 @@ final class LivePage: HTTPService {
         reader.running = cluster.runningMemberNames
         reader.runningCheckedAt = now
         try reader.update(cluster.traceFiles())
+        reader.cluster = .latest
         let overview = try reader.overview()
         self.overview = overview
 
-        // Add the full detail for the requested moment.
-        let runStart = overview.count == 0 ? now : overview.span.lowerBound
+        // Add the full detail for the requested moment, from the cluster that had started last by then.
+        let clusters = overview.wholeRun
+        let runStart = overview.count == 0 ? now : clusters[0].span.lowerBound
         let excerptStart = requestedMilliseconds.map { runStart + $0 * Self.nanosecondsPerMillisecond }
+        let inUse = clusters.filter { $0.cluster?.isAbandoned != true }
+        let shown = inUse.last { $0.span.lowerBound <= excerptStart ?? .max } ?? overview
+        let nextClusterStart = inUse.map(\.span.lowerBound).first { $0 > shown.span.lowerBound } ?? .max
+        if let number = shown.cluster?.number { reader.cluster = .number(number) }
         let bytesPerMember = excerptStart == nil ? Self.presentExcerptBytes : Self.pastExcerptBytes
         let history = try reader.excerpt(from: excerptStart, bytes: overview.members.count * bytesPerMember)
 
@@ -246,7 +252,7 @@ final class LivePage: HTTPService {
             json.raw(json: cluster.makeReplay(of: history, overview: overview, isRingOnly: isRingOnly).json)
             json.field("now", pageTime(now))
             json.field("windowStart", pageTime(history.detailedRange.lowerBound))
-            json.field("windowEnd", pageTime(history.detailedRange.upperBound))
+            json.field("windowEnd", pageTime(min(history.detailedRange.upperBound, nextClusterStart)))
             json.field("deletedUntil", pageTime(reader.deletedUntil ?? runStart))
         }
     }

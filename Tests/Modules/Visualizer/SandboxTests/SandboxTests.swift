@@ -48,8 +48,8 @@ struct SandboxTests {
             ])
     }
 
-    @Test("after a restore, `draw` shows one cluster at a time")
-    func drawsOneClusterAfterRestore() throws {
+    @Test("after a restore, `draw` shows the whole run and what it lost")
+    func drawsWholeRunAfterRestore() throws {
         let restores = ["n1", "n2", "n3"].map {
             "etcdutl snapshot restore b.db --name=\($0) --initial-cluster=$CLUSTER"
         }
@@ -61,9 +61,11 @@ struct SandboxTests {
             $0.split(whereSeparator: \.isWhitespace).joined(separator: " ")
         }
 
-        let boundary = "Restored to revision 2. The 2 writes that were acknowledged after that revision are lost."
+        let boundary =
+            "Cluster 2 was restored to revision 2. Cluster 1 had acknowledged 2 later writes, which are lost."
         #expect(timelines.allSatisfy { $0.contains(boundary) && !$0.contains("violat") }, "\(timelines)")
-        #expect(timelines.map { $0.contains("green") } == [false, true])
+        #expect(timelines[0].hasPrefix("A restore lost 2 acknowledged writes. Writes were unavailable for about"))
+        #expect(timelines.allSatisfy { $0.contains(/put x green[^(]*\(lost\)/) }, "\(timelines)")
         #expect(timelines.map { $0.contains("x red") } == [true, false])
 
         // The page's own timeline has both clusters.

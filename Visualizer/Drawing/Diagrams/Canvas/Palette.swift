@@ -154,6 +154,13 @@ package enum Palette {
     static let value = BoxStyle(fill: Color("#E9EDF2"))
     /// Successful requests in the throughput chart.
     static let throughput = Color("#6CC3A8")
+    /// Reads in the latency plot. They're lighter than the writes, so that the two differ without color too.
+    static let readLatency = Color("#C9A0BE")
+    /// The range from the median latency up to the highest.
+    static let latencyTail = BoxStyle(fill: entryBackground)
+    /// The lifetime of a cluster, in a run that has several.
+    static let cluster = BoxStyle(fill: white, line: faint, lineWidth: 0.6)
+    static let backupLine = ArrowStyle(color: entry, width: 1, stroke: .dashed, head: .none)
     static let outage = BoxStyle(fill: Color("#C4332B24"))
     static let axisBreak = BoxStyle(fill: Color("#00000012"))
 

@@ -15,6 +15,9 @@ import TraceModel
 
 /// Describes the election episodes of one run.
 struct ElectionFormatter {
+    /// An outage that began up to this many nanoseconds before the headline's last fault is just part of that fault.
+    private static let maxUnmentionedOutage: Int64 = 300_000_000
+
     let captions: CaptionFormatter
     /// The whole run, divided into intervals in which no member's state changes.
     let phases: [Interval<Phase>]
@@ -38,10 +41,26 @@ struct ElectionFormatter {
         var sentences = steps.map { captions.caption(of: $0).sentence }
         if let election = episode.election {
             sentences.append(outcome(of: episode, wonAt: election.events[0], after: steps.last))
+
+            // "Elected 700 ms later" reads as the length of the outage. If quorum was lost well before that, say so.
+            if let cause = steps.last, let outage = episode.outages(in: phases).first,
+                cause.moment - outage.start > Self.maxUnmentionedOutage, let sentence = outageSentence(for: episode)
+            {
+                sentences.append(sentence)
+            }
         } else {
             sentences.append(outcomeWithoutWinner(of: episode, after: steps.last))
         }
         return sentences.joined(separator: " ")
+    }
+
+    /// The timeline's caption. It has no summary to go with it, so it also says how long an outage lasted.
+    func caption(of episode: ElectionEpisode) -> String {
+        let isOver = episode.outages(in: phases).last?.end != phases.last?.end
+        guard episode.election == nil, isOver, let outage = outageSentence(for: episode) else {
+            return headline(of: episode)
+        }
+        return headline(of: episode) + " " + outage
     }
 
     /// Says who won, and how long after `cause`, the last fault or recovery in the headline.
@@ -109,7 +128,9 @@ struct ElectionFormatter {
         }
         if episode.stages.contains(where: episode.isFailedTransfer) { sentences.append("A handover failed.") }
         if let failedTerm = failedTermSentence(for: episode) { sentences.append(failedTerm) }
-        if let outage = outageSentence(for: episode) { sentences.append(outage) }
+
+        // After an election, the step for the new leader's first commit shows more precisely when writes resumed.
+        if episode.election == nil, let outage = outageSentence(for: episode) { sentences.append(outage) }
         return sentences
     }
 
@@ -130,11 +151,10 @@ struct ElectionFormatter {
         return "Nobody won term \(term): \(CaptionFormatter.list(counts))."
     }
 
-    /// Says how long writes were unavailable, if they were. Nil if a leader was elected, because the step for its first
-    /// commit shows more precisely when writes resumed.
+    /// Says how long writes were unavailable. Nil if they weren't.
     private func outageSentence(for episode: ElectionEpisode) -> String? {
         let outages = episode.outages(in: phases)
-        guard let lastOutage = outages.last, history.hasTimes, episode.election == nil else { return nil }
+        guard let lastOutage = outages.last, history.hasTimes else { return nil }
         if lastOutage.end == phases.last?.end { return "Writes are unavailable when the traces end." }
 
         // If a member recorded no trace, or one without symptoms, we may have missed part of the outage.

@@ -1,9 +1,10 @@
 // ClusterFormatter.swift: the sentences about a run that has several clusters.
 //
-// A diagram shows one cluster (ClusterGrouping.swift). If that one was restored or forced, or the run has others, the
-// reader has to know. So a diagram says how its cluster began, what came after it, and how to see the rest:
+// Only the timeline can show several clusters (ClusterGrouping.swift). Any other diagram shows one, and if that was
+// restored or forced, or the run has others, the reader has to know. So it says how its cluster began, what came after
+// it, and how to see the rest:
 //
-//     Restored to revision 12. The 50 writes that were acknowledged after that revision are lost.
+//     Cluster 2 was restored to revision 12. Cluster 1 had acknowledged 50 later writes, which are lost.
 //     This is cluster 2 of 2. Draw the other with --cluster 1 (n1, n2, n3).
 //
 // READ NEXT  RequestFormatter.swift
@@ -16,65 +17,121 @@ extension RunCluster {
     /// How the cluster began and what that cost. Nil for a first cluster with an ordinary start.
     package var boundary: String? {
         guard let beginning else { return nil }
-        return [beginning, loss, overlap].compactMap(\.self).joined(separator: " ")
+        return [beginning, loss, doubt, overlap].compactMap(\.self).joined(separator: " ")
     }
 
+    private var founders: String { CaptionFormatter.list(founderNames.map { Typography.printable($0) }) }
+
     private var beginning: String? {
+        let subject = number == 1 ? "The cluster" : "Cluster \(number)"
         switch start {
-        case .restored: return restoration
-        case .forced: return "Forced from \(Typography.printable(firstName))'s data with --force-new-cluster."
-        case .founded: return number == 1 ? nil : "Founded as a new cluster, without any data."
+        case .restored: return "\(subject) was \(restoration)."
+        case .forced: return "\(subject) was forced from \(founders)'s data with --force-new-cluster."
+        case .founded: return number == 1 ? nil : "\(subject) started over, without any data."
         case .joined, .restarted, .unknown:
             if number == 1 { return nil }
-            return "The histories before and after \(Typography.printable(firstName)) started don't fit together, "
-                + "and the traces don't say whether the cluster was restored, forced or wiped."
+            let rollback = lostWrites == nil ? nil : backupRevisions.first.map { "went back to revision \($0)" }
+            return "The histories before and after \(Typography.printable(firstName)) started don't fit together. "
+                + "\(subject) \(rollback ?? "has other data"), and the traces don't say how."
+        }
+    }
+
+    /// How the cluster began, in few enough words for a flag. Nil for a first cluster with an ordinary start.
+    var shortBeginning: String? {
+        switch start {
+        case .restored: "\(founders) \(restoration)"
+        case .forced: "forced from \(founders)'s data"
+        case .founded: number == 1 ? nil : "\(founders) started without data"
+        case .joined, .restarted, .unknown:
+            number == 1 ? nil : "\(founders) started on \(lostWrites == nil ? "other" : "older") data"
         }
     }
 
     private var restoration: String {
         let revisions = CaptionFormatter.list(backupRevisions.map { "\($0)" })
-        if backupRevisions.isEmpty { return "Restored from a backup." }
-        if backupRevisions.count > 1 { return "Restored from different backups, at revisions \(revisions)." }
-        guard let bumpedRevision else { return "Restored to revision \(revisions)." }
-        return "Restored to revision \(revisions), and bumped to \(bumpedRevision)."
+        if backupRevisions.isEmpty { return "restored from a backup" }
+        if backupRevisions.count > 1 { return "restored from different backups, at revisions \(revisions)" }
+        guard let bumpedRevision else { return "restored to revision \(revisions)" }
+        return "restored to revision \(revisions), and bumped to \(bumpedRevision)"
     }
 
+    /// Names the old cluster, so that nobody takes this to be about the request in the diagram.
     private var loss: String? {
         guard let lost = lostWrites else { return nil }
         let count = lost.acknowledged
         let extent = lost.isExact && count > 0 ? "" : ", up to revision \(lost.lastRevision)"
+        let owners = Self.list(lost.revisions.keys.sorted())
 
         // The writes aren't lost for certain if an old member outlived the start of this cluster.
         if lost.mayRemainElsewhere {
             if count == 0 { return "It lacks changes of the old cluster\(extent)." }
-            let qualifier = lost.isExact ? "" : "at least "
-            let writes = Typography.pluralized(count, "acknowledged write")
-            return "It lacks \(qualifier)\(writes) of the old cluster\(extent)."
+            return "It lacks \(lost.amount("acknowledged write")) of \(owners)\(extent)."
         }
         if count == 0 { return "The old cluster's later changes are lost\(extent)." }
-        let opening = lost.isExact ? "The" : "At least"
-        let verb = count == 1 ? "is" : "are"
-        return "\(opening) \(describeWrites(count)) \(verb) lost\(extent)."
+        let writes = lost.amount(start == .founded ? "write" : "later write")
+        return "C\(owners.dropFirst()) had acknowledged \(writes)\(extent), which \(count == 1 ? "is" : "are") lost."
     }
 
-    /// Says which of the old cluster's writes were lost.
-    private func describeWrites(_ count: Int) -> String {
-        let writes = count == 1 ? "1 write that was" : "\(count) writes that were"
-        let backup = bumpedRevision == nil ? "that revision" : "revision \(backupRevisions[0])"
-        return switch start {
-        case .restored: "\(writes) acknowledged after \(backup)"
-        case .forced: "\(Typography.pluralized(count, "acknowledged write")) that it didn't have"
-        default: "\(writes) acknowledged before"
+    private var doubt: String? {
+        guard possibleSources.count > 1 else { return nil }
+        return "The backup could be from any of \(Self.list(possibleSources)), so other writes may be lost too."
+    }
+
+    /// Says which earlier clusters were running too, or ran again afterward. Nil if none did.
+    var overlap: String? {
+        if concurrentClusters.isEmpty {
+            return isAbandoned && !isBesideOldCluster ? "The old cluster ran again after cluster \(number)." : nil
         }
+        let contact = hadContact ? ", and even exchanged messages" : ""
+        return "Members of \(Self.list(concurrentClusters + [number])) ran at the same time\(contact)."
     }
 
-    private var overlap: String? {
-        if concurrentClusters.isEmpty { return isAbandoned ? "The old cluster ran again afterward." : nil }
-        let others = CaptionFormatter.list(concurrentClusters.map { "\($0)" })
-        let subject = concurrentClusters.count == 1 ? "cluster \(others)" : "clusters \(others)"
-        let count = concurrentClusters.count == 1 ? "two" : "several"
-        let contact = hadContact ? ", and even exchanged messages" : ""
-        return "Members of \(subject) were running too, so \(count) clusters ran at once\(contact)."
+    /// Formats numbers as "cluster 1" or "clusters 1 and 2".
+    private static func list(_ numbers: [Int]) -> String {
+        (numbers.count == 1 ? "cluster " : "clusters ") + CaptionFormatter.list(numbers.map { "\($0)" })
+    }
+}
+
+extension LostWrites {
+    /// Counts the writes, as in "at least 2 writes".
+    fileprivate func amount(_ noun: String) -> String {
+        (isExact ? "" : "at least ") + Typography.pluralized(acknowledged, noun)
+    }
+}
+
+extension [RunCluster] {
+    /// The title of a timeline that shows all these clusters. It says what `subject` did, and what the run lost.
+    func headline(about subject: RunCluster, hadOutage: Bool) -> String {
+        let newCluster =
+            switch subject.start {
+            case .restored: "restored cluster"
+            case .forced: "forced cluster"
+            case .founded: "new, empty cluster"
+            case .joined, .restarted, .unknown: "cluster with other data"
+            }
+        if subject.isBesideOldCluster {
+            return "A \(newCluster) ran beside the old one\(hadOutage ? "" : ", which kept serving")."
+        }
+        if subject.isAbandoned { return "A \(newCluster) was given up, and the old one carried on." }
+
+        guard let lost = lostWrites else {
+            let hasLostNothing = lineage.allSatisfy { $0.hasLostNothing || $0.number == 1 }
+            return
+                "A \(newCluster) replaced the old one\(hasLostNothing ? ", and no acknowledged write was lost" : "")."
+        }
+        let writes = lost.acknowledged > 0 ? lost.amount("acknowledged write") : "the old cluster's later changes"
+        if lost.mayRemainElsewhere { return "The \(newCluster) lacks \(writes)." }
+
+        let culprits = lineage.filter { $0.lostWrites != nil }
+        guard culprits.count == 1 else { return "\(culprits.count) recoveries lost \(writes) in all." }
+        let cause =
+            switch culprits[0].start {
+            case .restored: "A restore"
+            case .forced: "Forcing a new cluster"
+            case .founded: "Starting over without data"
+            case .joined, .restarted, .unknown: "Going back to older data"
+            }
+        return "\(cause) lost \(writes)."
     }
 }
 
@@ -87,7 +144,7 @@ extension CausalHistory {
         guard let cluster else { return [] }
         var sentences = [cluster.boundary].compactMap(\.self)
         if cluster.number < clusters.count, let next = clusters[cluster.number].boundary {
-            sentences.append("Then came cluster \(cluster.number + 1): \(next)")
+            sentences.append(next)
         }
         return sentences
     }

@@ -6,7 +6,8 @@
 //     real     |-e-e--------------------------------e--e-------------------e-|
 //     drawn    |--e--e--/ 30 s /--e----e--/ 18 s /--e--|
 //
-// The result is a piecewise linear function from time (in nanoseconds) to x coordinates (in points).
+// The more crowded the events are, the less margin they get, which leaves more room for the busy periods. The result is
+// a piecewise linear function from time (in nanoseconds) to x coordinates (in points).
 //
 // READ NEXT  TimelineSlide.swift
 
@@ -23,13 +24,24 @@ struct TimeAxis {
         func advanced(to later: Int64) -> Anchor { Anchor(time: later, offset: offset + Double(later - time)) }
     }
 
-    /// How much time stays to scale on each side of a break. Under load we keep more, so its throughput can be read.
-    private static let idleMargin = Timeline.second
-    private static let loadMargin = 3 * Timeline.second
-    /// A break makes the axis harder to read, so it has to hide more than this to be worthwhile.
-    private static let breakThreshold = 6 * Timeline.second
-    /// Every break is drawn as wide as this much time.
-    private static let breakWidth = Double(600 * Timeline.millisecond)
+    /// How much time stays to scale on each side of a break, depending on what's going on.
+    private struct Margins {
+        let idle: Int64
+        let outage: Int64
+    }
+
+    /// From the least compression to the most. Even the last keeps an ordinary failover to scale.
+    private static let marginChoices = [(400, 1200), (200, 600), (100, 500)].map { idle, outage in
+        Margins(idle: idle * Timeline.millisecond, outage: outage * Timeline.millisecond)
+    }
+    /// Load always keeps enough to read its throughput and latency.
+    private static let loadMargin = 4 * Timeline.second
+    /// Neighboring events are easy to tell apart if they're this many points apart.
+    private static let comfortableSpacing = 20.0
+    /// We only compress further if that makes the spacing better by this factor.
+    private static let minImprovement = 1.1
+    /// A break makes the axis harder to read, so it has to hide more than this many margins to be worthwhile.
+    private static let minBreakInMargins: Int64 = 2
     /// Keeps the search for a tick interval from overflowing.
     private static let maxTickInterval: Int64 = 1 << 58
     /// A tick is dropped if it's closer to the previous one than this fraction of the requested spacing.
@@ -43,27 +55,50 @@ struct TimeAxis {
 
     /// Creates an axis on which none of `events` falls inside a break. `loadTimes` are the sorted start times of
     /// background load requests, which may.
-    init(_ range: ClosedRange<Int64>, events: [Int64], loadTimes: [Int64], left: Double, width: Double) {
+    init(
+        _ range: ClosedRange<Int64>, events: [Int64], outages: [Interval<Outage>], loadTimes: [Int64], left: Double,
+        width: Double
+    ) {
+        let times = Set(events.filter(range.contains) + [range.lowerBound, range.upperBound]).sorted()
+        let choices = Self.marginChoices.map { margins in
+            TimeAxis(times, outages: outages, loadTimes: loadTimes, margins: margins, left: left, width: width)
+        }
+        var best = choices[0]
+        for choice in choices.dropFirst() where choice.room(for: times) > Self.minImprovement * best.room(for: times) {
+            best = choice
+        }
+        self = best
+    }
+
+    private init(
+        _ times: [Int64], outages: [Interval<Outage>], loadTimes: [Int64], margins: Margins, left: Double, width: Double
+    ) {
         self.left = left
         self.width = width
-        anchors = [Anchor(time: range.lowerBound, offset: 0)]
+        anchors = [Anchor(time: times[0], offset: 0)]
 
-        for time in Set(events.filter(range.contains) + [range.upperBound]).sorted() {
-            let gapStart = lastAnchor.time
+        for (gapStart, gapEnd) in zip(times, times.dropFirst()) {
             let nextRequest = loadTimes.partitioningIndex { $0 > gapStart }
-            let hasLoad = nextRequest < loadTimes.partitioningIndex { $0 >= time }
-            let margin = hasLoad ? Self.loadMargin : Self.idleMargin
-            if time - gapStart > 2 * margin + Self.breakThreshold {
-                addBreak(from: gapStart + margin, to: time - margin)
+            let hasLoad = nextRequest < loadTimes.partitioningIndex { $0 >= gapEnd }
+            var margin = outages.contains { $0.contains(gapStart) } ? margins.outage : margins.idle
+            if hasLoad { margin = Self.loadMargin }
+
+            if gapEnd - gapStart > (2 + Self.minBreakInMargins) * margin {
+                addBreak(from: gapStart + margin, to: gapEnd - margin, drawnAs: margins.idle / 2)
             }
-            if time > lastAnchor.time { anchors.append(lastAnchor.advanced(to: time)) }
+            anchors.append(lastAnchor.advanced(to: gapEnd))
         }
     }
 
-    private mutating func addBreak(from start: Int64, to end: Int64) {
+    /// Adds up the distances between neighboring events, not counting space that's of no further use.
+    private func room(for times: [Int64]) -> Double {
+        zip(times, times.dropFirst()).reduce(0) { $0 + min(Self.comfortableSpacing, x($1.1) - x($1.0)) }
+    }
+
+    private mutating func addBreak(from start: Int64, to end: Int64, drawnAs length: Int64) {
         breaks.append(Interval(start, end, ()))
         anchors.append(lastAnchor.advanced(to: start))
-        anchors.append(Anchor(time: end, offset: lastAnchor.offset + Self.breakWidth))
+        anchors.append(Anchor(time: end, offset: lastAnchor.offset + Double(length)))
     }
 
     private var lastAnchor: Anchor { anchors[anchors.count - 1] }
@@ -103,9 +138,11 @@ struct TimeAxis {
         let sectionEnds = breaks.map(\.start) + [lastAnchor.time]
         var ticks: [Int64] = []
         for (start, end) in zip(sectionStarts, sectionEnds) {
-            // A short section between two breaks may contain no multiple of the interval. A whole second will do.
+            // A short section between two breaks may contain no multiple of the interval. A less round time will do.
             var time = roundedUp(start, to: interval)
-            if time > end { time = roundedUp(start, to: Timeline.second) }
+            for unit in [Timeline.second, Timeline.second / 10] where time > end && unit >= minInterval {
+                time = roundedUp(start, to: unit)
+            }
 
             while time <= end {
                 let distance = ticks.last.map { x(time) - x($0) } ?? .infinity

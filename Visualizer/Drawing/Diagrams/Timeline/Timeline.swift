@@ -44,6 +44,20 @@ package struct Timeline {
         var endsWithLatency = false
         /// Whether the web pages' scrubber shows the note too.
         var appearsInStrip = true
+        var startsCluster = false
+        /// Whether it's about the last write in a backup.
+        var marksBackup = false
+        /// Whether it's about a write that was acknowledged, and lost later.
+        var isLostWrite = false
+        /// Set if the slide may combine this flag with the same one for other members.
+        var sharedChange: SharedChange?
+    }
+
+    /// Something that several members can do together.
+    struct SharedChange {
+        var names: [String]
+        /// In the plural, as in "crash".
+        let verb: String
     }
 
     /// The appearance of something that lasts, such as a role, a request or a lease.
@@ -56,6 +70,7 @@ package struct Timeline {
         var episodeNumber: Int?
         /// Text to put after the bar, saying how it ended.
         var endLabel = ""
+        var isStruckOut = false
 
         /// White text on a dark bar is set in bold.
         var isBold: Bool { color == Palette.white }
@@ -67,14 +82,19 @@ package struct Timeline {
         var bars: [Interval<Bar>]
         /// The times of a lease's renewals, or of deliveries to a watcher.
         var dots: [Int64] = []
+        /// Whether it shows a key's values. The requests tell much the same story, so a full slide leaves it out.
+        var isKey = false
     }
 
-    /// A numbered sentence below the slide's figure, about an episode or a piece of evidence.
-    struct NumberedCaption {
-        let number: Int
+    /// A sentence below the slide's figure, about an episode or a piece of evidence.
+    struct Caption {
+        /// Nil for an episode of an earlier cluster, whose text starts with its time instead.
+        let number: Int?
         /// The kind of episode, such as "election". Empty for evidence.
         let topic: String
         let text: String
+        /// Whether it's about a fault or an election. A full slide drops the other captions first.
+        var isEssential = true
     }
 
     static let millisecond: Int64 = 1_000_000
@@ -88,6 +108,8 @@ package struct Timeline {
     /// How the cluster began and what took its place, if a restore or a forced cluster was involved.
     var boundary = ""
     package var footnotes: [String] = []
+    /// See `Diagram.hints`.
+    package var hints: [String] = []
     let names: MemberNames
     /// The members that get a lane.
     let members: [MemberID]
@@ -104,23 +126,35 @@ package struct Timeline {
     let hasSymptoms: Bool
     /// Whether the sources may have missed part of an outage, which makes outage durations lower bounds.
     let mayUnderstateOutages: Bool
+    /// Whether it shows several clusters. We can only line those up by their wall clocks, so durations are approximate.
+    let hasSeveralClusters: Bool
     var notes: [Note] = []
     /// Individual client requests, as bars for the slide and as items for the web pages.
     var requests: [Interval<Bar>] = []
     var stripRequests: [TimelineStrip.Item] = []
     /// Background load, which has too many requests to show individually.
     var load: [Interval<LoadRequest>] = []
+    /// The parts of the load whose writes were lost, each with a label that counts them.
+    var lostLoad: [Interval<String>] = []
+    /// Lanes above the members', with a bar for each cluster. Empty if there's only one.
+    var clusterLanes: [Lane] = []
     /// Extra lanes below the members', for leases, locks, watches, keys or evidence.
     var lanes: [Lane] = []
-    var captions: [NumberedCaption] = []
+    var captions: [Caption] = []
 
-    /// Creates a timeline with the members' states, notes about their changes, and a headline.
-    ///
-    /// Only pass `midnight` for server logs, where it's the start of their first day.
-    package init(
-        _ allPhases: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64? = nil,
-        hasSymptoms: Bool = false
-    ) throws(DiagramError) {
+    /// Creates a timeline from the states that server logs show. `midnight` is the start of their first day.
+    package init(_ allPhases: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64)
+        throws(DiagramError)
+    {
+        try self.init(allPhases, names, filter, midnight: midnight, hasSymptoms: false)
+        addStateChangeNotes(from: allPhases, names: self.names)
+        addLeaderlessNotes()
+    }
+
+    /// Creates a timeline with the members' states and a headline, but no notes yet. Traces have no `midnight`.
+    init(_ allPhases: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64?, hasSymptoms: Bool)
+        throws(DiagramError)
+    {
         let wholeRun = (allPhases.first?.start ?? 0)...(allPhases.last?.end ?? 0)
         origin = midnight ?? wholeRun.lowerBound
         var requested = wholeRun
@@ -135,17 +169,14 @@ package struct Timeline {
         let hasUnknownStates = phases.contains(where: \.value.hasUnknownMember)
         let beginsWithOutage = outages.first?.start == wholeRun.lowerBound
         mayUnderstateOutages = !hasSymptoms || hasUnknownStates || beginsWithOutage
+        hasSeveralClusters = Set(allPhases.flatMap { $0.value.members.values.map(\.cluster) }).count > 1
         members = try filter.chosenMembers(names)
         guard requested.overlaps(wholeRun) else {
             let start = timestamp(wholeRun.lowerBound)
             let end = timestamp(wholeRun.upperBound)
             throw DiagramError("that time range is outside the run, which lasts from \(start) to \(end)")
         }
-
-        addStateChangeNotes(from: allPhases)
-        addAlarmNotes(from: allPhases)
-        if isFromLogs { addLeaderlessNotes() }
-        title = headline
+        title = isFromLogs ? leadershipSummary : leadershipSummary + unknownBeginning + availabilitySummary
     }
 
     /// Lays the timeline out as a slide, and as text for a terminal that's `width` characters wide.
@@ -154,13 +185,14 @@ package struct Timeline {
         var visible = self
         visible.notes = notes.filter { range.contains($0.time) }.sorted { $0.time < $1.time }
         visible.requests = requests.compactMap { $0.clipped(to: range) }
+        visible.lostLoad = lostLoad.compactMap { $0.clipped(to: range) }
         if hasUnknownStates, !isFromLogs {
             visible.footnotes.append(
                 "Unknown: that part of the trace is missing, along with any faults and requests in it.")
         }
         return Diagram(
             canvas: TimelineSlide(fitting: visible, isFigureOnly: isFigureOnly).canvas,
-            text: visible.text(width: width, isFigureOnly: isFigureOnly))
+            text: visible.text(width: width, isFigureOnly: isFigureOnly), hints: hints)
     }
 
     /// Adds a note about a problem, which the slide shows as a red flag.
@@ -174,7 +206,7 @@ package struct Timeline {
     ) {
         let bars = times.map { Interval($0.lowerBound, $0.upperBound, Bar(labels: [], style: Palette.reading)) }
         if !bars.isEmpty { lanes.append(Lane(label: "[\(number)] \(source)", bars: bars)) }
-        captions.append(NumberedCaption(number: number, topic: "", text: quote))
+        captions.append(Caption(number: number, topic: "", text: quote))
     }
 
     /// An ID for a bracket between notes that are about to be added. It's unique because notes are never removed.
@@ -193,18 +225,16 @@ package struct Timeline {
 
     private var hasUnknownStates: Bool { phases.contains(where: \.value.hasUnknownMember) }
 
-    /// Says who led, and for how long writes were unavailable.
-    private var headline: String {
-        if isFromLogs { return leadershipSummary }
-        let leadership = leadershipSummary + unknownBeginning
-        if outages.last?.end == range.upperBound { return leadership + " Writes are unavailable at the end." }
+    /// A sentence to append to the headline, about how long writes were unavailable. Empty if they never were.
+    var availabilitySummary: String {
+        if outages.last?.end == range.upperBound { return " Writes are unavailable at the end." }
 
         let downtime = outages.reduce(0) { $0 + $1.length }
-        let mayHaveFailedOver = !outages.isEmpty || successiveLeaders.count > 1
+        let mayHaveFailedOver = !outages.isEmpty || (successiveLeaders.count > 1 && !hasSeveralClusters)
         if mayHaveFailedOver, isTooShortToTell(downtime) {
-            return leadership + " The traces don't show how long writes were unavailable, if at all."
+            return " The traces don't show how long writes were unavailable, if at all."
         }
-        return outages.isEmpty ? leadership : leadership + " Writes were unavailable for \(outageDuration(downtime))."
+        return outages.isEmpty ? "" : " Writes were unavailable for \(outageDuration(downtime))."
     }
 
     /// A sentence about a long wait for the first leader that we can't call an outage, because members without a trace
@@ -235,15 +265,25 @@ package struct Timeline {
 
     /// The leaders' names, in the order that they took over.
     private var successiveLeaders: [String] {
-        var termsLed: [MemberID: Set<Term>] = [:]
+        struct Leadership: Hashable {
+            let member: MemberID
+            let cluster: Int
+            let term: Term
+        }
+
+        var seen: Set<Leadership> = []
         var leaders: [String] = []
         var previousName = ""
         for phase in phases {
             // A phase can have several leaders, since a replaced one may not have noticed yet.
-            let leading = phase.value.members.filter(\.value.leads)
-            for (member, state) in leading.sorted(by: { ($0.value.term, $0.key) < ($1.value.term, $1.key) }) {
+            let leading = phase.value.members.filter(\.value.leads).sorted {
+                ($0.value.cluster, $0.value.term, $0.key) < ($1.value.cluster, $1.value.term, $1.key)
+            }
+            for (member, state) in leading {
                 // It isn't a leader change if an old leader wakes up in its old term, or the current one is reelected.
-                let isNewTerm = termsLed[member, default: []].insert(state.term).inserted
+                // But a restored cluster counts its terms from the beginning again.
+                let isNewTerm = seen.insert(Leadership(member: member, cluster: state.cluster, term: state.term))
+                    .inserted
                 guard isNewTerm, names[member] != previousName else { continue }
                 previousName = names[member]
                 leaders.append(previousName)

@@ -10,6 +10,8 @@
 //
 // READ NEXT  TimelineLanes.swift
 
+import TraceModel
+
 extension TimelineSlide {
     /// Episode numbers and a text, on one line.
     struct BadgedLabel {
@@ -19,34 +21,49 @@ extension TimelineSlide {
         let textColor: Color
         /// Whether the text comes first. That keeps the badges next to the subject when the label is to its left.
         var isFlipped = false
+        var isStruckOut = false
+        /// Follows the text, starting with a space, and is never struck out.
+        var remark = ""
     }
 
     private struct Flag {
         let label: BadgedLabel
         let poleX: Double
+        let marksBackup: Bool
         let extent: ClosedRange<Double>
         /// Counted upward from the lanes.
         let row: Int
     }
 
+    /// The line that goes down from a flag.
+    struct Pole {
+        let top: Point
+        /// Whether it divides the writes that are in a backup from those that aren't.
+        let marksBackup: Bool
+    }
+
+    /// Flags for the same change to several members become one if they're this close together.
+    private static let maxMergedTime = Timeline.second
+    /// The middle of lowercase letters is this fraction of the font size below the middle of a line.
+    private static let strikeOffset = 0.06
     private static let maxFlagTextWidth = 230.0
     private static let gapAfterLabel = 4.0
     private static let gapAfterBadge = 2.0
     private static let gapAfterFlippedText = 3.0
 
-    /// Draws as many flags as fit in `maxRows`. Returns the tops of their poles, for the caller to draw once it knows
+    /// Draws as many flags as fit in `maxRows`. Returns their poles, for the caller to draw once it knows
     /// how far down they go.
-    mutating func drawFlags(maxRows: Int) -> [Point] {
+    mutating func drawFlags(maxRows: Int) -> [Pole] {
         // Going right to left tends to put a flag above its later neighbors, so that no pole runs through their text.
-        let notes = timeline.notes.reversed().filter { $0.rank == .flag }
+        let notes = Array(mergedFlags().reversed())
         var packer = RowPacker(maxRows: maxRows)
         var flags = notes.compactMap { placeFlag(for: $0, in: &packer) }
 
-        // If some didn't fit, start over and give priority to those with an episode number.
+        // If some didn't fit, start over and give priority to episodes and the boundaries between clusters.
         if flags.count < notes.count {
-            let numberedFirst = notes.filter { !$0.episodeNumbers.isEmpty } + notes.filter(\.episodeNumbers.isEmpty)
+            let importantFirst = notes.filter(\.isImportant) + notes.filter { !$0.isImportant }
             packer = RowPacker(maxRows: maxRows)
-            flags = numberedFirst.compactMap { placeFlag(for: $0, in: &packer) }
+            flags = importantFirst.compactMap { placeFlag(for: $0, in: &packer) }
         }
         omittedLabelCount += notes.count - flags.count
         bottom += Double(packer.rowCount) * fontSize * Self.rowHeightFactor
@@ -54,20 +71,48 @@ extension TimelineSlide {
         // Each label sits just above its row's center, on a white box that hides any poles passing behind it.
         let positionInRow = 0.55
         let boxHeight = fontSize * 1.15
-        var poleTops: [Point] = []
+        var poles: [Pole] = []
         for flag in flags {
             let y = bottom - (Double(flag.row) + positionInRow) * fontSize * Self.rowHeightFactor
             drawBox(flag.extent, y: y, height: boxHeight, Palette.blank, isBackground: true)
             drawLabel(flag.label, at: Point(flag.extent.lowerBound, y))
-            poleTops.append(Point(flag.poleX, y))
+            poles.append(Pole(top: Point(flag.poleX, y), marksBackup: flag.marksBackup))
         }
-        return poleTops
+        return poles
+    }
+
+    /// Returns the flagged notes. Stopping a cluster, for example, takes one flag: "n1, n2 and n3 stopped".
+    private func mergedFlags() -> [Timeline.Note] {
+        var flags: [Timeline.Note] = []
+        for note in timeline.notes where note.rank == .flag {
+            guard let change = note.sharedChange, let match = flags.lastIndex(where: { canMerge(note, into: $0) }),
+                var merged = flags[match].sharedChange
+            else {
+                flags.append(note)
+                continue
+            }
+            merged.names += change.names
+            flags[match].sharedChange = merged
+            flags[match].text = "\(CaptionFormatter.list(merged.names.sorted())) \(merged.verb)"
+            flags[match].episodeNumbers += note.episodeNumbers
+        }
+        return flags
+    }
+
+    private func canMerge(_ note: Timeline.Note, into flag: Timeline.Note) -> Bool {
+        guard let change = note.sharedChange, let earlier = flag.sharedChange else { return false }
+        guard change.verb == earlier.verb, !earlier.names.contains(change.names[0]) else { return false }
+
+        // If a write came in between, it matters who was still running.
+        let hasRequestBetween = timeline.requests.contains { flag.time < $0.end && $0.end < note.time }
+        return note.time - flag.time < Self.maxMergedTime && !hasRequestBetween
     }
 
     /// Reserves space for a note's flag. Returns nil if no row has any.
     private func placeFlag(for note: Timeline.Note, in packer: inout RowPacker) -> Flag? {
         let text = Typography.fitted(note.text, width: Self.maxFlagTextWidth, size: fontSize)
-        let color = note.color == .failure ? Palette.fault : Palette.text
+        var color = note.color == .failure ? Palette.fault : Palette.text
+        if note.marksBackup { color = Palette.entry }
         var label = BadgedLabel(numbers: note.episodeNumbers, text: text, badgeColor: Palette.text, textColor: color)
         let width = reservedWidth(of: label)
 
@@ -82,14 +127,15 @@ extension TimelineSlide {
         }
 
         guard let row = packer.place(start...(start + width)) else { return nil }
-        return Flag(label: label, poleX: poleX, extent: start...(start + width - Self.gapAfterLabel), row: row)
+        let extent = start...(start + width - Self.gapAfterLabel)
+        return Flag(label: label, poleX: poleX, marksBackup: note.marksBackup, extent: extent, row: row)
     }
 
     // MARK: - Labels and badges
 
     /// Returns the space that a label needs, including the gap before the next one.
     func reservedWidth(of label: BadgedLabel) -> Double {
-        badgesWidth(label.numbers) + textWidth(label.text) * SlideFont.widthFactor + Self.gapAfterLabel
+        badgesWidth(label.numbers) + textWidth(label.text + label.remark) * SlideFont.widthFactor + Self.gapAfterLabel
     }
 
     /// Returns the width of a series of badges, including the gap after each.
@@ -103,11 +149,24 @@ extension TimelineSlide {
     /// Draws a label whose left end is at `start`.
     mutating func drawLabel(_ label: BadgedLabel, at start: Point) {
         var badgesX = start.x
+        var textX = start.x + badgesWidth(label.numbers)
+        let text = label.text + label.remark
         if label.isFlipped {
-            badgesX = start.x + textWidth(label.text) * SlideFont.widthFactor + Self.gapAfterFlippedText
-            write(label.text, at: Point(badgesX - Self.gapAfterBadge, start.y), label.textColor, .right)
+            badgesX = start.x + textWidth(text) * SlideFont.widthFactor + Self.gapAfterFlippedText
+            textX = badgesX - Self.gapAfterBadge - textWidth(text)
+        }
+
+        if label.isStruckOut, !label.text.isEmpty {
+            // A renderer's font may be narrower than ours, so the remark is placed by itself, clear of the line.
+            let line = textX...(textX + textWidth(label.text))
+            write(label.text, at: Point(textX, start.y), label.textColor)
+            drawBox(line, y: start.y + Self.strikeOffset * fontSize, height: 0.6, BoxStyle(fill: label.textColor))
+            write(
+                String(label.remark.dropFirst()), at: Point(line.upperBound + textWidth(" "), start.y), label.textColor)
+        } else if label.isFlipped {
+            write(text, at: Point(badgesX - Self.gapAfterBadge, start.y), label.textColor, .right)
         } else {
-            write(label.text, at: Point(start.x + badgesWidth(label.numbers), start.y), label.textColor)
+            write(text, at: Point(textX, start.y), label.textColor)
         }
         drawBadges(label.numbers, at: Point(badgesX, start.y), color: label.badgeColor)
     }
@@ -122,4 +181,8 @@ extension TimelineSlide {
             x = end + Self.gapAfterBadge
         }
     }
+}
+
+extension Timeline.Note {
+    fileprivate var isImportant: Bool { !episodeNumbers.isEmpty || marksBackup || startsCluster }
 }

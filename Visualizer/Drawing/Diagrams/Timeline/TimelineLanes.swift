@@ -43,8 +43,8 @@ extension TimelineSlide {
         }
     }
 
-    mutating func drawExtraLanes() {
-        for lane in timeline.lanes {
+    mutating func drawExtraLanes(_ lanes: [Timeline.Lane]) {
+        for lane in lanes {
             drawLane(lane, height: rowHeight, isMember: false)
             bottom += rowHeight + fontSize * Self.gapBelowLane.extra
         }

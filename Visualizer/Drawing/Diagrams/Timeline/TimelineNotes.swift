@@ -14,11 +14,12 @@ extension Timeline {
     /// Members briefly have no leader in every election, so we only report periods longer than this.
     static let leaderlessThreshold = 2 * second
 
-    mutating func addStateChangeNotes(from allPhases: [Interval<Phase>]) {
+    mutating func addStateChangeNotes(from allPhases: [Interval<Phase>], names: MemberNames) {
         for change in allPhases.changes(of: names.members) {
-            guard let text = describe(change) else { continue }
+            guard let text = names.describe(change) else { continue }
             var note = Note(time: change.moment, text: text, color: change.isFault ? .failure : .plain)
             note.members = change.member == .none ? names.members : [change.member]
+            note.sharedChange = change.kind.pluralVerb.map { SharedChange(names: [names[change.member]], verb: $0) }
 
             // Leadership and gaps in the record are clear from the slide's lanes. Everything else gets a flag.
             switch change.kind {
@@ -30,36 +31,6 @@ extension Timeline {
             default: note.rank = .flag
             }
             notes.append(note)
-        }
-    }
-
-    /// Returns the text for a change's note, or nil if it doesn't get one here.
-    private func describe(_ change: PhaseChange) -> String? {
-        let name = names[change.member]
-        return switch change.kind {
-        case .added(let isLearner): isLearner ? "\(name) added as a learner" : "\(name) added"
-        case .promoted: "\(name) promoted to voter"
-        case .removed: "\(name) removed"
-        case .started: "\(name) starts"
-        case .crashed: "\(name) crashes"
-        case .stopped: "\(name) stopped"
-        case .restarted: "\(name) restarts"
-        case .paused: "\(name) paused"
-        case .resumed: "\(name) resumes"
-        case .becameUnknown: "\(name)'s state is unknown from here"
-        case .becameKnown: "\(name)'s state is known again"
-        case .impaired(let impairment): name + impairment.onsetPhrase
-        case .recovered(let impairment): name + impairment.recoveryPhrase
-        case .won(let term): "\(name) wins term \(term)"
-        case .leads(let term): "\(name) leads term \(term)"
-        case .steppedDown: "\(name) steps down"
-        case .diskSlowed(let milliseconds): "\(name)'s disk slows by \(milliseconds) ms"
-        case .diskHung: "\(name)'s disk hangs"
-        case .diskRecovered: "\(name)'s disk recovers"
-        case .cut(let links): describe(cutting: links, change.after.value)
-        case .restored(let links): describe(restoring: links, change.after.value)
-        // `addEventFlag` reports a delay, together with any packet loss that came with it.
-        case .delayed: nil
         }
     }
 
@@ -90,6 +61,38 @@ extension Timeline {
             previousAlarms = alarms
         }
     }
+}
+
+extension MemberNames {
+    /// Returns the text for a change's note, or nil if it doesn't get one here.
+    fileprivate func describe(_ change: PhaseChange) -> String? {
+        let name = self[change.member]
+        return switch change.kind {
+        case .added(let isLearner): isLearner ? "\(name) added as a learner" : "\(name) added"
+        case .promoted: "\(name) promoted to voter"
+        case .removed: "\(name) removed"
+        case .started: "\(name) starts"
+        case .crashed: "\(name) crashes"
+        case .stopped: "\(name) stopped"
+        case .restarted: "\(name) restarts"
+        case .paused: "\(name) paused"
+        case .resumed: "\(name) resumes"
+        case .becameUnknown: "\(name)'s state is unknown from here"
+        case .becameKnown: "\(name)'s state is known again"
+        case .impaired(let impairment): name + impairment.onsetPhrase
+        case .recovered(let impairment): name + impairment.recoveryPhrase
+        case .won(let term): "\(name) wins term \(term)"
+        case .leads(let term): "\(name) leads term \(term)"
+        case .steppedDown: "\(name) steps down"
+        case .diskSlowed(let milliseconds): "\(name)'s disk slows by \(milliseconds) ms"
+        case .diskHung: "\(name)'s disk hangs"
+        case .diskRecovered: "\(name)'s disk recovers"
+        case .cut(let links): describe(cutting: links, change.after.value)
+        case .restored(let links): describe(restoring: links, change.after.value)
+        // `addEventFlag` reports a delay, together with any packet loss that came with it.
+        case .delayed: nil
+        }
+    }
 
     // MARK: - The network
 
@@ -98,27 +101,25 @@ extension Timeline {
     private func describe(cutting links: [MemberLink], _ phase: Phase) -> String {
         // Start with the members that these cuts have isolated completely.
         var parts: [String] = []
-        let isolated = names.members.filter { member in
+        let isolated = members.filter { member in
             phase.isIsolated(member) && links.contains { $0.one == member || $0.other == member }
         }
-        if !isolated.isEmpty { parts.append(CaptionFormatter.list(isolated.map { names[$0] }) + " isolated") }
+        if !isolated.isEmpty { parts.append(CaptionFormatter.list(isolated.map { self[$0] }) + " isolated") }
 
         // If the remaining cuts split the cluster cleanly, name the sides. Otherwise list the links.
         let remainingLinks = links.filter { !isolated.contains($0.one) && !isolated.contains($0.other) }
-        if remainingLinks.count > 1, let sides = phase.sides(among: names.members.filter { !phase.isIsolated($0) }) {
-            parts.append("partition " + sides.map(names.list).sorted().joined(separator: " | "))
+        if remainingLinks.count > 1, let sides = phase.sides(among: members.filter { !phase.isIsolated($0) }) {
+            parts.append("partition " + sides.map(list).sorted().joined(separator: " | "))
         } else if !remainingLinks.isEmpty {
-            parts.append(names.list(remainingLinks) + " cut")
+            parts.append(list(remainingLinks) + " cut")
         }
         return parts.joined(separator: ", ")
     }
 
     private func describe(restoring links: [MemberLink], _ phase: Phase) -> String {
-        phase.cutLinks(among: names.members).isEmpty ? "network heals" : names.list(links) + " restored"
+        phase.cutLinks(among: members).isEmpty ? "network heals" : list(links) + " restored"
     }
-}
 
-extension MemberNames {
     /// Formats links as `link n1-n2` or `links n1-n2, n1-n3`.
     func list(_ links: [MemberLink]) -> String {
         let pairs = links.map { "\(self[$0.one])-\(self[$0.other])" }.sorted()
@@ -127,6 +128,19 @@ extension MemberNames {
 }
 
 // MARK: - Wording
+
+extension PhaseChange.Kind {
+    /// The wording for when this happens to several members together. Nil if it rarely does.
+    fileprivate var pluralVerb: String? {
+        switch self {
+        case .crashed: "crash"
+        case .stopped: "stopped"
+        case .restarted: "restart"
+        case .resumed: "resume"
+        default: nil
+        }
+    }
+}
 
 extension Impairment {
     /// A short description for the member's lane.

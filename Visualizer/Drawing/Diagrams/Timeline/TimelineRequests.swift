@@ -38,10 +38,17 @@ extension Timeline {
         let result: String
         /// The member or endpoints that the client contacted, if we know.
         let endpoint: String?
+        /// Set for an acknowledged write that a later cluster didn't inherit.
+        let fate: WriteFate?
+        /// The number of its cluster, if that isn't obvious.
+        let cluster: Int?
 
         var request: RunRequest { interval.value }
         var isSlow: Bool { interval.length >= Self.slowLatency }
         var isRoutine: Bool { request.outcome == .success && !request.isStale && !isSlow }
+
+        /// Its fate or its cluster, to be shown in parentheses. Empty if there's nothing to say.
+        var remark: String { fate?.label ?? cluster.map { "cluster \($0)" } ?? "" }
 
         var endpointSuffix: String {
             guard !isRoutine, let endpoint else { return "" }
@@ -49,8 +56,38 @@ extension Timeline {
         }
     }
 
+    /// Adds all the clusters' requests and load, and counts those that went wrong in the title.
+    mutating func addRequests(of clusters: [TimelineCluster]) {
+        var shownRequests: [Interval<RunRequest>] = []
+        var staleReads: [Interval<RunRequest>] = []
+        for cluster in clusters {
+            let individual = visibleRequests(cluster.run.requests.individual, cluster.request.filter).filter {
+                request in
+                // A cluster can't know whether a command that it has no record of went to another one.
+                guard request.value.arrival == nil, let command = request.value.promptRequest else { return true }
+                return !clusters.contains { $0.history.hasReceived(command) }
+            }
+            let episodeNumbers = cluster.episodeNumbersByArrival
+            for interval in individual {
+                addRequest(interval, episodeNumber: interval.value.arrival.flatMap { episodeNumbers[$0] }, in: cluster)
+            }
+
+            // If all the stale reads were part of the load, none has a bar yet, so we show the first as an example.
+            let stale = visibleRequests(cluster.run.requests.stale, cluster.request.filter)
+            if let example = stale.first, !individual.contains(where: \.value.isStale) {
+                addRequest(example, episodeNumber: nil, in: cluster)
+            }
+            addLoad(of: cluster)
+            shownRequests += individual
+            staleReads += stale
+        }
+        load.sort { $0.start < $1.start }
+        reportFailures(shownRequests: shownRequests)
+        reportStaleReads(staleReads)
+    }
+
     /// Returns the requests in the time range whose keys match the filter, or whose keys aren't in the traces.
-    func visibleRequests(_ requests: [Interval<RunRequest>], _ filter: Filter) -> [Interval<RunRequest>] {
+    private func visibleRequests(_ requests: [Interval<RunRequest>], _ filter: Filter) -> [Interval<RunRequest>] {
         requests.filter { interval in
             guard isVisible(interval) else { return false }
             guard let received = interval.value.received else { return true }
@@ -58,15 +95,18 @@ extension Timeline {
         }
     }
 
-    mutating func addRequest(_ interval: Interval<RunRequest>, episodeNumber: Int?, in run: RunSummary) {
+    private mutating func addRequest(_ interval: Interval<RunRequest>, episodeNumber: Int?, in cluster: TimelineCluster)
+    {
         let request = interval.value
-        let contactedMember = request.arrival.map { names[run.history.member(at: $0)] }
+        let contactedMember = request.arrival.map { cluster.names[cluster.history.member(at: $0)] }
         let described = DescribedRequest(
             interval: interval,
             episodeNumber: episodeNumber,
             command: request.command,
             result: request.result,
-            endpoint: contactedMember ?? request.promptRequest?.endpoints)
+            endpoint: contactedMember ?? request.promptRequest?.endpoints,
+            fate: cluster.fate(ofRevision: request.acknowledgedRevision),
+            cluster: cluster.needsLabel && request.arrival != nil ? cluster.history.cluster?.number : nil)
 
         requests.append(Interval(interval.start, interval.end, Self.bar(for: described)))
         stripRequests.append(Self.stripItem(for: described))
@@ -91,8 +131,15 @@ extension Timeline {
             let shortLabel = CaptionFormatter.truncated(of: described.command, limit: RequestTextLimit.shortLabel)
             labels = [fullLabel, shortLabel, ""]
         }
-        return Bar(
-            labels: labels, style: request.barStyle, color: request.barColor, episodeNumber: described.episodeNumber)
+        var bar = Bar(labels: labels, style: request.barStyle, color: request.barColor)
+        bar.episodeNumber = described.episodeNumber
+        bar.endLabel = described.remark
+        if described.fate != nil {
+            bar.style = Palette.faulty
+            bar.color = Palette.fault
+            bar.isStruckOut = described.fate == .lost
+        }
+        return bar
     }
 
     private static func stripItem(for described: DescribedRequest) -> TimelineStrip.Item {
@@ -113,11 +160,13 @@ extension Timeline {
         var outcome = described.result
         if described.isSlow, request.outcome != .notRecorded { outcome += " after \(Self.duration(interval.length))" }
         if let effect { outcome += "; " + effect }
+        if !described.remark.isEmpty { outcome += " (\(described.remark))" }
+        let color = described.fate == nil ? request.noteColor : .failure
 
         let needsCaption = request.outcome != .success || request.isStale
         if needsCaption, let number = described.episodeNumber, let kind = request.episode?.kind {
             let text = "`\(described.command)`\(described.endpointSuffix): \(outcome)."
-            captions.append(NumberedCaption(number: number, topic: kind.rawValue, text: text))
+            captions.append(Caption(number: number, topic: kind.rawValue, text: text, isEssential: false))
         }
 
         var note = Note(time: interval.start, text: described.command + described.endpointSuffix)
@@ -127,13 +176,14 @@ extension Timeline {
             note.time = max(interval.start, range.lowerBound)
             note.bracketID = nextBracketID
             let endNote = Note(
-                time: interval.end, text: "\(described.command): \(outcome)", color: request.noteColor,
-                bracketID: note.bracketID, endsWithLatency: effect == nil && request.outcome != .notRecorded)
+                time: interval.end, text: "\(described.command): \(outcome)", color: color, bracketID: note.bracketID,
+                endsWithLatency: effect == nil && request.outcome != .notRecorded, isLostWrite: described.fate == .lost)
             notes += [note, endNote]
         } else {
             note.text += ": " + outcome
-            note.color = request.noteColor
-            note.rank = described.isRoutine ? .minor : .major
+            note.color = color
+            note.isLostWrite = described.fate == .lost
+            note.rank = described.isRoutine && described.fate == nil ? .minor : .major
             notes.append(note)
         }
     }
@@ -153,7 +203,7 @@ extension Timeline {
     // MARK: - Totals for the headline
 
     /// Adds the number of failed requests to the title. The load must have been added already.
-    mutating func reportFailures(shownRequests: [Interval<RunRequest>]) {
+    private mutating func reportFailures(shownRequests: [Interval<RunRequest>]) {
         let failures = shownRequests.filter(\.value.hasFailed)
         if load.isEmpty {
             if !failures.isEmpty { title += " \(Typography.pluralized(failures.count, "request")) failed." }
@@ -167,9 +217,7 @@ extension Timeline {
     }
 
     /// Adds the number of stale reads to the title. Only serializable reads are allowed to return old data.
-    mutating func reportStaleReads(
-        _ staleReads: [Interval<RunRequest>], shownRequests: [Interval<RunRequest>], in run: RunSummary
-    ) {
+    private mutating func reportStaleReads(_ staleReads: [Interval<RunRequest>]) {
         func clause(_ count: Int, _ noun: String) -> String {
             " \(Typography.pluralized(count, noun)) \(count == 1 ? "was" : "were") stale"
         }
@@ -177,11 +225,6 @@ extension Timeline {
         let linearizableCount = staleReads.count - serializableCount
         if serializableCount > 0 { title += clause(serializableCount, "serializable read") + ", which is allowed." }
         if linearizableCount > 0 { title += clause(linearizableCount, "linearizable read") + ", which is a violation." }
-
-        // If they were all part of the background load, none has a bar yet, so we show the first as an example.
-        if let example = staleReads.first, !shownRequests.contains(where: \.value.isStale) {
-            addRequest(example, episodeNumber: nil, in: run)
-        }
     }
 
     // MARK: - Background load
@@ -191,14 +234,45 @@ extension Timeline {
     /// How long after an outage clients may take to resume their burst.
     private static let maxResumeDelay = 2 * second
 
-    /// Stores the load's requests, which must be sorted by start time, and adds notes at both ends of each burst.
-    mutating func addLoad(_ requests: [Interval<LoadRequest>]) {
-        load = requests
+    /// We note a change in the median latency of writes if it's by more than this factor, and enough of them show it.
+    private static let notableLatencyChange = (factor: Int64(3), writes: 5)
+
+    /// Stores a cluster's load, and adds notes at both ends of each burst.
+    private mutating func addLoad(of cluster: TimelineCluster) {
+        let requests = cluster.run.requests.load.filter { range.contains($0.start) }
+        load += requests
+
         let burstStarts = requests.indices.filter { index in
             index == 0 || isBetweenBursts(from: requests[index - 1].start, to: requests[index].start)
         }
         let burstEnds = burstStarts.dropFirst() + [requests.count]
         for (start, end) in zip(burstStarts, burstEnds) { addNotes(forBurst: requests[start..<end]) }
+        addLatencyNotes(for: requests)
+
+        let lost = requests.filter { cluster.fate(ofRevision: $0.value.revision) != nil }
+        if let first = lost.first, let last = lost.last, let fate = cluster.fate(ofRevision: last.value.revision) {
+            lostLoad.append(
+                Interval(first.start, last.end, "\(Typography.pluralized(lost.count, "write")) \(fate.label)"))
+        }
+    }
+
+    /// A terminal has no latency plot. Instead, we compare the writes before and after each fault or repair.
+    private mutating func addLatencyNotes(for requests: [Interval<LoadRequest>]) {
+        let writes = requests.filter { $0.value.isWrite && $0.value.reply == .success }
+        let boundaries = notes.filter { $0.rank == .flag }.map(\.time).sorted()
+        let periods = Dictionary(grouping: writes) { write in boundaries.partitioningIndex { $0 > write.start } }
+
+        var previous: Int64?
+        for (_, writes) in periods.sorted(by: { $0.key < $1.key })
+        where writes.count >= Self.notableLatencyChange.writes {
+            guard let median = writes.medianLength else { continue }
+            defer { previous = median }
+            guard let previous, max(median, previous) > Self.notableLatencyChange.factor * min(median, previous) else {
+                continue
+            }
+            let text = "load: median write latency goes from \(Self.duration(previous)) to \(Self.duration(median))"
+            notes.append(Note(time: writes[0].start, text: text, color: .entry, appearsInStrip: false))
+        }
     }
 
     private func isBetweenBursts(from pauseStart: Int64, to pauseEnd: Int64) -> Bool {
@@ -230,6 +304,17 @@ extension Timeline {
         let bracketID = nextBracketID
         notes.append(Note(time: start, text: throughput, color: .entry, bracketID: bracketID, appearsInStrip: false))
         notes.append(Note(time: end, text: totals, color: .entry, bracketID: bracketID, appearsInStrip: false))
+    }
+}
+
+extension TimelineCluster {
+    /// The episode number of each request that has one, keyed by its arrival event.
+    fileprivate var episodeNumbersByArrival: [Int: Int] {
+        var numbers: [Int: Int] = [:]
+        for episode in run.episodes where isNumbered && (episode.kind == .write || episode.kind == .read) {
+            if let arrival = episode.firstEvent(in: history) { numbers[arrival] = episode.number }
+        }
+        return numbers
     }
 }
 

@@ -4,8 +4,10 @@
 //
 //     a headline and summary
 //     flags for faults and numbered episodes            TimelineFlags.swift
+//     the clusters, if there are several                TimelineLanes.swift
 //     a lane per member                                 TimelineLanes.swift
-//     client requests and a throughput histogram        TimelineTraffic.swift
+//     client requests                                   TimelineTraffic.swift
+//     the throughput and latency of background load     TimelineLoad.swift
 //     lanes for leases, locks, watches and keys         TimelineLanes.swift
 //     the time axis, a legend and a caption per episode
 //
@@ -20,10 +22,12 @@ import TraceModel
 struct TimelineSlide {
     /// The settings that we vary to make the timeline fit.
     private struct Layout {
-        let fontSize: Double
+        var fontSize: Double
         /// How many rows the flags may use, and likewise the requests.
         var maxRows = 7
-        let captionCount: Int
+        var captions: [Timeline.Caption]
+        var captionColumns = 1
+        var showsKeys = true
     }
 
     static let margin = 4.0
@@ -39,8 +43,9 @@ struct TimelineSlide {
     private static let paragraphSpacing = 2.5
     private static let smallFontSize = 7.5
     private static let maxAltTextNotes = 60
-    /// How many captions we try to keep if they don't all fit.
-    private static let partialCaptionCounts = 3...11
+    /// We keep the captions of this many faults and elections, even if the slide has to grow: ten, and the first election.
+    private static let guaranteedCaptions = 11
+    private static let gapBetweenColumns = 10.0
 
     var canvas: Canvas
     let timeline: Timeline
@@ -48,6 +53,8 @@ struct TimelineSlide {
     let fontSize: Double
     /// Where the lanes start, to the right of their names.
     let left: Double
+    /// The x coordinates of the lines that mark the end of a backup.
+    let backupPositions: [Double]
     /// The lower edge of what's been drawn so far.
     var bottom = 0.0
     /// How many flags and requests had no space for a label. The legend reports this.
@@ -76,38 +83,49 @@ struct TimelineSlide {
     /// Returns the layouts to try, from the most generous to the most compact.
     private static func layouts(for timeline: Timeline) -> [Layout] {
         // First shrink the font. For logs we stop there, since their captions quote the evidence and have to stay.
-        let captionCount = timeline.captions.count
-        var layouts = [10, 9, 8.5, 8, smallFontSize].map { Layout(fontSize: $0, captionCount: captionCount) }
+        var layouts = [10, 9, 8.5, 8, smallFontSize].map { Layout(fontSize: $0, captions: timeline.captions) }
         if timeline.isFromLogs { return layouts }
 
-        // Then drop captions, oldest first. The figure still shows their episodes' numbers.
-        for count in partialCaptionCounts.reversed() + [0] where count < captionCount {
-            layouts.append(Layout(fontSize: smallFontSize, captionCount: count))
+        // Each further layout gives up one more thing.
+        var layout = layouts[layouts.count - 1]
+        func add(_ change: (inout Layout) -> Void) {
+            change(&layout)
+            layouts.append(layout)
         }
+        add { $0.captionColumns = 2 }
+        add { $0.showsKeys = false }
+        add { $0.fontSize = 7 }
+        add { $0.fontSize = 6.5 }
+        add { $0.captions.removeAll { !$0.isEssential } }
 
-        // As a last resort, use tiny fonts and give up some labels.
-        return layouts + [
-            Layout(fontSize: 7, captionCount: 0),
-            Layout(fontSize: 6.5, maxRows: 6, captionCount: 0),
-            Layout(fontSize: 6, maxRows: 5, captionCount: 0),
-            Layout(fontSize: 6, maxRows: 3, captionCount: 0),
-        ]
+        // The figure still shows the numbers of the episodes whose captions we drop, oldest first.
+        add { $0.captions = $0.captions.suffix(guaranteedCaptions) }
+        add { $0.maxRows = 5 }
+        add { $0.fontSize = 6 }
+        add { $0.maxRows = 3 }
+        if timeline.captions.count(where: \.isEssential) > guaranteedCaptions { add { $0.captions = [] } }
+        return layouts
     }
 
     private init(_ timeline: Timeline, layout: Layout, isFigureOnly: Bool) {
         self.timeline = timeline
         fontSize = layout.fontSize
 
-        let laneNames = timeline.members.map { timeline.names[$0] } + timeline.lanes.map(\.label) + ["requests"]
+        let lanes = timeline.lanes.filter { layout.showsKeys || !$0.isKey }
+        var laneNames = timeline.members.map { timeline.names[$0] } + lanes.map(\.label) + ["requests"]
+        if !timeline.load.isEmpty { laneNames.append("latency 100 ms") }
         let widestName = laneNames.map { Typography.width($0, size: layout.fontSize + 1, isBold: true) }.max() ?? 0
         left = Self.laneNamePadding + min(Self.maxLaneNameWidth, widestName)
 
         // The axis compresses idle time, so it has to know when anything starts or ends.
         var events = timeline.notes.map(\.time)
         events += timeline.outages.flatMap { [$0.start, $0.end] }
-        events += timeline.lanes.flatMap(\.bars).flatMap { [$0.start, $0.end] }
+        events += lanes.flatMap(\.bars).flatMap { [$0.start, $0.end] }
         let loadTimes = timeline.load.map(\.start)
-        axis = TimeAxis(timeline.range, events: events, loadTimes: loadTimes, left: left, width: Self.axisEnd - left)
+        axis = TimeAxis(
+            timeline.range, events: events, outages: timeline.outages, loadTimes: loadTimes, left: left,
+            width: Self.axisEnd - left)
+        backupPositions = timeline.notes.filter(\.marksBackup).map(\.time).map(axis.x)
 
         let altText = timeline.notes.prefix(Self.maxAltTextNotes).map { "\(timeline.timestamp($0.time)): \($0.text)." }
         canvas = Canvas(
@@ -115,10 +133,12 @@ struct TimelineSlide {
             altText: ([timeline.summary] + altText + [timeline.boundary].filter { !$0.isEmpty }).joined(separator: " "))
 
         if !isFigureOnly { drawHeading() }
-        if !timeline.phases.isEmpty { drawFigure(maxRows: layout.maxRows) }
+        if !timeline.phases.isEmpty { drawFigure(maxRows: layout.maxRows, extraLanes: lanes) }
         if !isFigureOnly {
-            drawCaptions(last: layout.captionCount)
-            drawFootnotes(omittedCaptions: timeline.captions.count - layout.captionCount)
+            drawCaptions(layout.captions, columns: layout.captionColumns)
+            drawFootnotes(
+                omittedCaptions: timeline.captions.count - layout.captions.count,
+                omittedKeys: timeline.lanes.count - lanes.count)
         }
     }
 
@@ -129,25 +149,37 @@ struct TimelineSlide {
         let lineWidth = Self.right - 30
         let fitsOneLine = Typography.width(timeline.title, size: titleSize.oneLine, isBold: true) < lineWidth
         let size = fitsOneLine ? titleSize.oneLine : titleSize.long
-        addParagraph(timeline.title, size: size, Palette.headline, isBold: true)
+        let lines = StepDiagram.lines(ofHeadline: timeline.title) {
+            Typography.width($0, size: size, isBold: true) < lineWidth
+        }
+        addParagraph(lines.joined(separator: "\n"), size: size, Palette.headline, isBold: true)
         addParagraph(timeline.summary, size: fontSize, Palette.text)
         addParagraph(timeline.boundary, size: fontSize, Palette.text)
         bottom += fontSize
     }
 
-    private mutating func drawFigure(maxRows: Int) {
-        let poleTops = drawFlags(maxRows: maxRows)
+    private mutating func drawFigure(maxRows: Int, extraLanes: [Timeline.Lane]) {
+        let poles = drawFlags(maxRows: maxRows)
         let lanesTop = bottom
         bottom += Self.gapAboveLanes
+        drawExtraLanes(timeline.clusterLanes)
         drawMemberLanes()
-        for pole in poleTops { drawVerticalLine(x: pole.x, from: pole.y, to: bottom, Palette.faint) }
+        for pole in poles where !pole.marksBackup {
+            drawVerticalLine(x: pole.top.x, from: pole.top.y, to: bottom, Palette.faint)
+        }
 
         if !timeline.requests.isEmpty || !timeline.load.isEmpty { addDivider() }
         drawRequests(maxRows: maxRows)
         drawLoad()
+        drawLatency()
 
-        if !timeline.lanes.isEmpty { addDivider() }
-        drawExtraLanes()
+        // A backup's pole goes on through the requests. The writes to its right aren't in the backup.
+        for pole in poles where pole.marksBackup {
+            canvas.arrow(from: pole.top, to: Point(pole.top.x, bottom), Palette.backupLine)
+        }
+
+        if !extraLanes.isEmpty { addDivider() }
+        drawExtraLanes(extraLanes)
 
         // These span all the lanes, so they have to wait until we know where the lanes end.
         shadeOutages(from: lanesTop)
@@ -204,38 +236,49 @@ struct TimelineSlide {
 
         var legend: [String] = []
         if !timeline.outages.isEmpty { legend.append("Red shading: \(timeline.outageLegend).") }
-        if !axis.breaks.isEmpty { legend.append("Gray bands: folded time.") }
-        if !timeline.load.isEmpty { legend.append("Load: replies per second, errors in red.") }
+        if !axis.breaks.isEmpty { legend.append("Gray bands: the time axis is compressed.") }
+        if !timeline.load.isEmpty {
+            legend.append("Load: replies per second.")
+            legend.append("Latency: the median write (blue) and read (pink), with a tail up to the slowest.")
+            legend.append("Errors are red.")
+        }
         if hasDots { legend.append("Dots: lease renewals and watch deliveries.") }
         if hasInferredStates { legend.append("Pale bars are inferred.") }
         if omittedLabelCount > 0 { legend.append("No room for \(Typography.pluralized(omittedLabelCount, "label")).") }
         return legend
     }
 
-    /// Lists captions in three columns: number, topic and text.
-    private mutating func drawCaptions(last count: Int) {
-        let gapAbove = fontSize * 0.4
+    /// Lists the captions, down the first column and then the next. A single column has room for their topics.
+    private mutating func drawCaptions(_ captions: [Timeline.Caption], columns: Int) {
+        let top = bottom + fontSize * 0.4
+        let columnWidth = Self.right / Double(columns)
+        let captionsPerColumn = max(1, (captions.count + columns - 1) / columns)
+        let topicOffset = Self.margin + badgesWidth([captions.compactMap(\.number).max() ?? 0])
         let topicWidth = fontSize * 6.5
-        let widestBadge = badgesWidth(timeline.captions.suffix(1).map(\.number))
-        let topicX = 2 * Self.margin + widestBadge
 
-        bottom += gapAbove
-        for caption in timeline.captions.suffix(count) {
+        var lowest = top
+        for (index, caption) in captions.enumerated() {
+            if index % captionsPerColumn == 0 { bottom = top }
+            let x = Self.margin + columnWidth * Double(index / captionsPerColumn)
             let firstLineY = bottom + 1 + fontSize * RichText.lineHeightFactor / 2
-            drawBadges([caption.number], at: Point(Self.margin, firstLineY), color: Palette.text)
-            write(caption.topic, at: Point(topicX, firstLineY), Palette.faint)
-            let textX = caption.topic.isEmpty ? topicX : topicX + topicWidth
-            addParagraph(caption.text, size: fontSize, Palette.text, x: textX)
+            if let number = caption.number { drawBadges([number], at: Point(x, firstLineY), color: Palette.text) }
+
+            let topic = columns == 1 ? caption.topic : ""
+            write(topic, at: Point(x + topicOffset, firstLineY), Palette.faint)
+            let textX = x + topicOffset + (topic.isEmpty ? 0 : topicWidth)
+            let textEnd = columns == 1 ? Self.right : x + columnWidth - Self.gapBetweenColumns
+            addParagraph(caption.text, size: fontSize, Palette.text, x: textX, end: textEnd)
+            lowest = max(lowest, bottom)
         }
-        bottom += Self.gapBelowCaptions
+        bottom = lowest + Self.gapBelowCaptions
     }
 
-    private mutating func drawFootnotes(omittedCaptions: Int) {
-        var footnotes = timeline.footnotes
-        if omittedCaptions > 0 {
-            footnotes.insert("No room for \(Typography.pluralized(omittedCaptions, "caption")).", at: 0)
-        }
-        addSmallPrint(footnotes, x: Self.margin)
+    private mutating func drawFootnotes(omittedCaptions: Int, omittedKeys: Int) {
+        var omissions: [String] = []
+        if omittedCaptions > 0 { omissions.append(Typography.pluralized(omittedCaptions, "caption")) }
+        if omittedKeys > 0 { omissions.append("the values of " + Typography.pluralized(omittedKeys, "key")) }
+        let omissionNote = omissions.isEmpty ? [] : ["Not shown: \(CaptionFormatter.list(omissions))."]
+        addSmallPrint(omissionNote + timeline.footnotes, x: Self.margin)
     }
 
     // MARK: - Drawing primitives
@@ -281,10 +324,10 @@ struct TimelineSlide {
     }
 
     private mutating func addParagraph(
-        _ text: String, size: Double, _ color: Color, isBold: Bool = false, x: Double = margin
+        _ text: String, size: Double, _ color: Color, isBold: Bool = false, x: Double = margin, end: Double = right
     ) {
         if text.isEmpty { return }
-        let width = (Self.right - x - Self.margin) / SlideFont.widthFactor
+        let width = (end - x - Self.margin) / SlideFont.widthFactor
         let paragraph = RichText(wrapping: text, width: width, size: size, color, isBold: isBold)
         canvas.write(paragraph, at: Point(x, bottom + 1 + paragraph.height / 2))
         bottom += paragraph.height + Self.paragraphSpacing

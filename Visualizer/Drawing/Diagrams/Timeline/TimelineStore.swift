@@ -25,12 +25,23 @@ extension Timeline {
     /// A watch that starts this close to the end of another on the same keys may be the same client reconnecting.
     private static let reconnectWindow = 3 * second
 
-    mutating func addStoreActivity(of run: RunSummary, _ filter: Filter) {
+    /// A new cluster can reuse revisions and lease IDs, so these lanes only show the one with the numbered episodes.
+    mutating func addStoreActivity(of cluster: TimelineCluster) {
+        let run = cluster.run
         let store = run.storeActivity
+        guard cluster.isNumbered else {
+            let isEmpty = store.leases.isEmpty && store.contenders.isEmpty && store.watches.isEmpty
+            let footnote = "Other clusters' leases, locks and watches aren't shown."
+            if !isEmpty, !footnotes.contains(footnote) { footnotes.append(footnote) }
+            return
+        }
+
         for lease in keepNewest(Self.maxLanesPerKind, of: store.leases, noun: "lease") { addLease(lease, in: run) }
         addLocks(keepNewest(Self.maxLockAttempts, of: store.contenders, noun: "lock attempt"))
-        for watch in keepNewest(Self.maxLanesPerKind, of: store.watches, noun: "watcher") { addWatch(watch) }
-        addKeys(of: store, filter)
+        for watch in keepNewest(Self.maxLanesPerKind, of: store.watches, noun: "watcher") {
+            addWatch(watch, on: cluster.names[watch.value.member])
+        }
+        addKeys(of: store, cluster.request.filter)
     }
 
     /// Returns the last `limit` intervals in the time range, and adds a footnote that counts any others.
@@ -135,12 +146,11 @@ extension Timeline {
 
     // MARK: - Watches
 
-    private mutating func addWatch(_ lifetime: Interval<StoreActivity.Watch>) {
+    private mutating func addWatch(_ lifetime: Interval<StoreActivity.Watch>, on member: String) {
         let watch = lifetime.value
         let keys = RequestFormatter.keys(
             watch.created.key.slice, watch.created.rangeEnd.slice, limit: Self.maxKeyLength)
         let name = "watch " + keys
-        let member = names[watch.member]
 
         let resumedLane = laneResumed(by: lifetime, name: name)
         if resumedLane == nil { lanes.append(Lane(label: name, bars: [])) }
@@ -185,7 +195,7 @@ extension Timeline {
         for key in keys.sorted() {
             let versions = store.keys[key] ?? []
             let bars = versions.map { Interval($0.start, $0.end, Self.versionBar(for: $0.value)) }
-            lanes.append(Lane(label: "key " + KeyNames().name(key, limit: Self.maxKeyLength), bars: bars))
+            lanes.append(Lane(label: "key " + KeyNames().name(key, limit: Self.maxKeyLength), bars: bars, isKey: true))
         }
     }
 

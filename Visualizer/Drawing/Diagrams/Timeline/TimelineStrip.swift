@@ -8,7 +8,7 @@
 
 import Identifiers
 import Trace
-package import TraceModel
+import TraceModel
 
 package struct TimelineStrip: Sendable {
     /// What an item shows, which determines the meaning of its texts and number.
@@ -36,13 +36,13 @@ package struct TimelineStrip: Sendable {
         package let kind: Kind
         /// In nanoseconds. A note or episode ends when it starts.
         package let start: Int64
-        package var end: Int64
+        package fileprivate(set) var end: Int64
         /// The member's name, or empty if the item isn't about one.
         package let member: String
         package let texts: [String]
         /// Tells the page how to draw the item, such as "leader" or "failed".
         package let style: String
-        package fileprivate(set) var number: Int
+        package let number: Int
         /// For a role: whether the member's state is missing from the traces.
         package var isUnknown = false
         /// For a note: what its text already says, so that the page's caption doesn't repeat it.
@@ -83,7 +83,9 @@ package struct TimelineStrip: Sendable {
     package init(_ request: DiagramRequest, omissions: [ClosedRange<Int64>]) {
         var unfiltered = request
         unfiltered.filter = Filter()
-        guard let timeline = try? Timeline(unfiltered) else { return }
+
+        // The live page finds a member's lane by the name that the ring has for it.
+        guard let timeline = try? Timeline(unfiltered, separatesReplacements: true) else { return }
 
         for member in timeline.members { addLane(of: member, from: timeline) }
         addOutages(from: timeline)
@@ -91,33 +93,16 @@ package struct TimelineStrip: Sendable {
         addBands(.load, covering: timeline.load.map { $0.start...$0.start }, maxGap: Self.maxLoadGap)
         addBands(.omitted, covering: omissions.sorted { $0.lowerBound < $1.lowerBound }, maxGap: 0)
         addNotes(from: timeline)
+        for history in request.history.wholeRun { addBoundary(of: history, isAlone: !timeline.hasSeveralClusters) }
     }
 
-    /// Adds a note that says how a cluster began, followed by `hint`. Does nothing for an ordinary first cluster.
-    package mutating func addBoundary(of history: CausalHistory, hint: String? = nil) {
+    /// Adds a note that says how a cluster began and what that cost. The pages have room for more words than a flag.
+    private mutating func addBoundary(of history: CausalHistory, isAlone: Bool) {
         guard let boundary = history.cluster?.boundary else { return }
-        let text = [boundary, hint].compactMap(\.self).joined(separator: " ")
+        let text = [boundary, isAlone ? history.otherClusters : nil].compactMap(\.self).joined(separator: " ")
         let start = history.span.lowerBound
         let position = items.firstIndex { $0.kind == .note && $0.start >= start } ?? items.count
         items.insert(Item(.note, Interval(start, start, ()), [text], style: "milestone"), at: position)
-    }
-
-    /// Continues the strip with that of the next cluster, which begins at `start`.
-    package mutating func append(_ next: TimelineStrip, from start: Int64) {
-        // The old cluster's episodes lose their numbers, because `draw` would take those for the latest cluster's.
-        items.removeAll { $0.kind == .episode }
-        for index in items.indices where items[index].kind == .call { items[index].number = 0 }
-
-        // Only its requests carry on past that point, and the lanes of members that aren't in the new cluster.
-        let newMembers = Set(next.items.filter { $0.kind == .role }.map(\.member))
-        items = items.compactMap { item in
-            let isOldLane = [.role, .fault].contains(item.kind) && !newMembers.contains(item.member)
-            if item.kind == .call || isOldLane { return item }
-            var clipped = item
-            clipped.end = min(item.end, start)
-            return item.start < start ? clipped : nil
-        }
-        items += next.items
     }
 
     private mutating func addLane(of member: MemberID, from timeline: Timeline) {
@@ -167,9 +152,10 @@ package struct TimelineStrip: Sendable {
     }
 
     private mutating func addNotes(from timeline: Timeline) {
-        for note in timeline.notes.sorted(by: { $0.time < $1.time }) where note.appearsInStrip {
+        for note in timeline.notes.sorted(by: { $0.time < $1.time }) where note.appearsInStrip && !note.startsCluster {
             let moment = Interval(note.time, note.time, ())
-            var item = Item(.note, moment, [note.text], style: note.rank == .flag ? "milestone" : "")
+            let style = note.isLostWrite ? "lost" : note.rank == .flag ? "milestone" : ""
+            var item = Item(.note, moment, [note.text], style: style)
             item.namesLeader = note.namesLeader
             item.endsWithLatency = note.endsWithLatency
             items.append(item)

@@ -85,7 +85,8 @@ extension Timeline {
         page = table.page
         page.line()
         addLegend(for: table.usedGlyphs, to: &page)
-        if !isFigureOnly, !footnotes.isEmpty { page.paragraph(footnotes.joined(separator: " "), .muted) }
+        let smallPrint = (footnotes + hints).joined(separator: " ")
+        if !isFigureOnly, !smallPrint.isEmpty { page.paragraph(smallPrint, .muted) }
         return page
     }
 

@@ -54,7 +54,8 @@ extension Timeline {
 
     /// Formats an outage's duration, as a lower bound if the sources may have missed part of it.
     func outageDuration(_ nanoseconds: Int64) -> String {
-        (mayUnderstateOutages ? "at least " : "") + Self.duration(nanoseconds)
+        if mayUnderstateOutages { return "at least " + Self.duration(nanoseconds) }
+        return (hasSeveralClusters ? "about " : "") + Self.duration(nanoseconds)
     }
 }
 

@@ -1,18 +1,14 @@
-// TimelineTraffic.swift: draws client requests and background load on a timeline slide.
+// TimelineTraffic.swift: draws individual client requests on a timeline slide.
 //
 //     requests   | put x 1     [ put y 2 via n1: client gave up ]
 //                                  | get x: 1
-//     load       ▆▆▇▆▆▆▇▆▆▆▆▆▆             █▆▆▇▆▆▆▆▇▆▆▆▆▆▆▆
 //
-// An individual request is a bar that lasts as long as its client waited, and bars that would overlap are stacked.
-// Background load has too many requests for that, so it becomes a throughput histogram, where an outage shows up as a
-// hole. All lengths are in points.
+// A request is a bar that lasts as long as its client waited, and bars that would overlap are stacked. All lengths are
+// in points.
 //
-// READ NEXT  TimelineStrip.swift
+// READ NEXT  TimelineLoad.swift
 
 import TraceModel
-
-// MARK: - Individual requests
 
 extension TimelineSlide {
     private enum RequestLayout {
@@ -22,8 +18,6 @@ extension TimelineSlide {
         static let barClearance = 1.0
         static let labelIndent = 2.0
         static let labelGap = 3.0
-        /// How far a label may reach into the column of lane names.
-        static let maxLeftOverhang = 8.0
         static let verticalPadding = 2.0
         static let overflowMarkHeight = 3.0
     }
@@ -34,10 +28,11 @@ extension TimelineSlide {
         if timeline.requests.isEmpty { return }
         write("requests", at: Point(Self.margin, bottom + requestRowSpacing / 2))
 
-        // Failures are the most interesting, so they get first pick of the space.
+        // The lane's name gets first pick of the space. Next come failures and lost writes, the most interesting requests.
         let failures = timeline.requests.filter(\.value.isFailure)
         let others = timeline.requests.filter { !$0.value.isFailure }
         var packer = RowPacker(maxRows: maxRows)
+        _ = packer.place(0...(Self.margin + textWidth("requests") + RequestLayout.labelGap))
         var overflowPositions: Set<Double> = []
         for request in failures + others {
             let start = axis.x(request.start)
@@ -61,9 +56,11 @@ extension TimelineSlide {
         let textColor = bar.isFailure ? bar.color : Palette.text
         for text in bar.labels {
             var label = BadgedLabel(numbers: numbers, text: text, badgeColor: bar.color, textColor: textColor)
+            label.isStruckOut = bar.isStruckOut
+            label.remark = text.isEmpty || bar.endLabel.isEmpty ? "" : " (\(bar.endLabel))"
             let labelWidth = reservedWidth(of: label)
-            let labelX = Self.labelX(width: labelWidth, barStart: start, barEnd: end)
-            guard labelX > left - RequestLayout.maxLeftOverhang else { continue }
+            let labelX = labelPosition(width: labelWidth, barStart: start, barEnd: end)
+            guard labelX > Self.margin else { continue }
             label.isFlipped = labelX < start
 
             let occupiedStart = min(labelX, start - RequestLayout.barClearance)
@@ -81,89 +78,18 @@ extension TimelineSlide {
     }
 
     /// Returns where a label starts: inside its bar if it fits, otherwise after the bar, and failing that before it.
-    private static func labelX(width: Double, barStart: Double, barEnd: Double) -> Double {
+    private func labelPosition(width: Double, barStart: Double, barEnd: Double) -> Double {
         if width < barEnd - barStart { return barStart + RequestLayout.labelIndent }
         let afterBar = barEnd + RequestLayout.labelGap
-        return afterBar + width < right ? afterBar : barStart - width
+        let beforeBar = barStart - width
+
+        // A write that's in a backup should have its label on that side of the backup's line.
+        let crossesBackup = backupPositions.contains { barStart <= $0 && $0 < afterBar + width }
+        if crossesBackup, beforeBar > Self.margin { return beforeBar }
+        return afterBar + width < Self.right ? afterBar : beforeBar
     }
 }
 
 extension Timeline.Bar {
     fileprivate var isFailure: Bool { color == Palette.fault }
-}
-
-// MARK: - Background load
-
-extension TimelineSlide {
-    /// One column of the histogram. Its rates are in replies per second.
-    private struct LoadColumn {
-        let x: Double
-        let successRate: Double
-        let totalRate: Double
-    }
-
-    private enum Histogram {
-        static let binWidth = 4.0
-        static let columnWidth = 3.4
-        static let gapBelow = 3.0
-        /// Avoids dividing by zero for a bin that covers no time.
-        static let minBinSeconds = 1e-3
-        /// The rate that fills the full height, as a multiple of the typical rate. Taller columns are scaled down.
-        static let headroom = 1.5
-    }
-
-    /// Draws a histogram of replies per second, with failures stacked on top in red.
-    mutating func drawLoad() {
-        let columns = loadColumns()
-        if columns.isEmpty { return }
-
-        let typicalRate = Self.typicalRate(of: columns)
-        let fullHeight = fontSize * 2.4
-        write("load\n\(Int(typicalRate.rounded()))/s", at: Point(Self.margin, bottom + fullHeight / 2))
-        bottom += fullHeight
-
-        // Draw the total in red, and then cover its lower part with the successes.
-        for column in columns {
-            let fullRate = max(column.totalRate, Histogram.headroom * typicalRate)
-            if column.totalRate > column.successRate {
-                drawColumn(x: column.x, height: fullHeight * column.totalRate / fullRate, Palette.fault)
-            }
-            if column.successRate > 0 {
-                drawColumn(x: column.x, height: fullHeight * column.successRate / fullRate, Palette.throughput)
-            }
-        }
-        bottom += Histogram.gapBelow
-    }
-
-    private mutating func drawColumn(x: Double, height: Double, _ color: Color) {
-        drawBox(x...(x + Histogram.columnWidth), y: bottom - height / 2, height: height, BoxStyle(fill: color))
-    }
-
-    /// Sorts the replies into equally wide bins, and returns a column for each bin that has any.
-    private func loadColumns() -> [LoadColumn] {
-        var bins: [Int: (successes: Double, total: Double)] = [:]
-        for request in timeline.load where request.value.reply != .missing && timeline.range.contains(request.end) {
-            let index = Int((axis.x(request.end) - left) / Histogram.binWidth)
-            var counts = bins[index] ?? (successes: 0, total: 0)
-            counts.total += 1
-            if request.value.reply == .success { counts.successes += 1 }
-            bins[index] = counts
-        }
-
-        // The axis isn't linear, so each bin can cover a different amount of time.
-        return bins.sorted { $0.key < $1.key }.map { index, counts in
-            let x = left + Histogram.binWidth * Double(index)
-            let nanoseconds = axis.time(at: x + Histogram.binWidth) - axis.time(at: x)
-            let seconds = max(Histogram.minBinSeconds, Double(nanoseconds) / Double(Timeline.second))
-            return LoadColumn(x: x, successRate: counts.successes / seconds, totalRate: counts.total / seconds)
-        }
-    }
-
-    /// Returns the mean rate without the highest and lowest tenth. After an outage, all the waiting requests finish at
-    /// once, and scaling to that spike would flatten the rest of the histogram.
-    private static func typicalRate(of columns: [LoadColumn]) -> Double {
-        let outlierCount = columns.count / 10
-        let rates = columns.map(\.totalRate).sorted().dropFirst(outlierCount).dropLast(outlierCount)
-        return rates.reduce(0, +) / Double(rates.count)
-    }
 }

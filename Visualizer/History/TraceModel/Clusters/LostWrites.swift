@@ -1,4 +1,4 @@
-// LostWrites.swift: counting the writes that a new cluster didn't inherit from an old one.
+// LostWrites.swift: finding the writes that a new cluster didn't inherit from an old one.
 //
 // We compare what the new cluster started with to what the old one had done:
 //
@@ -8,21 +8,37 @@
 // We only count a write if a trace shows its reply. The count is exact if that accounts for every lost revision, and
 // the traces can't have missed any further ones. Otherwise it's a lower bound.
 //
-// READ NEXT  TraceSources.swift
+// READ NEXT  WholeRun.swift
 
 package import Identifiers
 import Trace
 
 /// The changes that earlier clusters made, and that a new one doesn't have.
 package struct LostWrites: Hashable, Sendable {
-    /// How many were writes that a client saw succeed.
-    package var acknowledged = 0
+    /// The revisions of the writes that a client saw succeed, by the number of the cluster that made them.
+    package var revisions: [Int: Set<Revision>] = [:]
     /// Whether there can't have been any more of those.
     package var isExact = true
     /// The highest revision among the changes.
     package var lastRevision = Revision.zero
     /// Whether an old member ran after the new cluster began, and so may still have the changes.
     package var mayRemainElsewhere = false
+
+    /// How many of the changes were writes that a client saw succeed.
+    package var acknowledged: Int { revisions.values.reduce(0) { $0 + $1.count } }
+
+    /// Whether a cluster's acknowledged write is among these.
+    package func contains(_ revision: Revision, ofCluster number: Int) -> Bool {
+        revisions[number]?.contains(revision) == true
+    }
+
+    /// Adds what another new cluster in the same run lost.
+    mutating func add(_ other: LostWrites) {
+        for (number, added) in other.revisions { revisions[number, default: []].formUnion(added) }
+        isExact = isExact && other.isExact
+        lastRevision = max(lastRevision, other.lastRevision)
+        mayRemainElsewhere = mayRemainElsewhere || other.mayRemainElsewhere
+    }
 }
 
 /// The data that a new cluster starts with: a store, and a Raft log that may have further writes to apply to it.
@@ -33,8 +49,12 @@ struct Inheritance {
     /// The revision of the last change that the store has, ignoring a bump.
     var revision: Revision { store.bumpedFrom == .zero ? store.revision : store.bumpedFrom }
 
-    /// Only a forced cluster's log can have writes. The others begin with nothing but membership changes.
+    /// A forced cluster's log can have writes, and so can that of a directory that someone put back. The others begin
+    /// with nothing but membership changes.
     fileprivate var hasWrites: Bool { log.entries.contains { $0.kind == .normal } }
+
+    /// The index of the last entry in the log.
+    var lastIndex: UInt64 { log.first.rawValue &+ UInt64(log.entries.count) &- 1 }
 
     /// Whether the new cluster has the changes that an entry made in the old one.
     fileprivate func includes(_ entry: EntryApplied) -> Bool {
@@ -58,9 +78,13 @@ extension CausalHistory {
         return Inheritance(store: store, log: log)
     }
 
-    /// Adds to `lost` what one old cluster, made up of `lives`, had beyond the inheritance.
-    func addWrites(of lives: [MemberLife], missingFrom inheritance: Inheritance, to lost: inout LostWrites) {
+    /// Returns what an old cluster, made up of `lives`, had beyond the inheritance, and the revision of the last change
+    /// that was inherited. `loadRevisions` are those of the acknowledged writes that an outline has no events for.
+    func writes(
+        ofCluster number: Int, lives: [MemberLife], loadRevisions: [Revision], missingFrom inheritance: Inheritance
+    ) -> (lost: LostWrites, lastKept: Revision) {
         let laneIndexes = lives.flatMap(\.lanes)
+        var lost = LostWrites()
         var kept: Set<Revision> = []
         var missing: Set<Revision> = []
         for entry in laneIndexes.flatMap(entriesWithChanges) {
@@ -69,22 +93,26 @@ extension CausalHistory {
 
         // The traces may not have every entry. A revision that we know of in another way is lost as well, unless the
         // inherited log could have it.
-        var lastRevision = missing.max() ?? .zero
+        lost.lastRevision = missing.max() ?? .zero
         if !inheritance.hasWrites, let highest = highestRevision(of: lives), highest > inheritance.revision {
-            lastRevision = highest
+            lost.lastRevision = highest
         }
-        lost.lastRevision = max(lost.lastRevision, lastRevision)
 
         // A transaction can change several keys, but it's one write with one revision.
         let writes = laneIndexes.flatMap { acknowledgedWrites(in: lanes[$0]) }
-        let acknowledged = Set(writes.map(\.entry).filter { !inheritance.includes($0) }.map(\.revision))
-        lost.acknowledged += acknowledged.count
+        var acknowledged = Set(writes.map(\.entry).filter { !inheritance.includes($0) }.map(\.revision))
+        if !inheritance.hasWrites { acknowledged.formUnion(loadRevisions.filter { $0 > inheritance.revision }) }
+        if let highest = acknowledged.max() {
+            lost.revisions[number] = acknowledged
+            lost.lastRevision = max(lost.lastRevision, highest)
+        }
 
         // The lost revisions begin after the last one that was inherited, or that the old cluster itself started with.
         var lastKept = max(inheritance.revision, kept.max() ?? .zero)
         if lives[0].start == .restored { lastKept = max(lastKept, self.inheritance(of: lives[0])?.store.revision ?? 0) }
-        let hasEveryReply = acknowledged.count == max(0, lastRevision.rawValue &- lastKept.rawValue)
-        if !hasEveryReply || !isEndTraced(of: lives) { lost.isExact = false }
+        let hasEveryReply = acknowledged.count == max(0, lost.lastRevision.rawValue &- lastKept.rawValue)
+        lost.isExact = hasEveryReply && isEndTraced(of: lives)
+        return (lost, lastKept)
     }
 
     /// The highest revision that any of these lives is known to have created, or nil if we know of none.

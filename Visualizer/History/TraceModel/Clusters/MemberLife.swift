@@ -33,6 +33,7 @@ struct MemberLife {
 
 extension CausalHistory {
     private static let leadershipKinds = EventKinds(LeaderKnown.kind, RoleChanged.kind, EntryApplied.kind)
+    private static let leaderKinds = EventKinds(LeaderKnown.kind, RoleChanged.kind)
 
     /// The lives of all members, in the order in which they began.
     func findLives() -> [MemberLife] {
@@ -128,7 +129,7 @@ extension CausalHistory {
         firstPayload(MemberStarted.self, inLane: life.lanes[life.lanes.count - 1])?.inode
     }
 
-    private func wasAlone(_ life: MemberLife) -> Bool {
+    func wasAlone(_ life: MemberLife) -> Bool {
         let voters = lastVoters(of: life)
         return voters.isEmpty ? life.start == .forced : voters == [life.member]
     }
@@ -165,6 +166,21 @@ extension CausalHistory {
         return nil
     }
 
+    /// Whether the member knew a leader at some point after a time on its wall clock.
+    func hadLeader(_ life: MemberLife, after time: Int64) -> Bool {
+        for lane in life.lanes where wallTimes(ofLane: lane).upperBound > time {
+            var leader = MemberID.none
+            for event in events(of: Self.leaderKinds, in: lanes[lane].events) {
+                if leader != .none, self.time(of: event)?.wall ?? 0 > time { return true }
+                leader =
+                    payload(LeaderKnown.self, at: event)?.leader ?? payload(RoleChanged.self, at: event)?.leader
+                    ?? .none
+            }
+            if leader != .none { return true }
+        }
+        return false
+    }
+
     /// The times of a lane's first and last events by its own wall clock, or zero if there are no timestamps.
     func wallTimes(ofLane lane: Int) -> ClosedRange<Int64> {
         let first = time(of: lanes[lane].events.lowerBound)?.wall ?? 0
@@ -192,7 +208,7 @@ extension CausalHistory {
             ?? firstPayload(RaftStarted.self, inLane: lane)?.configuration
     }
 
-    private func lastVoters(of life: MemberLife) -> [MemberID] {
+    func lastVoters(of life: MemberLife) -> [MemberID] {
         lastConfiguration(inLane: life.lanes[life.lanes.count - 1])?.voters ?? []
     }
 }

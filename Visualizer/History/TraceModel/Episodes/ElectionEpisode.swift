@@ -63,8 +63,8 @@ package struct ElectionEpisode {
         return Episode(.election, of: members, at: stages[0].firstEvent, until: end, in: history)
     }
 
-    /// Whether this is just the cluster shutting down: the only faults are graceful stops, and no member is running
-    /// when the traces end.
+    /// Whether this is just the cluster shutting down: the only faults are graceful stops, the cluster does no more
+    /// work afterward, and no member is running when the traces end.
     package var isShutdown: Bool {
         let faultStages = stages.filter { $0.kind == .fault || $0.kind == .cut }
         guard !faultStages.isEmpty, faultStages.allSatisfy({ history.isGracefulStop($0.lastEvent) }) else {
@@ -72,6 +72,12 @@ package struct ElectionEpisode {
         }
         let stoppedMembers = history.faults.filter { $0.target == .process && $0.end == nil }.map(\.member)
         guard history.lanes.allSatisfy({ $0.isInferred || stoppedMembers.contains($0.member) }) else { return false }
+
+        // A member that's stopped for maintenance has an episode like any other, even if the run ends with a shutdown.
+        let lastStop = history.moment(of: faultStages[faultStages.count - 1].lastEvent)
+        let activity = history.events(of: EventKinds(MemberStarted.kind, RevisionWritten.kind), in: 0..<history.count)
+        let resumed = activity.contains { history.moment(of: $0) > lastStop + CausalHistory.noticeableTime }
+        if resumed { return false }
 
         // A stopping leader transfers its leadership, so that kind of election is part of a normal shutdown.
         return election == nil || stages[0].kind == .transfer

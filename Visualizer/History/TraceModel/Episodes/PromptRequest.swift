@@ -150,6 +150,9 @@ extension CausalHistory {
     /// The command that caused a request's arrival event. Nil if it didn't come from a prompt.
     package func promptRequest(at arrival: Int) -> PromptRequest? { promptRequestsByArrival[arrival] }
 
+    /// Whether a member of this cluster recorded the arrival of a command.
+    package func hasReceived(_ command: PromptRequest) -> Bool { promptRequestsByArrival.values.contains(command) }
+
     /// A command's method. Only the member that received a transaction can tell us whether it was read-only.
     package func method(of command: PromptRequest) -> TraceMethod {
         let arrival = promptRequestsByArrival.first { $0.value == command }?.key

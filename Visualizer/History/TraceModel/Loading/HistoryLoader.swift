@@ -6,7 +6,7 @@
 //     1  Group the events into lanes, one per boot of a member, and sort each lane.    LaneLayout.swift
 //     2  Match the send event and the receive event of each message.                   MessageMatching.swift
 //     3  Order the events so that causes come before their effects.                    CausalOrder.swift
-//     4  If the traces span several clusters, keep one and build its history.          ClusterGrouping.swift
+//     4  If the traces span several clusters, give each a history of its own.          ClusterGrouping.swift
 //     5  Deduce events that are missing from the traces, such as crashes,              UnrecordedEvents.swift
 //        or everything done by a member that has no trace.                             InferredMembers.swift
 //     6  If there were any, add them and build the history again.
@@ -27,6 +27,7 @@ package import Trace
 
 /// Which of a run's clusters to load.
 package enum ClusterChoice: Hashable, Sendable {
+    /// The one in use at the end. The rest go into its `otherHistories`.
     case latest
     /// Counting from 1. If there's no such cluster we load the latest, so the caller should check `cluster.number`.
     case number(Int)
@@ -49,6 +50,8 @@ package struct HistoryLoader: ~Copyable {
 
     /// The boots that went silent and were followed by a restart. They must have crashed, but we don't know when.
     var undatedCrashes: Set<TraceOrigin> = []
+    /// The load requests that each member's outline has summarized, timed by its wall clock.
+    var bulkRequests: [MemberID: [Interval<LoadRequest>]] = [:]
     private var records = CollectedRecords()
     private var bootNumbering = BootNumbering()
     private var clusters: [RunCluster] = []
@@ -92,20 +95,47 @@ package struct HistoryLoader: ~Copyable {
     package consuming func finish() -> CausalHistory {
         // Each build finds its problems anew. Going back to this list first avoids reporting them twice.
         let readingProblems = records.problems
-        var history = build()
+        var combined = build()
 
-        // We need a history to find the clusters, but from here on we only look at one of them.
-        clusters = ClusterBoundaries(ClusterGrouping(history, records), in: history).clusters
+        // We need a history to find the clusters, but from here on we look at one of them at a time.
+        let grouping = ClusterGrouping(combined, records)
+        clusters = ClusterBoundaries(grouping, in: combined, bulkRequests: bulkRequests).clusters
         chosenCluster = chooseCluster()
-        history.clusters = clusters
-        history.cluster = chosenCluster
-        if let chosenCluster, clusters.count > 1 {
-            records.problems = readingProblems
-            keep(chosenCluster, of: history)
-            history = build()
+        guard let chosenCluster, clusters.count > 1 else {
+            combined.clusters = clusters
+            combined.cluster = chosenCluster
+            return addingDeducedEvents(to: combined, readingProblems: readingProblems)
         }
 
+        records.problems = readingProblems
+        var chosen = history(of: chosenCluster, in: combined)
+        guard cluster == .latest else { return chosen }
+        for other in clusters where other.number != chosenCluster.number {
+            chosen.otherHistories.append(history(of: other, in: combined))
+        }
+        return chosen
+    }
+
+    /// Builds the history of one of the clusters in `combined`, as if the traces had nothing else.
+    private func history(of cluster: RunCluster, in combined: CausalHistory) -> CausalHistory {
+        var loader = HistoryLoader()
+        loader.isComplete = isComplete
+        loader.isExcerpt = isExcerpt
+        loader.running = runningMembers(of: cluster, in: combined)
+        loader.runningCheckedAt = runningCheckedAt
+        loader.records = records.keeping(cluster.boots)
+        loader.clusters = clusters
+        loader.chosenCluster = cluster
+
+        let recorded = loader.build()
+        return loader.addingDeducedEvents(to: recorded, readingProblems: records.problems)
+    }
+
+    private mutating func addingDeducedEvents(to recorded: CausalHistory, readingProblems: TraceProblems)
+        -> CausalHistory
+    {
         // Deducing missing events takes a finished history, so adding any means building it again.
+        var history = recorded
         let addedRoles = addRoles(in: history)
         let addedCrashes = addCrashes(in: history)
         if addedRoles || addedCrashes {
@@ -133,10 +163,9 @@ package struct HistoryLoader: ~Copyable {
         }
     }
 
-    /// Discards the records of all other clusters. `history` still has them.
-    private mutating func keep(_ cluster: RunCluster, of history: CausalHistory) {
-        // A running member's name refers to its newest boot, which may be in another cluster.
-        running = running.filter { name in
+    /// A running member's name refers to its newest boot, which may be in another cluster.
+    private func runningMembers(of cluster: RunCluster, in history: CausalHistory) -> Set<String> {
+        running.filter { name in
             let lanes = history.lanes.indices.filter {
                 history.firstPayload(MemberStarted.self, inLane: $0)?.name == name
             }
@@ -145,7 +174,6 @@ package struct HistoryLoader: ~Copyable {
             }
             return newest.map { cluster.boots.contains(history.lanes[$0].origin) } ?? true
         }
-        records = records.keeping(cluster.boots)
     }
 
     /// Builds a history from exactly the records added so far.

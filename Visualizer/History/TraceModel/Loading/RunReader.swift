@@ -115,6 +115,7 @@ package struct RunReader<D: Disk> {
         }
         var history = loader.finish()
         addBulkRequests(to: &history)
+        for index in history.otherHistories.indices { addBulkRequests(to: &history.otherHistories[index]) }
         return history
     }
 
@@ -142,6 +143,7 @@ package struct RunReader<D: Disk> {
         // An outline skips events on purpose. Without this flag, the loader would report them as lost.
         loader.isExcerpt = isOutlined
         for outline in outlines {
+            if let member = outline.member { loader.bulkRequests[member] = outline.bulkRequests }
             for record in outline.records { loader.add(record) }
             for problem in outline.problems.list { loader.note(problem) }
         }

@@ -26,7 +26,7 @@ struct TraceOutline: Sendable {
         /// Its events are kept.
         case individual
         /// It's summarized at this index in `bulkRequests`.
-        case sampledLoad(index: Int)
+        case sampledLoad(index: Int, isPut: Bool)
         /// It's load that a bounded outline leaves out.
         case skippedLoad
     }
@@ -272,7 +272,8 @@ struct TraceOutline: Sendable {
             case .sampledLoad, .skippedLoad: return false
             }
         case .requestCompleted(let completed):
-            return finishRequest(completed.request, with: completed.code == 0 ? .success : .failure(nil), at: time)
+            let reply: ClientReply = completed.code == 0 ? .success : .failure(nil)
+            return finishRequest(completed.request, with: reply, revision: completed.revision, at: time)
         case .requestRejected(let rejected): return finishRequest(rejected.request, with: .failure(nil), at: time)
         case .requestCancelled(let cancelled): return finishRequest(cancelled.request, with: .failure(nil), at: time)
         default: return true
@@ -305,16 +306,19 @@ struct TraceOutline: Sendable {
             }
         }
         bulkRequests.append(Interval(time, time, LoadRequest(isWrite: isWrite)))
-        return .sampledLoad(index: bulkRequests.count - 1)
+        return .sampledLoad(index: bulkRequests.count - 1, isPut: request.method == .put)
     }
 
     /// Records a request's outcome, and returns whether to keep the event that reported it.
-    private mutating func finishRequest(_ request: EventSequence, with reply: ClientReply, at time: Int64) -> Bool {
+    private mutating func finishRequest(
+        _ request: EventSequence, with reply: ClientReply, revision: Revision = .zero, at time: Int64
+    ) -> Bool {
         switch pendingRequests.removeValue(forKey: request) {
         case .individual: return true
-        case .sampledLoad(let index):
+        case .sampledLoad(let index, let isPut):
             bulkRequests[index].end = max(time, bulkRequests[index].start)
             bulkRequests[index].value.reply = reply
+            if isPut, reply == .success { bulkRequests[index].value.revision = revision }
             return false
         case .skippedLoad, nil: return false
         }

@@ -74,6 +74,8 @@ package struct CausalHistory: Sendable {
     package internal(set) var clusters: [RunCluster] = []
     /// The one that these events belong to. Nil if there are no events, or if they weren't separated by cluster.
     package internal(set) var cluster: RunCluster?
+    /// The histories of the other clusters, for a timeline of the whole run. Empty if the user asked for one cluster.
+    package var otherHistories: [CausalHistory] = []
 
     // MARK: - How complete the history is
 
@@ -151,6 +153,7 @@ package struct CausalHistory: Sendable {
     package var promptRequests: [PromptRequest] = [] {
         didSet {
             promptRequestsByArrival = matchPromptRequests()
+            for index in otherHistories.indices { otherHistories[index].promptRequests = promptRequests }
             if clusters.count > 1 { promptRequests = promptRequestsOfCluster() }
         }
     }
@@ -160,6 +163,11 @@ package struct CausalHistory: Sendable {
     var watchers: [Int: Int] = [:]
     /// How much of the run each member's trace covers.
     var coverage: [MemberID: Coverage] = [:]
+
+    /// This history and `otherHistories`, oldest cluster first.
+    package var wholeRun: [CausalHistory] {
+        (otherHistories + [self]).sorted { $0.cluster?.number ?? 0 < $1.cluster?.number ?? 0 }
+    }
 
     // MARK: - Looking up events
 

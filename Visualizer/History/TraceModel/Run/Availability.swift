@@ -123,7 +123,16 @@ extension [Interval<Phase>] {
         let finalPresences = last.value.members.values.map(\.presence)
         let endsInShutdown = finalPresences.contains(.stopped) && !finalPresences.contains(.running)
         guard endsInShutdown else { return outages }
-        return outages.filter { last.end - $0.start >= Self.longestShutdown }
+        let lastStartup = lastStartupTime
+        return outages.filter { last.end - $0.start >= Self.longestShutdown || $0.start < lastStartup }
+    }
+
+    /// When a member last came up. The final shutdown can't have begun before that, however quick the rest of the run was.
+    private var lastStartupTime: Int64 {
+        let startup = zip(self, dropFirst()).reversed().first { before, after in
+            after.value.members.contains { $0.value.isUp && before.value.members[$0.key]?.isUp != true }
+        }
+        return startup?.1.start ?? .min
     }
 
     /// Whether the first leader was held up by members that were missing or unwell, rather than by election timers.

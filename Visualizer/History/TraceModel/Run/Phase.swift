@@ -21,6 +21,8 @@ package struct MemberState: Hashable, Sendable {
     }
 
     package var presence: Presence
+    /// The number of its cluster, on a timeline that shows several. Terms and votes only count within one cluster.
+    package var cluster = 0
     package var role = TraceRole.follower
     package var term = Term.zero
     /// The leader as far as this member knows, which may be out of date.
@@ -71,16 +73,22 @@ package struct Phase: Hashable, Sendable {
     /// Whether any member's state is unknown.
     package var hasUnknownMember: Bool { members.values.contains { $0.presence == .unknown } }
 
+    /// The current members of the cluster that this member is in.
+    private func clusterMembers(of member: MemberID) -> [MemberID: MemberState] {
+        let cluster = members[member]?.cluster
+        return members.filter { $0.value.presence != .removed && $0.value.cluster == cluster }
+    }
+
     /// Whether a member is cut off from all of its peers.
     package func isIsolated(_ member: MemberID) -> Bool {
-        let clusterSize = members.values.count { $0.presence != .removed }
+        let clusterSize = clusterMembers(of: member).count
         return clusterSize > 1 && members[member]?.unreachable.count == clusterSize - 1
     }
 
     /// Whether cut links keep a member out of every possible quorum.
     package func isInMinority(_ member: MemberID) -> Bool {
         guard let state = members[member], !state.unreachable.isEmpty else { return false }
-        let voters = members.filter { $0.value.presence != .removed && !$0.value.isLearner }
+        let voters = clusterMembers(of: member).filter { !$0.value.isLearner }
 
         func reachableVoters(from origin: MemberID) -> [MemberID] {
             voters.keys.filter { !isCut($0, from: origin) }

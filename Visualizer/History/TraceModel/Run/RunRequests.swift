@@ -5,7 +5,7 @@
 //
 // The timeline can't draw thousands of requests one by one, so we sort them into three groups:
 //
-//     load         from the `load` command, or part of a large burst      drawn as a rate
+//     load         from the `load` command, or part of a large burst      drawn as rate and latency
 //     routine      health checks and lock traffic                         drawn only if they don't succeed
 //     individual   everything else                                        drawn as a bar each
 //
@@ -16,7 +16,7 @@
 // READ NEXT  StaleReadDetector.swift
 
 import Bytes
-import Identifiers
+package import Identifiers
 package import Trace
 
 /// A request that only contributes to a rate, so we keep few details.
@@ -26,6 +26,8 @@ package struct LoadRequest: Sendable {
 
     package let isWrite: Bool
     package var reply = ClientReply.missing
+    /// The revision that it created, if we know that it did and it was acknowledged.
+    package var revision: Revision?
 }
 
 /// One client request, with its outcome and its effect on the data.
@@ -64,6 +66,9 @@ package struct RunRequest {
     package var isEpisode = false
     /// For a stale read, the write that it should have seen.
     package var missedWrite: AcknowledgedWrite?
+
+    /// For a successful write that changed a key, the revision that it created.
+    package var acknowledgedRevision: Revision? { outcome == .success ? entry?.writes.first?.main : nil }
 }
 
 /// All of a run's client requests, grouped by how the timeline draws them.
@@ -180,6 +185,7 @@ package struct RunRequests {
         case .failure, .cancelled: sample.reply = .failure(nil)
         case .memberEnded, .pending, .notRecorded: break
         }
+        sample.revision = request.value.acknowledgedRevision
         let end = sample.reply == .missing ? request.start : request.end
         load.append(Interval(request.start, end, sample))
     }

@@ -51,7 +51,7 @@ package struct Episode: Sendable {
 
 extension Episode {
     /// If a member discards entries within this many nanoseconds of coming back, we treat that as part of its catch-up.
-    private static let catchUpWindow: Int64 = 3_000_000_000
+    fileprivate static let catchUpWindow: Int64 = 3_000_000_000
 
     /// Creates an episode that starts at `event`.
     init(_ kind: Kind, of members: [MemberID], at event: Int, until end: Int64, in history: CausalHistory) {
@@ -126,6 +126,15 @@ package struct RunSummary {
         return HistoryCursor(history, only: kinds).remainingEvents.filter { !isShownAsInterval($0) }
     }
 
+    /// When the write that created a revision was acknowledged, or failing that applied. Nil if the traces don't say.
+    package func moment(ofRevision revision: Revision) -> Int64? {
+        if let request = requests.individual.first(where: { $0.value.acknowledgedRevision == revision }) {
+            return request.end
+        }
+        if let request = requests.load.first(where: { $0.value.revision == revision }) { return request.end }
+        return storeActivity.moment(ofRevision: revision)
+    }
+
     /// Whether an event only starts or ends an injected fault that the timeline already shows, such as a cut link.
     private func isShownAsInterval(_ event: Int) -> Bool {
         guard let injected = history.payload(FaultInjected.self, at: event) else { return false }
@@ -170,12 +179,8 @@ package struct RunSummary {
             // A member can't have missed an entry that it appended itself as the leader.
             let writeTimes = storeActivity.logGrowth.filter { $0.leader != member }.map(\.moment) + loadWriteTimes
 
-            for absence in unavailableIntervals(of: member) {
-                // Skip an absence that only ends because the member is removed or its state becomes unknown.
-                let nextPhase = phases.first { $0.start == absence.end }
-                let hasReturned = nextPhase?.value.members[member]?.presence == .running
-                guard hasReturned || absence.end == phases.last?.end else { continue }
-
+            for absence in absences(of: member) {
+                let hasReturned = absence.value
                 let episode = Episode(
                     kind: .replication, members: [member], start: absence.end, end: absence.end,
                     unavailableSince: absence.start, isOngoing: !hasReturned)
@@ -190,6 +195,46 @@ package struct RunSummary {
             }
         }
         return catchUps
+    }
+
+    /// The periods in which a member was away from its cluster, each with whether it came back.
+    private func absences(of member: MemberID) -> [Interval<Bool>] {
+        guard let runEnd = phases.last?.end else { return [] }
+        let intervals = unavailableIntervals(of: member)
+        var absences: [Interval<Bool>] = []
+        var awaySince: Int64?
+        for (index, interval) in intervals.enumerated() {
+            // Skip an absence that only ends because the member is removed or its state becomes unknown.
+            let nextPhase = phases.first { $0.start == interval.end }
+            guard nextPhase?.value.members[member]?.presence == .running || interval.end == runEnd else {
+                awaySince = nil
+                continue
+            }
+
+            // Running again isn't enough. The last survivor of a cluster can restart and reach nobody.
+            let start = awaySince ?? interval.start
+            let nextAbsence = index + 1 < intervals.count ? intervals[index + 1].start : Int64.max
+            guard let contact = firstContactWithLeader(of: member, from: interval.end, until: nextAbsence) else {
+                awaySince = start
+                continue
+            }
+
+            // If it found a leader right away, we date its return by the restart or repair that brought it back.
+            let isPrompt = contact - interval.end < Episode.catchUpWindow
+            absences.append(Interval(start, isPrompt ? interval.end : contact, true))
+            awaySince = nil
+        }
+        if let awaySince { absences.append(Interval(awaySince, runEnd, false)) }
+        return absences
+    }
+
+    /// When a member first knew a leader that had a quorum. Nil if it didn't in that period.
+    private func firstContactWithLeader(of member: MemberID, from start: Int64, until end: Int64) -> Int64? {
+        let contact = phases.first { phase in
+            guard start <= phase.start, phase.start < end, let state = phase.value.members[member] else { return false }
+            return state.presence == .running && state.leader != .none && phase.value.outage != .noQuorum
+        }
+        return contact?.start
     }
 
     /// Records each time that a member discarded entries. That's usually part of a catch-up. Otherwise it gets its own

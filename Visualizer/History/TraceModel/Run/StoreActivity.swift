@@ -301,6 +301,9 @@ package struct StoreActivity {
         return entries[index]
     }
 
+    /// When the first member applied the entry that created a revision.
+    func moment(ofRevision revision: Revision) -> Int64? { entries.first { $0.writes.first?.main == revision }?.moment }
+
     /// Whether a proposal can never be committed. Terms never decrease along the log, so it's ruled out once an entry
     /// from a later term has been applied at or before its index.
     func isDiscarded(_ proposal: RequestProposed) -> Bool {

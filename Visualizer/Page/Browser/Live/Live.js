@@ -119,12 +119,6 @@ class Live extends ClusterView {
     try {
       const animation = await fetchAnimation();
       animation.adaptToRealSpeed();
-      // Time only goes backward when a new cluster begins, whose timeline starts from zero.
-      if (this.present && animation.now < this.present.now) {
-        this.time = 0;
-        this.past = null;
-        this.follow();
-      }
       this.present = animation;
       this.polledAt = startedAt;
       await this.refreshOutput();

@@ -202,15 +202,15 @@ export class TimelineLayout {
   }
 
   /**
-   * Labels each badge and each other flagged milestone, if there's enough room before the next one.
+   * Labels each badge, each other flagged milestone and each lost write, if there's enough room before the next one.
    * @param {Badge[]} badges
    * @returns {TimelinePart[]}
    */
   #milestoneLabels(badges) {
     const badgeTimes = new Set(badges.map(({ episode }) => episode.start));
     const unnumbered = this.#items
-      .filter(({ style, start }) => style === "milestone" && !badgeTimes.has(start))
-      .map(({ start, texts }) => ({ x: this.x(start), width: 0, label: texts[0] }));
+      .filter(({ style, start }) => ["milestone", "lost"].includes(style) && !badgeTimes.has(start))
+      .map(({ start, texts, style }) => ({ x: this.x(start), width: 0, label: texts[0], isLost: style === "lost" }));
     const markers = [...badges, ...unnumbered].sort((left, right) => left.x - right.x);
 
     const labels = [];
@@ -219,7 +219,8 @@ export class TimelineLayout {
       x = Math.max(x, marker.x + marker.width);
       const width = (markers[index + 1]?.x ?? this.#width) - x;
       if (width > minLabelWidth * this.#characterWidth) {
-        labels.push({ key: `label ${index}`, className: "label", x, width, text: marker.label, title: marker.label });
+        const className = "isLost" in marker && marker.isLost ? "label is-lost" : "label";
+        labels.push({ key: `label ${index}`, className, x, width, text: marker.label, title: marker.label });
       }
     }
     return labels;

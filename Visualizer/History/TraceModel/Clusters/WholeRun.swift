@@ -1,0 +1,202 @@
+// WholeRun.swift: joining the clusters of a run, so that one timeline can show them all.
+//
+// Each cluster has a history of its own, because a new cluster reuses the old one's terms and revisions. But to an
+// operator, a restore is something that happened to n1, n2 and n3. So we give each name a track, which shows whichever
+// cluster's member last ran under that name. Member IDs are no help here, since a restore may change or repeat them.
+//
+//     n1      [ cluster 1 ][ down     ][ cluster 2                 ]
+//     n2      [ cluster 1   ][ down     ][ cluster 2               ]
+//     n1(3)                                    [ cluster 3 ][ down ]     a drill, whose name was already in use
+//     writes               |-- outage ----|
+//
+// We can only find the outage after joining. On its own, the old cluster ends with an ordinary shutdown, and the new one
+// begins with an ordinary election. Clusters exchange no messages, so all this relies on their wall clocks.
+//
+// SHOWN BY   test_several_clusters.py
+// READ NEXT  TraceSources.swift
+
+package import Identifiers
+
+/// The states of all of a run's members over time, across its clusters.
+package struct WholeRun {
+    /// The members that share a row of the timeline.
+    package struct Track: Hashable {
+        /// Nil if the traces have no name for the member.
+        package let name: String?
+        /// Set if the name isn't enough to tell the member from another in its cluster.
+        package var member: MemberID?
+        /// Set if another cluster was using this cluster's names at the same time.
+        package var cluster: Int?
+    }
+
+    package struct Cluster {
+        package let summary: RunSummary
+        /// The summary's phases, continued to the end of the whole run.
+        package fileprivate(set) var phases: [Interval<Phase>]
+        /// Stands in for each member's ID in the whole run's phases.
+        package fileprivate(set) var trackIDs: [MemberID: MemberID] = [:]
+
+        package var history: CausalHistory { summary.history }
+        package var number: Int { history.cluster?.number ?? 1 }
+        package var start: Int64 { history.span.lowerBound }
+        /// The periods in which any of its members was running.
+        package var activePeriods: [Interval<Bool>] { phases.periods { $0.members.values.contains(where: \.isUp) } }
+    }
+
+    /// Oldest first.
+    package private(set) var clusters: [Cluster]
+    package private(set) var tracks: [MemberID: Track] = [:]
+    /// With several clusters, these are keyed by track. A single cluster's phases stay as they are, and have no tracks.
+    package private(set) var phases: [Interval<Phase>] = []
+
+    /// With `separatesReplacements`, a member that was removed and added again gets a second track.
+    package init(_ history: CausalHistory, separatesReplacements: Bool) {
+        clusters = history.wholeRun.map { history in
+            let summary = RunSummary(history)
+            return Cluster(summary: summary, phases: summary.phases)
+        }
+        guard clusters.count > 1 else {
+            phases = clusters[0].phases
+            return
+        }
+
+        let end = clusters.compactMap(\.phases.last?.end).max() ?? 0
+        for index in clusters.indices {
+            clusters[index].phases = phases(of: index, until: end)
+            assignTracks(to: index, separatesReplacements: separatesReplacements)
+        }
+        phases = joinedPhases(until: end)
+    }
+
+    // MARK: - After a cluster's last event
+
+    /// If all of a cluster's members are killed at once, nobody is left to notice. Its history then ends with everyone
+    /// running, and only the rest of the run shows that they weren't.
+    private func phases(of index: Int, until end: Int64) -> [Interval<Phase>] {
+        let cluster = clusters[index]
+        let lastEvent = cluster.history.span.upperBound
+        var phases = cluster.phases
+        guard var final = phases.last?.value else { return phases }
+        phases[phases.count - 1].end = end
+        guard hasEnded(index) else { return phases }
+
+        let laterNames = Set(clusters.dropFirst(index + 1).flatMap(\.history.names.values))
+        for (member, state) in final.members where state.isUp {
+            let isNameReused = cluster.history.names[member].map(laterNames.contains) == true
+            let isKnown = !state.isInferred && cluster.history.cluster?.mayRunUnseen != true
+            final.members[member] = MemberState(!isKnown ? .unknown : isNameReused ? .crashed : .silent)
+        }
+
+        // Members without a trace may have carried on, so we only claim an outage if we saw them all.
+        final.leader = nil
+        if !final.hasUnknownMember { final.outage = .noQuorum }
+        phases[phases.count - 1].end = max(lastEvent, phases[phases.count - 1].start)
+        return phases + [Interval(phases[phases.count - 1].end, end, final)]
+    }
+
+    /// Whether the run clearly goes on without a cluster, as opposed to its traces being a little behind.
+    private func hasEnded(_ index: Int) -> Bool {
+        let lastEvent = clusters[index].history.span.upperBound
+        return clusters.indices.contains { other in
+            let span = clusters[other].history.span
+            let beganAfterward = other > index && span.lowerBound > lastEvent - RunCluster.timeTolerance
+            return beganAfterward || span.upperBound - lastEvent > RunCluster.endTolerance
+        }
+    }
+
+    // MARK: - Tracks
+
+    private mutating func assignTracks(to index: Int, separatesReplacements: Bool) {
+        let cluster = clusters[index]
+        let names = cluster.history.names
+        let members = Set(cluster.phases.flatMap(\.value.members.keys) + cluster.history.members).sorted()
+
+        // If one name is taken, the whole cluster moves, so that its members stay next to each other.
+        let isDisplaced = members.contains { member in
+            clusters[..<index].contains { $0.hasNamesake(runningWith: member, of: cluster) }
+        }
+        for member in members {
+            var track = Track(name: names[member], cluster: isDisplaced ? cluster.number : nil)
+            let hasNamesake = members.contains { $0 != member && names[$0] == track.name }
+            let isSeparate = separatesReplacements ? hasNamesake : cluster.hasNamesake(runningWith: member, of: cluster)
+            if isSeparate || track.name == nil { track.member = member }
+
+            let id = tracks.first { $0.value == track }?.key ?? MemberID(rawValue: UInt64(tracks.count + 1))
+            tracks[id] = track
+            clusters[index].trackIDs[member] = id
+        }
+    }
+
+    // MARK: - Joining the phases
+
+    private func joinedPhases(until end: Int64) -> [Interval<Phase>] {
+        let starts = Set(clusters.flatMap { $0.phases.map(\.start) }).sorted()
+        var occupants: [MemberID: Occupant] = [:]
+        var startedServing: Set<Int> = []
+        var joined: [Interval<Phase>] = []
+        for (start, end) in zip(starts, starts.dropFirst() + [end]) {
+            let current = clusters.filter { $0.start <= start }.map { (cluster: $0, phase: $0.phases.phase(at: start)) }
+            var phase = Phase()
+            phase.outage = .noQuorum
+            for (cluster, ownPhase) in current {
+                cluster.occupyTracks(&occupants, in: ownPhase)
+                if ownPhase.newestLeader != nil || cluster.number == 1 { startedServing.insert(cluster.number) }
+            }
+            phase.members = occupants.mapValues(\.state)
+
+            // Writes are available if any cluster accepts them. A drill doesn't count, since clients don't use it. Nor
+            // does a cluster that we merely lost sight of, once another has taken over.
+            for (cluster, ownPhase) in current where startedServing.contains(cluster.number) {
+                let isSuperseded = ownPhase.leader == nil && startedServing.contains { $0 > cluster.number }
+                if cluster.history.cluster?.isBesideOldCluster == true { continue }
+                if ownPhase.outage == .noQuorum || (isSuperseded && start >= cluster.history.span.upperBound) {
+                    continue
+                }
+                guard phase.isOutage else { break }
+                phase.outage = ownPhase.outage
+                phase.leader = ownPhase.leader.flatMap { cluster.trackIDs[$0] }
+            }
+            joined.append(Interval(start, end, phase))
+        }
+        return joined.joined { $0 }
+    }
+}
+
+/// The member that a track is showing.
+private struct Occupant {
+    let member: MemberID
+    let state: MemberState
+}
+
+extension WholeRun.Cluster {
+    /// Whether one of our members ran at the same time as a different one with the same name.
+    fileprivate func hasNamesake(runningWith member: MemberID, of other: Self) -> Bool {
+        guard let name = other.history.names[member] else { return false }
+        let namesakes = history.names.filter { $0.value == name && ($0.key != member || number != other.number) }
+        let otherPeriods = other.phases.periods { $0.members[member]?.isTraced == true }
+        return namesakes.keys.contains { namesake in
+            phases.periods { $0.members[namesake]?.isTraced == true }.contains { period in
+                otherPeriods.contains {
+                    min($0.end, period.end) - max($0.start, period.start) > RunCluster.timeTolerance
+                }
+            }
+        }
+    }
+
+    /// Updates the tracks that show our members. A member takes over a track by running while its occupant doesn't.
+    fileprivate func occupyTracks(_ occupants: inout [MemberID: Occupant], in phase: Phase) {
+        for (member, ownState) in phase.members.sorted(by: { $0.key < $1.key }) {
+            guard let track = trackIDs[member] else { continue }
+            if let occupant = occupants[track], occupant.member != member || occupant.state.cluster != number {
+                let isOccupantRunning = occupant.state.isTraced || (occupant.state.isUp && ownState.isInferred)
+                guard ownState.isUp, !isOccupantRunning else { continue }
+            }
+
+            var state = ownState
+            state.cluster = number
+            state.leader = trackIDs[state.leader] ?? .none
+            state.unreachable = state.unreachable.compactMap { trackIDs[$0] }
+            occupants[track] = Occupant(member: member, state: state)
+        }
+    }
+}
