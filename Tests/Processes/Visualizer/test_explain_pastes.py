@@ -30,6 +30,9 @@ duplicate node name found" => already in the cluster
 2026-01-05 10:00:00.000000 C | etcdmain: listen tcp 127.0.0.1:2380: bind: address already in use => port 2380 is in use
 2026-01-05 10:00:00.000000 C | pkg/flags: conflicting environment variable "ETCDCTL_CERT" is shadowed \
 => as a flag and as an environment variable
+{"level":"fatal","ts":"2026-01-05T10:00:00.000Z","caller":"etcdmain/etcd.go:183","msg":"discovery failed",\
+"error":"adjusted commit index 49 exceeds the last WAL entry index 31"} \
+=> database is ahead of its WAL ... this project's server
 Error: unknown flag: --endpoint => flag or command is not recognized
 Failed to get the status of endpoint a:2379 (etcdserver: permission denied) => user does not have permission
 panic: invalid page allocation: 1 => A member's database is corrupt

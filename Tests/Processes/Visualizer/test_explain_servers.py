@@ -12,9 +12,9 @@ from explanations import HEALTHY, RISKY, UNKNOWN, explain, harm, says
 
 from harness.api import METHODS, pb
 from harness.faults.injection import begin
-from harness.members import Cluster, retry, wait_for
+from harness.members import PATIENCE, Cluster, retry, wait_for
 from harness.servers import Server, certificates, work_directory
-from harness.storage.snapshots import must, refusal
+from harness.storage.snapshots import must, refusal, save
 
 
 def test_two_empty_members_are_never_preferred_to_the_last_copy():
@@ -257,3 +257,45 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
     wait_for(lambda: others[1].ask("Status").leader == 0, "the last member has no leader")
     text = explain(endpoints)
     assert f"{others[1].name} cannot reach a quorum" in text.splitlines()[0] and not harm(text), text
+
+
+def test_a_refusal_to_start_is_recognized_in_the_servers_log():
+    def check(member, cause):
+        pathlib.Path(member.log).write_text("")
+        refusal(member)
+        text = explain(member.log)
+        says(text, cause, member.tail(1))
+        assert not harm(text), text
+
+    cluster = Cluster(["ours"] * 2, ["--strict-reconfig-check=false", "--max-learners=2"]).start()
+    removed = cluster.leader()
+    (member,) = cluster.followers()
+    removed.ask("MemberRemove", pb.MemberRemoveRequest(ID=cluster.identity(removed)), PATIENCE)
+    removed.process.wait(PATIENCE)
+    cluster.members.remove(removed)
+    for port in 1, 2:
+        request = pb.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True)
+        cluster.ask("MemberAdd", request, "etcdserver: Peer URLs already exists")
+    backup = save(member)
+    member.stop()
+
+    member.flags = ["--max-learners=1"]
+    check(member, "allows fewer learners than the cluster has")
+
+    garbage = pathlib.Path(work_directory(), "garbage.crl")
+    garbage.write_text("garbage")
+    files = certificates()
+    member.flags = [f"--cert-file={files}/server.pem", f"--key-file={files}/server.key", f"--client-crl-file={garbage}"]
+    member.flags += ["--listen-client-urls=https://127.0.0.1:0"]
+    check(member, "certificate or key file is missing or unusable")
+
+    # The restore writes its WAL into the data directory, while the member keeps using the old one.
+    old_wal = shutil.move(f"{member.directory}/member/wal", f"{work_directory()}/wal")
+    shutil.rmtree(member.directory)
+    identity = [f"--name={member.name}", f"--initial-advertise-peer-urls={member.peer_url}", member.initial[0]]
+    must("ours", "snapshot", "restore", backup.path, f"--data-dir={member.directory}", *identity)
+    member.flags = [f"--wal-dir={old_wal}"]
+    check(member, "--wal-dir points to another WAL")
+
+    removed.flags = ["--force-new-cluster"]
+    check(removed, "A new cluster cannot be forced from")

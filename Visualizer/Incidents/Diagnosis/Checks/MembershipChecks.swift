@@ -141,7 +141,8 @@ extension Diagnosis {
     /// Reports voters that turned back into learners after an upgrade. etcd 3.5.1 to 3.5.19 didn't save promotions in
     /// the database, which is where 3.6 reads the member list from.
     func findDemotedVoters() {
-        let failedStarts = fatalErrors.mentioning("too many learner")
+        // Our server adds the limit that it was given, which has an entry of its own.
+        let failedStarts = fatalErrors.mentioning("too many learner").filter { $0.entry?.name != "max-learners" }
         guard !failedStarts.isEmpty || !evidence[.storedMember].mentioning("is-learner").isEmpty else { return }
 
         // Look for a process that loaded a peer as a learner, although the member's earlier runs knew it as a voter.
