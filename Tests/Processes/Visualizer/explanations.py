@@ -64,6 +64,9 @@ def harm(text, harmless=(), innocent=()):
         title = finding.partition("\n")[0].partition("a copy of")[0]
         unwrapped = " ".join(finding.split())
         summary = unwrapped.partition(" EVIDENCE ")[0]
+        if "was forced to form a new cluster" in title:
+            # Here, the flag is what happened rather than what to do.
+            summary = summary.replace("--force-new-cluster", "")
         advice = re.split("NOT EXPLAINED|OTHER FATAL ERRORS|NOT SEEN", unwrapped.partition("WHAT TO DO")[2])[0]
 
         # A risky step must be one that the caller allows, and a backup must come before it.

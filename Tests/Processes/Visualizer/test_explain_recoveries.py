@@ -82,7 +82,7 @@ def test_a_restore_is_reported_with_the_revisions_of_the_right_clusters():
     backup = save(cluster.leader())
     peak = write(cluster, 20)
     restore(cluster, backup, "real")
-    rollback = f"{ROLLBACK} ... at revision {backup.state.revision}. ... had reached revision {peak}."
+    rollback = f"{ROLLBACK} ... revision {backup.state.revision} ... had reached revision {peak}."
     assert [starts(member) for member in cluster.members] == [["founded", "restored"]] * 3
     for sources in (logs(cluster.members), [traces], [traces, *logs(cluster.members)]):
         begins_with(explain(*sources), rollback, sources)

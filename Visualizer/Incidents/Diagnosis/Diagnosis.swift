@@ -14,6 +14,9 @@
 //     a member was partitioned, or the leader changed
 //     only symptoms are left                                     `KnownMessages` lists their common causes
 //
+// The sources can span several incidents, and the reader wants the latest. So a fault that was over before another one
+// began moves to the end of the report.
+//
 // The outcome is a cause, "healthy" or "cannot tell". Finding nothing wrong isn't enough for "healthy", because the
 // evidence may be incomplete. The evidence must also show that every member has a leader.
 //
@@ -37,7 +40,7 @@ package final class Diagnosis {
 
     let evidence: Evidence
     let clusterOverview: ClusterOverview
-    /// What the checks found, with causes before symptoms.
+    /// What the checks found: the latest incident first, and within it causes before symptoms.
     package private(set) var findings: [Finding] = []
     /// For each member, when it started, lost a leader, campaigned and found a leader, in time order.
     let leadershipHistory: [String: [Fact]]
@@ -45,8 +48,8 @@ package final class Diagnosis {
     let elections: [Election]
     /// The Unix timestamps, in whole seconds, that the findings so far account for.
     private var explainedSeconds: Set<Int> = []
-    /// The facts from clusters with a lower number than this are accounted for, because a finding says they've ended.
-    private var firstCurrentCluster = 0
+    /// The facts from the clusters with these numbers are accounted for, because a finding says they've ended.
+    private var endedClusters: Set<Int> = []
     /// The names of the catalog entries that a finding is about or cites.
     private var reportedEntries: Set<String> = []
     private lazy var connectionFailuresByPeer = Dictionary(grouping: evidence[.peerFailed]) { self.peer(of: $0) }
@@ -59,6 +62,7 @@ package final class Diagnosis {
         let changes = evidence[.launched] + evidence[.leaderLost] + evidence[.campaign] + evidence[.leaderSeen]
         leadershipHistory = Dictionary(grouping: changes.sortedByTime) { $0.member }
         runChecks()
+        putLatestIncidentFirst()
     }
 
     /// Runs the checks from causes to symptoms. The order matters, because each sees the findings of those before it.
@@ -108,6 +112,25 @@ package final class Diagnosis {
         findStuckMembers()
         findSymptoms()
         findUnexplainedOutages()
+    }
+
+    /// Moves the findings that a later fault has superseded behind the others, newest first.
+    private func putLatestIncidentFirst() {
+        let incidents = findings.filter { $0.isCause && !$0.isBrief && !isAboutOldCluster($0) }
+        guard let latestOnset = incidents.map(\.onset).max() else { return }
+
+        func isSuperseded(_ finding: Finding) -> Bool {
+            isAboutOldCluster(finding) || finding.endTime ?? .infinity < latestOnset
+        }
+        let superseded = findings.filter(isSuperseded).sorted { $0.onset > $1.onset }
+        findings = findings.filter { !isSuperseded($0) } + superseded
+    }
+
+    /// Whether all the server processes that a finding cites were in clusters that a newer one has replaced.
+    private func isAboutOldCluster(_ finding: Finding) -> Bool {
+        let current = evidence.clusters.indices.last { !endedClusters.contains($0) } ?? 0
+        let citedClusters = finding.citations.joined().compactMap(\.cluster)
+        return !citedClusters.isEmpty && citedClusters.allSatisfy { $0 < current && endedClusters.contains($0) }
     }
 
     package var outcome: Outcome {
@@ -168,13 +191,13 @@ package final class Diagnosis {
         }
     }
 
-    func markExplained(clustersBefore number: Int) { firstCurrentCluster = max(firstCurrentCluster, number) }
+    func markEnded(clusters numbers: some Sequence<Int>) { endedClusters.formUnion(numbers) }
 
     // MARK: - What's already accounted for
 
     /// Whether this fact happened around the time of something that's already been reported, or in an old cluster.
     func isExplained(_ fact: Fact) -> Bool { explainedSeconds.contains(Int(fact.time)) || isFromOldCluster(fact) }
-    func isFromOldCluster(_ fact: Fact) -> Bool { (fact.cluster ?? .max) < firstCurrentCluster }
+    func isFromOldCluster(_ fact: Fact) -> Bool { fact.cluster.map(endedClusters.contains) ?? false }
     func isReported(_ entry: KnownMessage) -> Bool { reportedEntries.contains(entry.name) }
     func isBlamed(_ member: String) -> Bool { findings.contains { $0.members.contains(member) } }
     func unexplained(_ facts: [Fact]) -> [Fact] { facts.filter { !isExplained($0) } }
@@ -220,6 +243,15 @@ package final class Diagnosis {
     func recentMetrics(of member: String) -> MetricsScrape? {
         let scrapes = evidence.metrics.filter { $0.member == member }
         return scrapes.last?.since(scrapes[0])
+    }
+
+    /// The command that draws the timeline of the traces, or of the logs if there are no traces.
+    var timelineCommand: String {
+        let hasTraces = evidence.areTracesComplete != nil
+        let paths = hasTraces ? evidence.tracePaths : evidence.paths.filter { $0 != "-" }
+        let sources = paths.map(\.shellQuoted).joined(separator: " ")
+        let placeholder = hasTraces ? "TRACES" : "LOGS"
+        return "visualizer timeline \(paths.isEmpty ? placeholder : sources)"
     }
 
     /// The flag that points etcdctl at this member.

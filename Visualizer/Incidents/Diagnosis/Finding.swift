@@ -64,6 +64,8 @@ package struct Finding {
     /// The members at fault.
     private(set) var members: [String]
     let explanation: String
+    /// A list that follows the explanation, in time order. Usually empty.
+    let events: [String]
     /// What the user might suspect but can rule out. May be empty.
     var notAtFault: String
     /// The supporting facts, in nonempty groups of similar ones. The report quotes each group's first fact.
@@ -81,20 +83,24 @@ package struct Finding {
     /// If the finding restates `entry`, what that message was about. Nil if a check reached its own conclusion.
     let topic: MessageTopic?
     private let fault: Fault?
+    /// When the fault was over, in seconds since 1970. Nil if it may still be going on.
+    private(set) var endTime: Double?
     /// The titles of the findings that were merged into this one.
     private(set) var mergedTitles: [String] = []
 
     init(
-        _ title: String, about members: [String] = [], explanation: String, notAtFault: String = "",
-        citations: [[Fact]], basis: Basis, counterevidence: [Fact] = [], missingEvidence: [String] = [],
+        _ title: String, about members: [String] = [], explanation: String, events: [String] = [],
+        notAtFault: String = "", citations: [[Fact]], basis: Basis, counterevidence: [Fact] = [],
+        missingEvidence: [String] = [],
         steps: [Advice] = [], remedy: Remedy? = nil, entry: KnownMessage? = nil, topic: MessageTopic? = nil,
-        fault: Fault? = nil
+        fault: Fault? = nil, endTime: Double? = nil
     ) {
         // A real member name keeps its case at the start of a title, but our stand-in for a name is ordinary English.
         let needsCapital = title.hasPrefix(ProcessRun.unnamedMember)
         self.title = needsCapital ? title.prefix(1).uppercased() + title.dropFirst() : title
         self.members = members
         self.explanation = explanation
+        self.events = events
         self.notAtFault = notAtFault
         self.citations = citations.filter { !$0.isEmpty }
         self.basis = basis
@@ -105,6 +111,18 @@ package struct Finding {
         self.entry = entry
         self.topic = topic
         self.fault = fault
+        self.endTime = endTime
+    }
+
+    // MARK: - Timing
+
+    /// When the fault last struck, going by the first citation. Zero if that has no time.
+    var onset: Double { citations.first?.map(\.start).max() ?? 0 }
+
+    /// Whether the first citation only reports delays that are too short to cause an election. A busy machine has such
+    /// delays now and then.
+    var isBrief: Bool {
+        citations.first?.allSatisfy { $0.seconds > 0 && $0.seconds < Diagnosis.electionTimeout } ?? false
     }
 
     // MARK: - Confidence
@@ -166,6 +184,7 @@ package struct Finding {
         let otherTitles = [other.title] + other.mergedTitles
         result.mergedTitles += otherTitles.filter { $0 != title && !mergedTitles.contains($0) }
         if citations.count < Self.maxMergedCitations { result.citations += other.citations.prefix(1) }
+        result.endTime = endTime.flatMap { time in other.endTime.map { max(time, $0) } }
         return result
     }
 }

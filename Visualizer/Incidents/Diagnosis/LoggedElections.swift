@@ -128,6 +128,7 @@ extension Diagnosis {
     /// A sentence to append to a finding about the old leader. Empty if there was no election.
     func note(about election: Election?) -> String {
         guard let election else { return "" }
+        if election.newLeader == election.oldLeader { return " It was elected again at \(election.fact.timeOfDay)." }
         return " The others missed its heartbeats and elected \(election.newLeader) at \(election.fact.timeOfDay)."
     }
 }

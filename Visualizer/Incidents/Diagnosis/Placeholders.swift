@@ -43,7 +43,6 @@ struct Placeholders {
         case "LEASE": citedWords.first { $0.count == Self.leaseIDHexDigits && UInt64($0, radix: 16) != nil }
         case "PREFIX": requestedKey
         case "ID": otherHealthyMemberID
-        case "TRACES": traceFile
         default: nil
         }
     }
@@ -150,9 +149,6 @@ struct Placeholders {
         return evidence.certificateFile(name, of: member, forPeers: true)
             ?? evidence.certificateFile(name, of: member, forPeers: false)
     }
-
-    /// A fact from a trace gives its location as "FILE, event N".
-    private var traceFile: String? { citedFacts.first?.file.split(separator: ",").first.map(String.init) }
 
     // MARK: - Users, keys and members
 

@@ -55,6 +55,7 @@ extension Diagnosis {
     private func addSummary(of finding: Finding, isFirst: Bool, to report: inout IncidentReport) {
         report.heading(isFirst ? "WHAT HAPPENED: " + title : "ALSO FOUND: " + finding.title)
         report.paragraph(finding.explanation)
+        for event in finding.events { report.bullet(event) }
         if isFirst, let outageSummary { report.paragraph(outageSummary) }
 
         for mergedTitle in finding.mergedTitles.prefix(Self.maxMergedTitles) {

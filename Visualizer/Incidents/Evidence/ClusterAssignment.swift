@@ -1,17 +1,23 @@
 // ClusterAssignment.swift: works out which cluster each process belonged to.
 //
-// One set of logs can cover several clusters. An operator who restores a snapshot, forces a new cluster or wipes every
-// member begins a new history, which reuses the old one's terms and revisions and often its IDs. Comparing the two as
-// if they were one would invent elections and data loss, so we number the clusters and label each process with one:
+// One set of logs can cover several clusters. An operator who restores a snapshot, forces a new cluster, wipes every
+// member or puts back old copies of their directories begins a new history, which reuses the old one's terms and
+// revisions and often its IDs. Comparing the two as if they were one would invent elections and data loss, so we number
+// the clusters and label each process with one:
 //
 //     m1   |== cluster 0 ==|     |== restored: cluster 1 ==|  |== restarted: cluster 1 ==
 //     m2   |== cluster 0 ==|      |== restored: cluster 1 ===============================
 //     m3   |== cluster 0 =============================|            |== empty: cluster 1 ==
 //
-// We can't just cut the logs at some time, because the old cluster may keep running. Instead, we go by the data that a
-// process started with, and by the leader that it followed. A trace gives us the same facts, so this covers those too.
+// For a process with a trace, we take the answer that the timeline uses (ClusterGrouping.swift), which comes from
+// messages and Raft log entries. The server's logs have neither, so they need rules of their own. We can't just cut
+// them at some time, because the old cluster may keep running. Instead, we go by the data that a process started with,
+// and by the leader that it followed.
 //
 // READ NEXT  MessagePattern.swift
+
+import Trace
+package import TraceModel
 
 /// Where a process's data came from.
 package enum DataOrigin {
@@ -21,6 +27,9 @@ package enum DataOrigin {
     case restored
     /// The member kept its data, but dropped all other members because of `--force-new-cluster`.
     case forced
+    /// The members restarted as usual, but not with the data that they had stopped with. A process can't know that
+    /// about itself, so only a cluster has this origin.
+    case replaced
 }
 
 /// The processes that share one history.
@@ -28,6 +37,8 @@ package struct LoggedCluster {
     /// What the cluster began with. It's `kept` for the first one, which may be older than the sources.
     package let origin: DataOrigin
     package fileprivate(set) var runs: [ProcessRun] = []
+    /// What the traces say about it. Nil if none of its processes has a trace.
+    package fileprivate(set) var traced: RunCluster?
 
     init(origin: DataOrigin) { self.origin = origin }
 
@@ -36,9 +47,11 @@ package struct LoggedCluster {
 
     /// The processes that began the cluster, as opposed to those that restarted or joined it later. Sorted by start.
     package var founders: [ProcessRun] {
-        // A process without data can just as well be a new member, unless it was there before the first leader.
-        let deadline = origin == .empty ? firstVictory?.time : nil
-        return runs.filter { $0.origin == origin && $0.start <= deadline ?? .infinity }.sorted { $0.start < $1.start }
+        // A process that has no data or simply restarted was only a founder if it was there before the first leader.
+        let isEvident = origin == .restored || origin == .forced
+        let deadline = isEvident ? nil : firstVictory?.time
+        let candidates = runs.filter { origin == .replaced || $0.origin == origin }
+        return candidates.filter { $0.start <= deadline ?? .infinity }.sorted { $0.start < $1.start }
     }
 }
 
@@ -50,10 +63,15 @@ extension Evidence {
     mutating func assignClusters() {
         for run in runs { run.origin = origin(of: run) }
 
+        // The user may have given us both the log and the trace of one process.
+        let tracedRuns = runs.filter { $0.tracedCluster != nil }
+        for run in runs where run.tracedCluster == nil {
+            run.tracedCluster = tracedRuns.first(where: run.isSameProcess)?.tracedCluster
+        }
+
         // A follower belongs to its leader's cluster, so the leader has to go first.
         for run in runs.sorted(by: { $0.assignmentTime < $1.assignmentTime }) {
-            let number = existingCluster(of: run) ?? clusters.count
-            if number == clusters.count { clusters.append(LoggedCluster(origin: run.origin)) }
+            let number = run.tracedCluster.map { place(run, in: $0) } ?? placeByLogs(run)
             clusters[number].runs.append(run)
             run.cluster = number
             for fact in run.facts + run.warnings { fact.cluster = number }
@@ -63,7 +81,10 @@ extension Evidence {
     /// The processes in older clusters that still had a leader once this cluster had one too.
     package func rivals(ofCluster number: Int) -> [ProcessRun] {
         guard let victory = clusters[number].firstVictory else { return [] }
-        return runs.filter { $0.cluster < number && $0.hadLeader(after: victory.time) }
+
+        // An old member that was only started again after this cluster's last sign of life is no rival.
+        let end = clusters[number].runs.map(\.end).max() ?? victory.time
+        return runs.filter { $0.cluster < number && $0.start < end && $0.hadLeader(after: victory.time) }
     }
 
     // MARK: - Where the data came from
@@ -101,14 +122,39 @@ extension Evidence {
 
     // MARK: - Choosing a cluster
 
+    /// Returns the number of the cluster that stands for a traced one, and adds it if it's new.
+    private mutating func place(_ run: ProcessRun, in traced: RunCluster) -> Int {
+        if let number = clusters.firstIndex(where: { $0.traced?.number == traced.number }) { return number }
+
+        // We may already know this cluster from the logs of processes without a trace.
+        let origin = DataOrigin(traced)
+        let logged = existingCluster(of: run).flatMap { clusters[$0].traced == nil ? $0 : nil }
+        let number: Int
+        if let logged, origin == .kept || origin == clusters[logged].origin {
+            number = logged
+        } else {
+            number = addCluster(origin == .kept ? run.originOfNewCluster : origin)
+        }
+        clusters[number].traced = traced
+        return number
+    }
+
+    /// Returns the number of the cluster that a process without a trace belongs to, and adds it if it's new.
+    private mutating func placeByLogs(_ run: ProcessRun) -> Int {
+        existingCluster(of: run) ?? addCluster(run.originOfNewCluster)
+    }
+
+    private mutating func addCluster(_ origin: DataOrigin) -> Int {
+        clusters.append(LoggedCluster(origin: origin))
+        return clusters.count - 1
+    }
+
     /// Returns the number of the cluster that this process took part in, or nil if it began a new one.
     private func existingCluster(of run: ProcessRun) -> Int? {
-        // The user may have given us both the log and the trace of one process.
+        // A process can be in the sources twice, such as in its log file and in the journal.
         if let number = lastCluster(with: run.isSameProcess) { return number }
 
-        let ownCluster = lastCluster { $0.member == run.member }
-        let leaderID = run[.leaderSeen].first?.peer
-        let leaderCluster = run.isOwnFirstLeader ? nil : lastCluster { $0.id == leaderID }
+        let leaderCluster = run.isOwnFirstLeader ? nil : clusterOfFirstLeader(of: run)
         switch run.origin {
         case .forced:
             return nil
@@ -117,12 +163,38 @@ extension Evidence {
         case .empty:
             // A member that has lost its data can't win an election against members that still have theirs. If it
             // knew a leader before and now wins anyway, a majority has started over. Otherwise it's (re)joining.
-            let hadLeader = lastCluster { $0.member == run.member && !$0[.leaderSeen].isEmpty } != nil
+            let hadLeader = lastCluster { $0.member == run.member && $0.hadLeader } != nil
             if hadLeader, run.isOwnFirstLeader { return nil }
             return leaderCluster ?? clusters.count - 1
-        case .kept:
-            return [ownCluster, leaderCluster].compactMap { $0 }.max() ?? clusters.count - 1
+        case .kept, .replaced:
+            // The same goes for a member whose data has become older. If it wins, the others went back in time too.
+            let previous = resumedRun(by: run)
+            if let previous, run.isOwnFirstLeader, run.hasOlderData(than: previous) { return nil }
+            return [previous?.cluster, leaderCluster].compactMap { $0 }.max() ?? clusters.count - 1
         }
+    }
+
+    private func clusterOfFirstLeader(of run: ProcessRun) -> Int? {
+        let leaderID = run[.leaderSeen].first?.peer
+
+        // Several clusters can have a member with that ID. We want the one in which it led most recently.
+        let leaders = assignedRuns.filter { $0.id == leaderID && !$0.victories.isEmpty }
+        return leaders.last?.cluster ?? lastCluster { $0.id == leaderID }
+    }
+
+    /// The earlier process whose data directory a restarted one has. That's normally the member's previous process, but
+    /// an operator may also give up on a restore and go back to the old directory.
+    private func resumedRun(by run: ProcessRun) -> ProcessRun? {
+        // A process that never knew a leader left its data as it found it, so it tells us nothing new.
+        let ownRuns = assignedRuns.filter { $0.member == run.member }
+        let candidates = ownRuns.filter { $0.hadLeader && $0.mayShareClusterID(with: run) }
+        guard let latest = candidates.last else { return ownRuns.last }
+        guard let found = run.initialRevision, let left = latest.finalRevision, found != left else { return latest }
+
+        // The revision isn't the one that the member last stopped at. See whether it left an earlier cluster there.
+        let lastRunsByCluster = Dictionary(candidates.map { ($0.cluster, $0) }) { _, later in later }
+        let matches = lastRunsByCluster.values.filter { $0.finalRevision == found }
+        return matches.max { $0.start < $1.start } ?? latest
     }
 
     /// Finds the cluster of the members that were restored together with this one. Nil if we haven't seen any yet.
@@ -135,17 +207,62 @@ extension Evidence {
 
         // Repeating a restore gives the same IDs again. But a cluster has only one first leader, and each member only
         // finds it once.
-        let runsWithLeader = clusters[candidate].runs.filter { !$0[.leaderSeen].isEmpty }
+        let runsWithLeader = clusters[candidate].runs.filter(\.hadLeader)
         let isRepeat = runsWithLeader.contains { run.isOwnFirstLeader || $0.member == run.member }
         return isRepeat ? nil : candidate
     }
+
+    /// The processes that already have a cluster, sorted by start time.
+    private var assignedRuns: [ProcessRun] { clusters.flatMap(\.runs).sorted { $0.start < $1.start } }
 
     private func lastCluster(with isMatch: (ProcessRun) -> Bool) -> Int? {
         clusters.lastIndex { $0.runs.contains(where: isMatch) }
     }
 }
 
+extension DataOrigin {
+    fileprivate init(_ cluster: RunCluster) {
+        // The traces' first cluster didn't take the place of any that they know of.
+        let isFirst = cluster.number == 1
+        switch cluster.start {
+        case .restored: self = .restored
+        case .forced: self = .forced
+        case .founded: self = isFirst ? .kept : .empty
+        case .joined, .restarted, .unknown: self = isFirst ? .kept : .replaced
+        }
+    }
+}
+
 extension ProcessRun {
+    /// The revision of a database that has never been written to.
+    private static let emptyRevision = 1
+
+    /// The origin of a cluster that begins with this process.
+    fileprivate var originOfNewCluster: DataOrigin { origin == .kept ? .replaced : origin }
+
+    /// Whether both have the same cluster ID. We give an unknown ID the benefit of the doubt.
+    package func mayShareClusterID(with other: ProcessRun) -> Bool {
+        guard let id = setting("cluster-id"), let otherID = other.setting("cluster-id") else { return true }
+        return id == otherID
+    }
+
+    /// Whether this process, which elected itself, started with less than an earlier one had saved.
+    fileprivate func hasOlderData(than earlier: ProcessRun) -> Bool {
+        // A crash can lose the last things that a process did, so only a clean stop shows what it had saved.
+        guard !earlier[.stopping].isEmpty else { return false }
+
+        // A member never goes back to an earlier term, so it can't win one that it has already seen.
+        let lastTerm = earlier[.leaderSeen].last?.number("term") ?? 0
+        if let term = victories.first?.number("term"), term <= lastTerm { return true }
+
+        // The database is only saved every so often, and for the last time just before this line.
+        guard !earlier[.revisionSeen].mentioning("closed etcd server").isEmpty else { return false }
+
+        // An empty database proves nothing, since a member that has lost only that file refills it from the WAL.
+        guard let initialRevision, initialRevision > Self.emptyRevision else { return false }
+        return earlier.facts(of: Fact.Kind.withRevision).contains { $0.revision ?? 0 > initialRevision }
+    }
+
     /// The lines in which this process became the leader.
     fileprivate var victories: [Fact] { self[.leaderSeen].filter { $0.peer == id } }
 

@@ -44,6 +44,8 @@ package struct Evidence {
     package internal(set) var warnings: [Fact] = []
     /// Whether every member's trace records symptoms, and none has gaps. Nil if there are no traces.
     package internal(set) var areTracesComplete: Bool?
+    /// The paths from which another command can read the same traces. Those from an archive are left out.
+    package internal(set) var tracePaths: [String] = []
     var traceFiles: [String] = []
     /// One process can write many trace files, which all add to the same run.
     var tracedRuns: [TracedProcess: ProcessRun] = [:]

@@ -14,6 +14,7 @@
 import Bytes
 import GoText
 package import KnownMessages
+package import Trace
 
 package final class Fact {
     /// The event that a fact reports. MessagePattern.swift maps etcd's log messages to these.
@@ -32,8 +33,8 @@ package final class Fact {
         // Storage.
         case walRepaired, noSpace, compacted, defragStarted, defragFinished
         case hashMismatch, snapshotSent, revisionSeen, keyChanged
-        /// A fault that a test or the simulator caused on purpose.
-        case injected
+        /// The beginning and the end of a fault that a test or the simulator caused on purpose.
+        case injected, injectionEnded
         /// An interval from the timeline of the traces (TraceFacts.swift).
         case outage, crashed, vanished, stalled, silent, diskWait, applyWait
         /// A line that an operator typed, and a line that a client or the kernel printed.
@@ -45,6 +46,8 @@ package final class Fact {
         /// Any other warning or error, from any program.
         case warning
 
+        /// The kinds of a server's facts that can have a `revision`.
+        package static let withRevision: [Kind] = [.revisionSeen, .storeOpened, .compacted, .keyChanged]
         static let elections: [Kind] = [.leaderSeen, .leaderLost, .campaign, .voteRequested]
     }
 
@@ -83,6 +86,8 @@ package final class Fact {
     package internal(set) var context = Context.known
     /// Whether a member logged it as an error or worse.
     package internal(set) var isSevere = false
+    /// For an injected fault that comes from a trace, the event that recorded it.
+    package internal(set) var injection: FaultInjected?
     private let messageBytes: ByteSlice
     /// The line's JSON object, or empty. Its fields are looked up on demand, because most are never needed.
     private let json: ByteSlice
@@ -150,6 +155,13 @@ package final class Fact {
     }
 
     package func number(_ name: String) -> Int? { self[name].flatMap { Int($0) } }
+
+    /// A revision that the line shows the cluster to have reached, if any.
+    package var revision: Int? {
+        if kind == .output, let revision = message.number(after: "\"revision\":") { return revision }
+        if let revision = self["detail"]?.number(after: "response_revision:") { return revision }
+        return number("current-rev") ?? number("compact-revision") ?? number("revision")
+    }
 
     /// Converts a field in Go's duration syntax, such as "150ms", to seconds. Returns zero if it's missing or invalid.
     package func duration(_ name: String) -> Double {

@@ -114,6 +114,7 @@ struct MessagePattern: Sendable {
         .snapshotSent: ["sending database snapshot to client"],
         .revisionSeen: ["trace[", "closed etcd server"],
         .injected: ["a client has injected a fault"],
+        .injectionEnded: ["an injected fault has ended"],
     ]
 
     /// The patterns indexed by their first byte, so that each message is only compared with a few of them.

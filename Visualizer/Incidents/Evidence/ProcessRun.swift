@@ -5,6 +5,8 @@
 //
 // READ NEXT  ClusterAssignment.swift
 
+import TraceModel
+
 /// One process of one member.
 package final class ProcessRun {
     /// What we call the member when a pasted log doesn't name it.
@@ -23,6 +25,8 @@ package final class ProcessRun {
     package internal(set) var origin = DataOrigin.kept
     /// The index of its cluster in `Evidence.clusters`.
     package internal(set) var cluster = 0
+    /// The cluster that the traces put it in. Nil if it has no trace.
+    var tracedCluster: RunCluster?
     package internal(set) var facts: [Fact] = []
     /// The process's warnings and errors. Some of them are also in `facts`.
     var warnings: [Fact] = []
@@ -47,6 +51,15 @@ package final class ProcessRun {
         }
         return nil
     }
+
+    /// The revision that the process found in its database, if it logged that.
+    package var initialRevision: Int? { self[.storeOpened].first?.revision }
+
+    /// The revision at which the process stopped cleanly. Only our server logs it.
+    package var finalRevision: Int? { self[.revisionSeen].last?.number("current-rev") }
+
+    /// Whether the process ever knew a leader.
+    package var hadLeader: Bool { facts.contains { $0.kind == .leaderSeen } }
 
     /// The error that ended the process, if any.
     package var exitError: Fact? {

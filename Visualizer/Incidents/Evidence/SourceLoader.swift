@@ -47,7 +47,9 @@ extension Evidence {
             if path == "-" {
                 readStandardInput()
             } else if Self.exists(path) {
+                let traceCountBefore = traceFiles.count
                 read(path, shownAs: path, depth: 0)
+                addTracePaths(for: traceFiles[traceCountBefore...], foundAt: path)
             } else {
                 throw EvidenceError(description: "\(path): no such file or directory")
             }
@@ -68,6 +70,14 @@ extension Evidence {
     }
 
     private static func exists(_ path: String) -> Bool { (try? disk.status(of: path)) != nil }
+
+    /// The other commands don't search subdirectories, so they need the very directory that has the traces.
+    private mutating func addTracePaths(for files: ArraySlice<String>, foundAt path: String) {
+        for file in files where !temporaryDirectories.contains(where: file.hasPrefix) {
+            let tracePath = file == path ? file : parentPath(of: file)
+            if !tracePaths.contains(tracePath) { tracePaths.append(tracePath) }
+        }
+    }
 
     private mutating func readStandardInput() {
         var text = ByteBuffer()

@@ -4,9 +4,10 @@
 // and every change to a key. Converting it to facts lets the same diagnostic checks run on both. There are two passes:
 //
 //     addTrace      converts the events in one file. Each fact cites its event's sequence number (`seq` in the file).
-//     addTimeline   reads the latest cluster's traces together, which reveals outages, crashes and silent members.
+//     addTimeline   reads all traces together, which reveals each process's cluster, and the latest cluster's outages,
+//                   crashes and silent members.
 //
-// The second pass uses the same intervals that the visualizer's timeline draws, so the two can't disagree.
+// The second pass uses the same clusters and intervals that the visualizer's timeline draws, so the two can't disagree.
 //
 // READ NEXT  LiveCluster.swift
 
@@ -22,6 +23,17 @@ import TraceModel
 struct TracedProcess: Hashable {
     let origin: TraceOrigin
     let startTime: Int64?
+
+    init(_ lane: Lane, in history: CausalHistory) {
+        origin = TraceOrigin(member: lane.member, epoch: lane.epoch)
+        startTime = lane.events.first.flatMap { history.record(at: $0).time?.wall }
+    }
+
+    /// Reading several files together can renumber the epochs (BootNumbering.swift), so we prefer the start time.
+    func isSame(as other: TracedProcess) -> Bool {
+        guard let startTime else { return self == other }
+        return origin.member == other.origin.member && startTime == other.startTime
+    }
 }
 
 extension Evidence {
@@ -33,9 +45,7 @@ extension Evidence {
         // A lane holds the events of one process, so it maps to one run, even across files. We skip inferred lanes,
         // which are only known from other members' traces.
         for lane in history.lanes where !lane.isInferred {
-            let origin = TraceOrigin(member: lane.member, epoch: lane.epoch)
-            let startTime = lane.events.first.flatMap { history.record(at: $0).time?.wall }
-            let process = TracedProcess(origin: origin, startTime: startTime)
+            let process = TracedProcess(lane, in: history)
             let run = tracedRuns[process] ?? ProcessRun()
             let isNew = tracedRuns.updateValue(run, forKey: process) == nil
             if isNew { runs.append(run) }
@@ -50,6 +60,7 @@ extension Evidence {
                 let location = "\(file), event \(record.sequence.rawValue)"
                 Self.translate(record.event.payload) { kind, text, fields in
                     let fact = Fact(kind, text, fields, file: location, time: run.end)
+                    fact.injection = record.event.payload as? FaultInjected
                     run.facts.append(fact)
                     if fact.kind == .noSpace {
                         run.warnings.append(fact.classified(as: KnownMessages["space-exceeded"]))
@@ -59,11 +70,32 @@ extension Evidence {
         }
     }
 
-    /// Adds a fact for each write outage and each member fault. Call this once all trace files have been found.
+    /// Labels the traced processes with their clusters, and adds a fact for each write outage and each member fault.
+    /// Call this once all trace files have been found.
     mutating func addTimeline(on disk: some Disk) throws(DiskError) {
         if traceFiles.isEmpty { return }
-        let outline = try RunReader.outlining(traceFiles, on: disk)?.overview()
-        let history = if let outline { outline } else { try HistoryLoader.fullHistory(in: traceFiles, on: disk) }
+        var reader = try RunReader.outlining(traceFiles, on: disk)
+        func load(_ cluster: ClusterChoice) throws(DiskError) -> CausalHistory {
+            reader?.cluster = cluster
+            if let reader { return try reader.overview() }
+            return try HistoryLoader.fullHistory(of: cluster, in: traceFiles, on: disk)
+        }
+
+        let history = try load(.latest)
+        labelTracedRuns(from: history.clusters.count > 1 ? try load(.all) : history)
+        addIntervals(of: history)
+    }
+
+    /// `history` must have the boots of all clusters.
+    private func labelTracedRuns(from history: CausalHistory) {
+        for lane in history.lanes {
+            let boot = TracedProcess(lane, in: history)
+            let cluster = history.clusters.first { $0.boots.contains(boot.origin) }
+            for (process, run) in tracedRuns where process.isSame(as: boot) { run.tracedCluster = cluster }
+        }
+    }
+
+    private mutating func addIntervals(of history: CausalHistory) {
         guard history.hasTimes else { return }
 
         // A phase is an interval in which no member's state changes.
@@ -130,6 +162,8 @@ extension Evidence {
         case let event as LogSynced where event.nanoseconds >= slowFsyncNanoseconds:
             let took = GoText.duration(Int64(clamping: event.nanoseconds))
             add(.slowFsync, "a WAL fsync took \(took)", ["took": took])
+        case let event as FaultInjected where event.fault.endsFault:
+            add(.injectionEnded, "an injected fault has ended: \(event.fault)", [:])
         case let event as FaultInjected: add(.injected, "injected fault: \(event.fault)", [:])
         case let event as RevisionWritten:
             let key = event.key.slice.lossyText

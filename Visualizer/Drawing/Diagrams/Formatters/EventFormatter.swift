@@ -272,7 +272,7 @@ struct EventFormatter: Sendable {
 
     // MARK: Faults, roles and votes
 
-    private func describeFault(_ fault: FaultInjected) -> EventDescription {
+    fileprivate func describeFault(_ fault: FaultInjected) -> EventDescription {
         // When a student's Raft is graded, the grader's remarks are recorded as faults (StudentTrace.swift).
         if fault.fault == .messagesDisturbed, case .remark(let remark) = fault.detail {
             return EventDescription(.failure, remark, .failure)
@@ -427,4 +427,9 @@ extension TraceRecord {
         }
         return EventFormatter(names: names).sentence(self).text
     }
+}
+
+extension FaultInjected {
+    /// What happens to the member, without its name, as in "is paused".
+    package func caption(_ names: MemberNames) -> String { EventFormatter(names: names).describeFault(self).text }
 }

@@ -39,7 +39,7 @@ package struct RunCluster: Hashable, Sendable {
     /// When its first member started, by that member's wall clock.
     package let startTime: Int64
     /// The boots that belong to it.
-    let boots: Set<TraceOrigin>
+    package let boots: Set<TraceOrigin>
 
     /// For a restore, the revision of the backup. There are several if the members were restored from different ones.
     /// If the members just turned up with older data, it's the revision of that.

@@ -49,6 +49,7 @@ extension Diagnosis {
                 of: death.member, during: [death.firstSign], since: death.time - Self.electionTimeout)
             reportKill(
                 of: death.member,
+                lastDeath: death.brokenConnections.last?.time ?? death.time,
                 citations: [kills, largeReads, death.brokenConnections, citation(election?.fact), death.startupLines],
                 largeRead: largeReads.first,
                 isConfirmedByKernel: !kills.isEmpty,
@@ -112,8 +113,8 @@ extension Diagnosis {
 
     /// Reports a dead process. We blame memory if the kernel says so, or if it was serving a large read at the time.
     func reportKill(
-        of member: String, citations: [[Fact]], largeRead: Fact? = nil, isConfirmedByKernel: Bool = false,
-        electionNote: String
+        of member: String, lastDeath: Double, citations: [[Fact]], largeRead: Fact? = nil,
+        isConfirmedByKernel: Bool = false, electionNote: String
     ) {
         let isOutOfMemory = isConfirmedByKernel || largeRead != nil
         var explanation = "The etcd process on \(member) died without logging an error or shutting down."
@@ -143,7 +144,8 @@ extension Diagnosis {
                     .command("journalctl -k | grep -i 'out of memory'"),
                     .text(advice),
                 ],
-                fault: .killed(isOutOfMemory: isOutOfMemory, recoveredMember: hasRecovered ? member : nil)))
+                fault: .killed(isOutOfMemory: isOutOfMemory, recoveredMember: hasRecovered ? member : nil),
+                endTime: timeOfRecovery(of: member, after: lastDeath)))
     }
 
     // MARK: - Unreachable members

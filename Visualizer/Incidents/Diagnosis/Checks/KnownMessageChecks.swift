@@ -201,9 +201,8 @@ extension Diagnosis {
         if bestContext == .otherProgram { title += ", if this line is about etcd at all" }
 
         var explanation = entry.meaning + details(of: entry, for: facts[0])
-        if let failedMember, evidence[.ready].of(failedMember).first(after: facts[facts.count - 1].time) != nil {
-            explanation += " Later it started successfully."
-        }
+        let recoveryTime = failedMember.flatMap { timeOfRecovery(of: $0, after: facts[facts.count - 1].time) }
+        if recoveryTime != nil { explanation += " Later it started successfully." }
 
         let remedy: Remedy? =
             switch entry.remedy {
@@ -211,22 +210,32 @@ extension Diagnosis {
             case "rejoin": .rejoin(subjectName ?? "")
             default: .replace(subjectName ?? "")
             }
+
+        // Many checks skip blamed members. Don't blame one that came back, since it can still have other faults.
+        let hasRecovered = recoveryTime != nil
         report(
             Finding(
                 title,
-                about: blamedMembers,
+                about: hasRecovered ? [] : blamedMembers,
                 explanation: explanation,
-                citations: citations(for: facts, blaming: blamedMembers),
+                citations: citations(for: facts, blaming: blamedMembers, until: recoveryTime ?? .infinity),
                 basis: basis(for: entry, context: bestContext),
                 missingEvidence: missingEvidence(for: entry, in: facts, context: bestContext),
                 steps: entry.advice,
-                remedy: remedy,
+                remedy: hasRecovered ? nil : remedy,
                 entry: entry,
-                topic: topic))
+                topic: topic,
+                endTime: recoveryTime))
+    }
+
+    /// When a member next came up and found a leader. Nil if it never did.
+    func timeOfRecovery(of member: String, after time: Double) -> Double? {
+        let laterRuns = evidence.runs.filter { $0.member == member && $0.start > time }
+        return laterRuns.first { $0.hadLeader && !$0[.ready].isEmpty && $0.exitError == nil }?.start
     }
 
     /// Cites the shell command that produced the lines, the lines themselves, and the resulting connection failures.
-    private func citations(for facts: [Fact], blaming members: [String]) -> [[Fact]] {
+    private func citations(for facts: [Fact], blaming members: [String], until end: Double) -> [[Fact]] {
         let maxSources = 3
         let lookbackSeconds = 10.0
         let first = facts[0]
@@ -234,7 +243,7 @@ extension Diagnosis {
 
         // Lines from one file share a citation, but each measurement gets its own.
         let bySource = facts.grouped { $0.kind == .measured ? $0.file + $0.message : $0.file }
-        let failures = members.map { connectionFailures(toReach: $0).between(first.time - lookbackSeconds, .infinity) }
+        let failures = members.map { connectionFailures(toReach: $0).between(first.time - lookbackSeconds, end) }
         return [citation(command)] + bySource.prefix(maxSources).map(\.facts) + failures
     }
 

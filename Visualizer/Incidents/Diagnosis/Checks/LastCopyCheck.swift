@@ -11,7 +11,7 @@
 // before any that trust the majority. Its finding names every member, which keeps later checks from singling one out
 // and makes Remedy.swift veto a replacement.
 //
-// READ NEXT  NewClusterChecks.swift
+// READ NEXT  ClusterStart.swift
 
 import Evidence
 import KnownMessages

@@ -1,8 +1,11 @@
-// NewClusterChecks.swift: reporting that a cluster was restored, forced or started over.
+// NewClusterChecks.swift: reporting that a cluster was restored, forced, started over or given older data.
 //
-// All three end one history and begin another (ClusterAssignment.swift). The new cluster looks healthy, but it may lack
-// writes that the old one acknowledged, so we always report it. It's worse if the old cluster keeps running, since both
-// then accept writes that the other never sees.
+// Each of these ends one history and begins another (ClusterAssignment.swift). The new cluster looks healthy, but it
+// may lack writes that the old one acknowledged, so we always report it. It's worse if the old cluster keeps running,
+// since both then accept writes that the other never sees.
+//
+// Traces can count the missing writes, so for them we print the timeline's own sentences (ClusterFormatter.swift).
+// From logs, we can at best say which revision the old cluster had reached.
 //
 // A restore has one more catch. etcd numbers its writes with a revision, and clients that cache or watch keys rely on
 // it never going down. A restore resets it to the snapshot's revision, unless the operator passes --bump-revision, and
@@ -10,8 +13,11 @@
 //
 // READ NEXT  QuorumLossChecks.swift
 
+import Diagrams
 import Evidence
+import Identifiers
 import KnownMessages
+import TraceModel
 
 /// A revision that the cluster is known to have reached, and the line that shows it.
 private struct ObservedRevision {
@@ -19,35 +25,12 @@ private struct ObservedRevision {
     let fact: Fact
 }
 
-/// The beginning of a new cluster, and how it relates to the other clusters in the sources.
-private struct ClusterStart {
-    let number: Int
-    /// The processes that began it, sorted by start time. Never empty.
-    let founders: [ProcessRun]
-    /// The numbers of the clusters that its founders belonged to before.
-    let predecessors: Set<Int>
-    /// The processes in older clusters that had a leader while this one did.
-    let rivals: [ProcessRun]
-    /// The last processes of the members that ended up in an older cluster.
-    let leftBehind: [ProcessRun]
-
-    var time: Double { founders[0].start }
-    var timeOfDay: String { founders[0].facts[0].timeOfDay }
-    var names: String { founders.members.asEnglishList }
-
-    /// Whether the fact is from the cluster that this one replaced. For a client's output, we can only go by the time.
-    func follows(_ fact: Fact) -> Bool {
-        guard let cluster = fact.cluster else { return fact.time < time }
-        return predecessors.contains(cluster) && fact.time < time
-    }
-
-    /// The lines that show how the founders started.
-    var citations: [[Fact]] {
-        let lines = founders.compactMap { run in
-            run.facts.first { $0["start"] != nil } ?? run[.raftStarted].first ?? run.facts.first
-        }
-        return [founders[0][.identified], lines, founders[0][.storeOpened].filter { $0["start"] == nil }]
-    }
+/// How far the old cluster had gotten beyond the data that a new one began with.
+private struct OldProgress {
+    let revision: Int
+    /// Whether `revision` is really a Raft log index, which is only a rough estimate.
+    var isEstimate = false
+    var citation: [Fact] = []
 }
 
 /// What a finding says about one way of starting a cluster.
@@ -61,92 +44,136 @@ private struct StartDescription {
 }
 
 extension Diagnosis {
-    /// Reports the latest cluster of each origin, newest first.
+    /// For this many seconds, a new cluster stays the latest incident, whatever goes wrong in it. It takes a while to
+    /// add members back and restart clients, and any trouble until then is probably part of the recovery.
+    private static let recoverySeconds = 600.0
+
+    /// Reports the latest cluster of each kind, newest first.
     func findNewClusters() {
-        let origins: [DataOrigin] = [.restored, .forced, .empty]
-        let numbers = origins.compactMap { origin in evidence.clusters.lastIndex { $0.origin == origin } }
-        for number in numbers.sorted(by: >) {
-            guard let start = start(ofCluster: number), !isAlreadyReported(start) else { continue }
-            let description =
-                switch evidence.clusters[number].origin {
-                case .restored: describeRestore(start)
-                case .forced: describeForcedCluster(start)
-                case .empty, .kept: describeFreshStart(start)
-                }
-            report(start, as: description)
+        let starts = evidence.clusters.indices.compactMap { ClusterStart(ofCluster: $0, in: evidence) }
+        var reported: [ClusterStart] = []
+        for start in starts.reversed() where !reported.contains(where: start.isSameKind) {
+            reported.append(start)
+            if isStrayOrWipedMajority(start) { continue }
 
-            // From here on, the diagnosis is about the new cluster.
-            markExplained(clustersBefore: number)
+            if start.isAbandoned {
+                reportAbandoned(start)
+                markEnded(clusters: [start.number])
+            } else {
+                report(start, as: describe(start))
+                if !start.isBesideOldCluster { markEnded(clusters: 0..<start.number) }
+            }
         }
-    }
-
-    private func start(ofCluster number: Int) -> ClusterStart? {
-        let founders = evidence.clusters[number].founders
-        guard !founders.isEmpty else { return nil }
-
-        // If the founders have new names, assume that they replaced the cluster before them.
-        let previousRuns = founders.compactMap { founder in
-            evidence.runs.last { $0.member == founder.member && $0.cluster < number }
-        }
-        let predecessors = previousRuns.isEmpty ? [number - 1] : previousRuns.map(\.cluster)
-
-        let rivals = evidence.rivals(ofCluster: number)
-        let leftBehind = evidence.lastRunByMember.values.filter { $0.cluster < number }
-        return ClusterStart(
-            number: number, founders: founders, predecessors: Set(predecessors), rivals: rivals, leftBehind: leftBehind)
     }
 
     /// Whether an earlier check has reported this cluster as one stray member, or as a majority that lost its data.
-    private func isAlreadyReported(_ start: ClusterStart) -> Bool {
-        if start.founders[0].origin == .empty, isReported(KnownMessages["different-data"]) { return true }
+    private func isStrayOrWipedMajority(_ start: ClusterStart) -> Bool {
+        if start.origin == .empty, isReported(KnownMessages["different-data"]) { return true }
         return findings.contains { $0.entry === KnownMessages["other-cluster"] && $0.members == start.founders.members }
+    }
+
+    private func describe(_ start: ClusterStart) -> StartDescription {
+        switch start.origin {
+        case .restored: describeRestore(start)
+        case .forced: describeForcedCluster(start)
+        case .replaced: describeReplacedData(start)
+        case .empty, .kept: describeFreshStart(start)
+        }
     }
 
     private func report(_ start: ClusterStart, as description: StartDescription) {
         var description = description
         var steps = [Advice.text(description.advice)]
+        let rivals = start.rivals
 
         // Naming the members that were left behind keeps Remedy.swift from trusting them as a healthy majority.
         var members = start.leftBehind.members
-        if start.rivals.isEmpty {
+        if rivals.isEmpty {
             // A running member can go for hours without logging anything, so the end of its log proves nothing.
             let names = start.leftBehind.filter(\.isRunning).members.asEnglishList
             let warning = "No source shows \(names) shutting down. Make sure that the old cluster isn't still running."
             if !names.isEmpty { steps.insert(.text(warning), at: 0) }
         } else {
-            let clusterCount = Set(start.rivals.map(\.cluster)).count + 1
+            let clusterCount = Set(rivals.map(\.cluster)).count + 1
             description.title += ", and \(clusterCount == 2 ? "two" : "\(clusterCount)") clusters ran at once"
-            description.explanation +=
-                " Meanwhile, \(start.rivals.members.asEnglishList) had a leader outside this cluster. A write to one "
-                + "cluster never reaches another."
-            description.citations.append(start.rivals.compactMap(\.facts.last).sortedByTime)
-            steps.insert(Self.adviceForRivals, at: 0)
-            members = (start.leftBehind + start.rivals + start.founders).members
+            if start.tracedSummary == nil {
+                description.explanation +=
+                    " Meanwhile, \(rivals.members.asEnglishList) had a leader outside this cluster."
+            }
+            description.explanation += " A write to one cluster never reaches another."
+            description.citations.append(rivals.compactMap(\.facts.last).sortedByTime)
+            steps = start.isBesideOldCluster ? [Self.adviceForDrill] : [Self.adviceForRivals] + steps
+            members = (start.leftBehind + rivals + start.founders).members
         }
+
         if evidence.clusters[..<start.number].contains(where: { !$0.runs.isEmpty }) {
             steps.append(.text("To diagnose the old cluster, pass only the sources from before \(start.timeOfDay)."))
         }
         report(
             Finding(
                 description.title,
-                about: members,
+                about: start.isBesideOldCluster ? [] : members,
                 explanation: description.explanation,
                 citations: start.citations + description.citations,
                 basis: .stated(description.reason),
                 missingEvidence: description.missingEvidence,
-                steps: steps))
+                steps: steps + timelineSteps(for: start),
+                endTime: rivals.isEmpty || start.isBesideOldCluster ? start.time + Self.recoverySeconds : nil))
     }
 
     private static let adviceForRivals = Advice.text(
         "If more than one cluster is still running, stop the clients and back up each cluster before you choose one "
             + "to keep. Each may have writes that the others lack.")
 
+    private static let adviceForDrill = Advice.text(
+        "If this was a drill, just keep the clients away from the new cluster. If any have used it, back up both "
+            + "clusters before you choose one to keep. Each may have writes that the other lacks.")
+
+    private func timelineSteps(for start: ClusterStart) -> [Advice] {
+        start.traced == nil ? [] : [.text("See it on the timeline:"), .command(timelineCommand)]
+    }
+
+    // MARK: - Clusters that came to nothing
+
+    private func reportAbandoned(_ start: ClusterStart) {
+        // A member that the old cluster turned away has already said so itself.
+        let turnedAway = start.founders.filter { $0.exitError?.entry === KnownMessages["restored-beside-old"] }
+        if !turnedAway.isEmpty, isReported(KnownMessages["restored-beside-old"]) { return }
+
+        let action =
+            switch start.origin {
+            case .restored: "started from a snapshot"
+            case .forced: "was forced to form a new cluster"
+            case .replaced: "started with other data"
+            case .empty, .kept: "started without data"
+            }
+        let outcome =
+            start.hadLeader
+            ? "The operator then went back to the old data, which lacks any write that was made in between."
+            : "No source shows a leader in that new cluster, so it accepted no writes."
+        let advice =
+            start.hadLeader
+            ? "If clients used the new cluster, restart those that cache or watch. Keep its data directories until you "
+                + "know that nobody needs its writes."
+            : "A member can't bring other data into a running cluster. To keep the old cluster, start \(start.names) "
+                + "with the data from before, if you haven't yet. To roll back instead, stop every member first."
+        report(
+            Finding(
+                "\(start.names) \(action), but the old cluster carried on",
+                explanation: "At \(start.timeOfDay), \(start.names) \(action). \(outcome)",
+                citations: start.citations,
+                basis: .stated("The sources show the old cluster running afterward."),
+                steps: [.text(advice)] + timelineSteps(for: start),
+                endTime: start.time + Self.recoverySeconds))
+    }
+
     // MARK: - Forced and empty clusters
 
     private func describeForcedCluster(_ start: ClusterStart) -> StartDescription {
-        var explanation =
+        let logged =
             "At \(start.timeOfDay), \(start.names) restarted with the flag that removes all other members. It kept its "
             + "own data, so the new cluster lacks any write that hadn't reached it."
+        var explanation = start.tracedSummary ?? logged
         let removedRuns = start.leftBehind.filter { run in run[.wasRemoved].contains { $0.time > start.time } }
         if !removedRuns.isEmpty {
             explanation += " \(removedRuns.members.asEnglishList) learned of this and shut down."
@@ -160,31 +187,70 @@ extension Diagnosis {
     }
 
     private func describeFreshStart(_ start: ClusterStart) -> StartDescription {
-        StartDescription(
+        let logged =
+            "At \(start.timeOfDay), \(start.names) started without data and elected a leader. The new cluster has "
+            + "nothing from the old one."
+        return StartDescription(
             title: "\(start.names) started over as a new cluster",
-            explanation: "At \(start.timeOfDay), \(start.names) started without data and elected a leader. The new "
-                + "cluster has nothing from the old one.",
+            explanation: start.tracedSummary ?? logged,
             reason: "The sources show a leader before the data was gone, and a new one afterward.",
             advice: "If that wasn't intended, stop the clients and look for the old data directories, in case a volume "
                 + "isn't mounted. If they're gone, you'll need a backup.")
     }
 
+    // MARK: - Data that was put back
+
+    private func describeReplacedData(_ start: ClusterStart) -> StartDescription {
+        let revision = start.founders.compactMap(\.initialRevision).max()
+        let position = revision.map { ", at revision \($0)" } ?? ""
+        let progress = revision.flatMap { oldProgress(before: start, above: $0) }
+        let isProgressKnown = progress?.isEstimate == false
+
+        var sentences = ["At \(start.timeOfDay), \(start.names) started\(position)."]
+        if let progress, isProgressKnown { sentences.append(progress.sentence) }
+        if let boundary = start.traced?.boundary {
+            sentences.append(boundary)
+        } else {
+            sentences.append("An older copy of the data must have been put back.")
+            sentences.append(loggedCost(of: start, isKnown: isProgressKnown))
+        }
+
+        // Traces also notice data that's merely different. Logs only notice if it's older.
+        let isOlder = start.traced == nil || progress != nil
+        return StartDescription(
+            title: "The cluster restarted with \(isOlder ? "older" : "different") data",
+            explanation: sentences.joined(separator: " "),
+            reason: "The members didn't start with the data that they had stopped with.",
+            advice: "If that wasn't intended, stop the clients and look for the newer data directories, in case the "
+                + "wrong volume is mounted. Otherwise, restart all clients that cache or watch, because revision "
+                + "numbers are being reused.",
+            citations: [progress?.citation ?? []])
+    }
+
     // MARK: - Restored clusters
 
     private func describeRestore(_ start: ClusterStart) -> StartDescription {
-        let revision = initialRevision(of: start.founders[0])
-        let position = revision.map { ", at revision \($0)" } ?? ""
-        var summary = "At \(start.timeOfDay), \(start.names) started a new cluster from a snapshot\(position)."
+        // The members may have been restored from different snapshots.
+        let revisions = Set(start.founders.compactMap(initialRevision)).sorted()
+        let noun = revisions.count == 1 ? "revision" : "revisions"
+        let position = revisions.isEmpty ? "" : ", at \(noun) \(revisions.map(String.init).asEnglishList)"
+        let logged = "At \(start.timeOfDay), \(start.names) started a new cluster from a snapshot\(position)."
+        var summary = start.tracedSummary ?? logged
 
         let strays = start.leftBehind.filter { $0.origin == .restored && $0.isRunning }
         if !strays.isEmpty { summary += " A separate restore put \(strays.members.asEnglishList) in another cluster." }
 
-        if start.rivals.isEmpty, let rollback = describeRollback(start, to: revision, summary: summary) {
+        if start.rivals.isEmpty, let rollback = describeRollback(start, to: revisions.last, summary: summary) {
             return rollback
         }
+        if start.tracedSummary == nil { summary += " It lacks any write that was made after that snapshot was taken." }
+
+        // Until it has a leader, a lone restored member may just be a stray in a cluster that we can't see.
+        var subject = start.isBesideOldCluster ? "A second cluster" : "The cluster"
+        if !start.hadLeader, start.founders.members.count == 1 { subject = start.names }
         return StartDescription(
-            title: "The cluster was restored from a snapshot",
-            explanation: summary + " It lacks any write that was made after that snapshot was taken.",
+            title: "\(subject) was restored from a snapshot",
+            explanation: summary,
             reason: "The sources show a start from restored data.",
             advice: "Unless the restore used --bump-revision and --mark-compacted, restart all clients that cache or "
                 + "watch. Don't repeat the restore, or you'll lose everything written since.")
@@ -199,27 +265,28 @@ extension Diagnosis {
         if run[.storeOpened].isEmpty, hasBumpFlag || !run[.compacted].isEmpty { return nil }
 
         let baseline = revision ?? 0
-        let observed = highestRevision(before: start)
-        guard let peak = peakProgress(before: start, observed: observed, above: baseline) else { return nil }
+        guard let progress = oldProgress(before: start, above: baseline) else { return nil }
 
-        let isExact = observed?.revision == peak
-        let progress = isExact ? "revision \(peak)" : "log index \(peak)"
-        let bump = isExact ? "at least \(peak - baseline)" : "about \(peak - baseline)"
+        var sentences = [summary, progress.sentence]
+        if start.tracedSummary == nil {
+            sentences.append(loggedCost(of: start, isKnown: start.traced == nil && !progress.isEstimate))
+        }
+        sentences.append("Revision numbers are being reused, so clients that cache or watch are left with stale data.")
+        let bump = "\(progress.isEstimate ? "about" : "at least") \(progress.revision - baseline)"
         return StartDescription(
             title: "Restoring a snapshot rolled back the revision",
-            explanation: summary + " The old cluster had reached \(progress). The later writes are lost and their "
-                + "revision numbers are being reused, so clients that cache or watch are left with stale data.",
+            explanation: sentences.joined(separator: " "),
             reason: "The cluster was further ahead before the restore.",
             advice: "Restart all clients that cache or watch, such as API servers and controllers. Don't repeat the "
                 + "restore, or you'll lose everything written since. It should have been run with --mark-compacted and "
                 + "a --bump-revision of \(bump).",
-            citations: [citation(isExact ? observed?.fact : nil)],
-            missingEvidence: isExact ? [] : ["the last revision before the restore"])
+            citations: [progress.citation],
+            missingEvidence: progress.isEstimate ? ["the last revision before the restore"] : [])
     }
 
     /// The revision that a restored process started at, according to its log, the snapshot or the snapshot's status.
     private func initialRevision(of run: ProcessRun) -> Int? {
-        if let logged = run[.storeOpened].first?.number("current-rev") { return logged }
+        if let logged = run.initialRevision { return logged }
         if let snapshot = evidence.stores.last(where: { $0.isSnapshot && $0.databaseCorruption == nil }) {
             return snapshot.revision
         }
@@ -229,23 +296,38 @@ extension Diagnosis {
 
     // MARK: - How far the old cluster had gotten
 
+    /// What the logs can say about the old cluster's later writes. `isKnown` is whether they show that there were any.
+    private func loggedCost(of start: ClusterStart, isKnown: Bool) -> String {
+        guard isKnown else { return "The new cluster lacks any later write." }
+        return start.mayOldDataRemain ? "The new cluster lacks the later writes." : "The later writes are lost."
+    }
+
     /// Nil if nothing shows that the old cluster was past the revision `baseline`.
-    private func peakProgress(before start: ClusterStart, observed: ObservedRevision?, above baseline: Int) -> Int? {
-        if let observed, observed.revision > baseline { return observed.revision }
+    private func oldProgress(before start: ClusterStart, above baseline: Int) -> OldProgress? {
+        let observed = highestRevision(before: start)
+        if let lost = start.traced?.lostWrites {
+            let revision = Int(lost.lastRevision.rawValue)
+            let fact = observed?.revision == revision ? observed?.fact : nil
+            return revision > baseline ? OldProgress(revision: revision, citation: citation(fact)) : nil
+        }
+        if let observed, observed.revision > baseline {
+            return OldProgress(revision: observed.revision, citation: [observed.fact])
+        }
 
         // Failing that, the Raft log index in a vote request gives a rough estimate of the revision. It's too high,
         // because the entries that set up a cluster aren't writes.
+        guard start.traced == nil else { return nil }
         let indexes = evidence[.voteRequested].filter(start.follows).compactMap { $0.number("index") }
         guard let highestIndex = indexes.max(), highestIndex - Self.maxBootstrapEntries > baseline else { return nil }
-        return highestIndex
+        return OldProgress(revision: highestIndex, isEstimate: true)
     }
 
     /// The old cluster's highest revision in any log line, trace, client output or metrics scrape.
     private func highestRevision(before start: ClusterStart) -> ObservedRevision? {
         var observations: [ObservedRevision] = []
-        let kinds: [Fact.Kind] = [.revisionSeen, .storeOpened, .compacted, .keyChanged, .output]
+        let kinds = Fact.Kind.withRevision + [.output]
         for fact in kinds.flatMap({ evidence[$0] }) where start.follows(fact) {
-            if let revision = revision(in: fact) {
+            if let revision = fact.revision {
                 observations.append(ObservedRevision(revision: revision, fact: fact))
             }
         }
@@ -259,15 +341,23 @@ extension Diagnosis {
         }
         return observations.max { $0.revision < $1.revision }
     }
+}
 
-    private func revision(in fact: Fact) -> Int? {
-        if fact.kind == .output, let revision = fact.message.number(after: "\"revision\":") { return revision }
-        if let revision = fact["detail"]?.number(after: "response_revision:") { return revision }
-        return fact.number("current-rev") ?? fact.number("compact-revision") ?? fact.number("revision")
+extension OldProgress {
+    fileprivate var sentence: String {
+        "The old cluster had reached \(isEstimate ? "log index" : "revision") \(revision)."
     }
 }
 
-extension [ProcessRun] {
-    /// The sorted names of these processes' members, without duplicates.
-    fileprivate var members: [String] { Set(map(\.member)).sorted() }
+extension ClusterStart {
+    /// When the cluster began, followed by the timeline's sentences about what that cost. Nil unless the traces show a cost.
+    fileprivate var tracedSummary: String? {
+        guard traced?.lostWrites != nil, let boundary = traced?.boundary else { return nil }
+        return "At \(timeOfDay), \(names) started a new cluster. \(boundary)"
+    }
+
+    /// Whether both would get the same finding. A restore that came to nothing mustn't hide one that lost writes.
+    fileprivate func isSameKind(as other: ClusterStart) -> Bool {
+        origin == other.origin && isAbandoned == other.isAbandoned && isBesideOldCluster == other.isBesideOldCluster
+    }
 }

@@ -5,30 +5,13 @@
 // member was impaired. These checks just report those intervals. They run before the guesses, which then have nothing
 // left to explain.
 //
-// READ NEXT  CertificateCheck.swift
+// READ NEXT  InjectedFaultCheck.swift
 
 import Diagrams
 import Evidence
 
 extension Diagnosis {
     // MARK: - Faults
-
-    /// Reports the faults that were caused on purpose.
-    func findInjectedFaults() {
-        let injections = evidence[.injected]
-        guard !injections.isEmpty else { return }
-        report(
-            Finding(
-                "Faults were injected into \(injections.members.asEnglishList)",
-                about: injections.members,
-                explanation: "A test, the playground or the simulator disturbed the cluster on purpose.",
-                citations: injections.grouped { $0.member + $0.message }.map(\.facts),
-                basis: .stated("The faults were recorded."),
-                steps: [
-                    .text("If you have traces, the timeline shows all the effects:"),
-                    .command("visualizer timeline --from TRACES"),
-                ]))
-    }
 
     /// Reports each kind of fault that the traces show for each member.
     func findTracedFaults() {
@@ -46,7 +29,9 @@ extension Diagnosis {
             case .crashed:
                 let hasKnownCause = !evidence[.injected].of(member).isEmpty || !fatalErrors.of(member).isEmpty
                 if hasKnownCause { continue }
-                reportKill(of: member, citations: [intervals, citation(election?.fact)], electionNote: electionNote)
+                reportKill(
+                    of: member, lastDeath: last.start, citations: [intervals, citation(election?.fact)],
+                    electionNote: electionNote)
             case .vanished where last.isOngoing: reportUnreachable(member, citing: [last])
             case .stalled: reportStall(of: member, during: intervals, electionNote: electionNote)
             case .diskWait: reportDiskWait(of: member, during: intervals)
@@ -66,7 +51,8 @@ extension Diagnosis {
                 citations: [intervals],
                 basis: .stated("The member measured the gap itself."),
                 steps: pauseAdvice(at: intervals[0].start),
-                fault: .tracedStall))
+                fault: .tracedStall,
+                endTime: intervals.endTime))
     }
 
     private func reportDiskWait(of member: String, during intervals: [Fact]) {
@@ -79,7 +65,8 @@ extension Diagnosis {
                 citations: [intervals],
                 basis: .stated("The member times every fsync."),
                 steps: Self.diskAdvice,
-                fault: .slowDisk))
+                fault: .slowDisk,
+                endTime: intervals.endTime))
     }
 
     private func reportPartition(of member: String, during intervals: [Fact], electionNote: String) {
@@ -92,7 +79,8 @@ extension Diagnosis {
                 citations: [intervals],
                 basis: .inferred("The traces show the silence, but not which end or device caused it."),
                 steps: networkAdvice(for: member),
-                fault: .tracedPartition))
+                fault: .tracedPartition,
+                endTime: intervals.endTime))
     }
 
     // MARK: - Outages
@@ -114,7 +102,7 @@ extension Diagnosis {
                 explanation: "The traces show an outage, \(context).",
                 citations: [outages, shutdowns, evidence[.applyWait]],
                 basis: .symptom("An outage is a symptom."),
-                steps: [.text("See what the members were doing:"), .command("visualizer timeline --from TRACES")]))
+                steps: [.text("See what the members were doing:"), .command(timelineCommand)]))
     }
 
     /// A paragraph on how long writes were unavailable and whether they recovered. Nil if the traces show no outage.
@@ -136,15 +124,23 @@ extension Diagnosis {
 
 extension Fact {
     /// Whether this interval lasts until the end of the traces.
-    fileprivate var isOngoing: Bool { self["is-open"] != nil }
+    var isOngoing: Bool { self["is-open"] != nil }
 }
 
 extension [Fact] {
-    /// Describes one or more intervals, as in "for 2.8 s, starting at 07:51:45".
-    fileprivate var durationPhrase: String {
+    /// When the last of these intervals ended. Nil if it hasn't.
+    fileprivate var endTime: Double? { contains(where: \.isOngoing) ? nil : last?.time }
+
+    /// The total length of these intervals, formatted as on the timeline.
+    var totalDuration: String {
         // Clamp the total so that it fits in 64 bits as nanoseconds.
         let maxSeconds = 1e9
-        let total = Timeline.duration(Int64(Swift.min(totalSeconds, maxSeconds) * 1e9))
+        return Timeline.duration(Int64(Swift.min(totalSeconds, maxSeconds) * 1e9))
+    }
+
+    /// Describes one or more intervals, as in "for 2.8 s, starting at 07:51:45".
+    fileprivate var durationPhrase: String {
+        let total = totalDuration
         let start = Timestamp(seconds: self[0].start).timeOfDay
         if count == 1 { return "for \(total), starting at \(start)" }
         return "for \(total) in total, \(count) times since \(start)"
