@@ -28,7 +28,7 @@ KINDS = ["ours", pytest.param("real", marks=pytest.mark.prerelease)]
 ROLLBACK = "Restoring a snapshot rolled back the revision"
 CARRIED_ON = "but the old cluster carried on"
 PUT_BACK = "The cluster restarted with older data"
-LOST = re.compile(r"\b(is|are|was|were) lost\b")
+LOST = re.compile(r"\blost\b")
 
 
 class Recovery(Run):

@@ -14,9 +14,6 @@
 //     a member was partitioned, or the leader changed
 //     only symptoms are left                                     `KnownMessages` lists their common causes
 //
-// The sources can span several incidents, and the reader wants the latest. So a fault that was over before another one
-// began moves to the end of the report.
-//
 // The outcome is a cause, "healthy" or "cannot tell". Finding nothing wrong isn't enough for "healthy", because the
 // evidence may be incomplete. The evidence must also show that every member has a leader.
 //
@@ -114,7 +111,8 @@ package final class Diagnosis {
         findUnexplainedOutages()
     }
 
-    /// Moves the findings that a later fault has superseded behind the others, newest first.
+    /// The sources can span several incidents, and the reader wants the latest. So the faults that were over before
+    /// another one began move to the end of the report, newest first.
     private func putLatestIncidentFirst() {
         let incidents = findings.filter { $0.isCause && !$0.isBrief && !isAboutOldCluster($0) }
         guard let latestOnset = incidents.map(\.onset).max() else { return }

@@ -215,7 +215,7 @@ extension LoggedCluster {
         case .empty: "new cluster: \(names) started over without data"
         case .restored: "new cluster: \(names) restored from a snapshot"
         case .forced: "new cluster: forced from \(names)"
-        case .replaced: "new cluster: \(names) restarted with other data"
+        case .replaced: "new cluster: restarted with other data"
         }
     }
 }

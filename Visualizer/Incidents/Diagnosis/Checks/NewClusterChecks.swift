@@ -56,7 +56,7 @@ extension Diagnosis {
             reported.append(start)
             if isStrayOrWipedMajority(start) { continue }
 
-            if start.isAbandoned {
+            if start.isAbandoned, !start.isBesideOldCluster {
                 reportAbandoned(start)
                 markEnded(clusters: [start.number])
             } else {
@@ -350,7 +350,7 @@ extension OldProgress {
 }
 
 extension ClusterStart {
-    /// When the cluster began, followed by the timeline's sentences about what that cost. Nil unless the traces show a cost.
+    /// When the cluster began, and the timeline's sentences about what that cost. Nil if the traces show no cost.
     fileprivate var tracedSummary: String? {
         guard traced?.lostWrites != nil, let boundary = traced?.boundary else { return nil }
         return "At \(timeOfDay), \(names) started a new cluster. \(boundary)"
