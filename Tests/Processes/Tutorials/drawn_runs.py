@@ -45,7 +45,9 @@ NOTHING_TO_DRAW = re.compile(r"there is no (cluster|episode)|no key changes|no r
 
 COMMAND = r"(?P<verb>put|get|delete) (?!via )(?P<key>[^\s:`]+)(?: (?!via )(?P<argument>[^:`;\n]+?))?"
 #: How a timeline and an episode's headline report a request.
-TIMELINE_REPLY = re.compile(rf"{COMMAND}(?: via \S+)?: (?P<result>.+?)(?: after [\d.]+ m?s)?(?=;| \((?:\+|lost|not in cluster)|$)", re.M)
+TIMELINE_REPLY = re.compile(
+    rf"{COMMAND}(?: via \S+)?: (?P<result>.+?)(?: after [\d.]+ m?s)?(?=;| \((?:\+|lost|not in cluster)|$)", re.M
+)
 HEADLINE_REPLY = re.compile(rf"`{COMMAND}` (?:returned )?`?(?P<result>.+?)`? (?:in|after) [\d.]+ [mµ]?s")
 SUCCESS = r"succeeded|OK|revision \d+|no such key"
 FAILURE = r"failed.*|an error|client gave up"

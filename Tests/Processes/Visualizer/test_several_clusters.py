@@ -414,7 +414,9 @@ def test_forcing_a_cluster_while_the_old_one_runs_is_reported():
     run.stop()
     for choice in "--cluster=1", "--cluster=2":
         timeline = run.check_is_consistent(choice)
-        assert "clusters 1 and 2 ran at the same time" in timeline and "It lacks 1 acknowledged write" in timeline, timeline
+        assert "clusters 1 and 2 ran at the same time" in timeline and "It lacks 1 acknowledged write" in timeline, (
+            timeline
+        )
 
 
 def test_members_restored_from_different_backups_are_one_cluster_that_says_so():

@@ -190,7 +190,13 @@ def test_the_latest_episode_is_drawn_unless_a_member_or_key_is_named(scripted):
 def test_every_fault_has_its_caption_on_one_slide(scripted):
     svg = printed("timeline", "--from", scripted.directory, "--format", "svg")
     text = flat(" ".join(re.findall("<text[^>]*>([^<]*)", html.unescape(svg))))
-    for caption in ["The leader n. crashed", "n. was paused", "partitioned n.", "lost the link", "disk slowed by 20 ms"]:
+    for caption in [
+        "The leader n. crashed",
+        "n. was paused",
+        "partitioned n.",
+        "lost the link",
+        "disk slowed by 20 ms",
+    ]:
         assert re.search(caption, text), text
     assert "the time axis is compressed" in text, text
 

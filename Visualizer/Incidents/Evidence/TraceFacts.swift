@@ -4,8 +4,8 @@
 // and every change to a key. Converting it to facts lets the same diagnostic checks run on both. There are two passes:
 //
 //     addTrace      converts the events in one file. Each fact cites its event's sequence number (`seq` in the file).
-//     addTimeline   reads all traces together, which reveals each process's cluster, and the latest cluster's outages,
-//                   crashes and silent members.
+//     addTimeline   reads all traces together, which reveals each process's cluster, the run's outages, and the
+//                   crashes and silent members of the cluster that's in use.
 //
 // The second pass uses the same clusters and intervals that the visualizer's timeline draws, so the two can't disagree.
 //
@@ -95,24 +95,37 @@ extension Evidence {
         }
     }
 
-    private mutating func addIntervals(of history: CausalHistory) {
-        guard history.hasTimes else { return }
+    private mutating func addIntervals(of latest: CausalHistory) {
+        guard latest.hasTimes else { return }
 
         // A phase is an interval in which no member's state changes.
-        let phases = history.phases(until: history.span.upperBound)
-        let isMemberMissing = history.members.contains(where: history.isInferred)
-        let hasGaps = phases.contains(where: \.value.hasUnknownMember)
-        areTracesComplete = history.membersWithoutSymptoms.isEmpty && !isMemberMissing && !hasGaps
+        let run = WholeRun(latest, separatesReplacements: false)
+        let hasGaps = run.phases.contains(where: \.value.hasUnknownMember)
+        areTracesComplete =
+            !hasGaps
+            && latest.wholeRun.allSatisfy { history in
+                history.membersWithoutSymptoms.isEmpty && !history.members.contains(where: history.isInferred)
+            }
 
-        for outage in phases.outages {
-            externalFacts.append(Fact(.outage, "writes were unavailable", during: outage, of: .none, in: history))
+        for outage in run.phases.outages {
+            let isOngoing = outage.end == run.phases.last?.end
+            externalFacts.append(
+                Fact(.outage, "writes were unavailable", during: outage, isOngoing: isOngoing, of: .none, in: latest))
         }
 
+        let inUse = run.clusters.first { $0.number == latest.clusters.lineage.first?.number }
+        if let inUse { addFaults(in: inUse.summary.phases, of: inUse.history) }
+    }
+
+    private mutating func addFaults(in phases: [Interval<Phase>], of history: CausalHistory) {
         // Consecutive phases in which a member has the same fault become a single fact.
         for (member, name) in history.names.sorted(by: { $0.key < $1.key }) {
             let faults = phases.joined(by: { $0.members[member].flatMap(TracedFault.init) })
             for interval in faults {
-                let fact = Fact(interval.value.kind, interval.value.text, during: interval, of: member, in: history)
+                let isOngoing = interval.end == history.span.upperBound
+                let fact = Fact(
+                    interval.value.kind, interval.value.text, during: interval, isOngoing: isOngoing, of: member,
+                    in: history)
                 fact.member = name
                 externalFacts.append(fact)
             }
@@ -199,7 +212,8 @@ extension TracedFault {
 extension Fact {
     /// Creates a fact for a timeline interval. Like any fact with a duration, its time is when it ended.
     fileprivate convenience init<Value>(
-        _ kind: Kind, _ text: String, during interval: Interval<Value>, of member: MemberID, in history: CausalHistory
+        _ kind: Kind, _ text: String, during interval: Interval<Value>, isOngoing: Bool, of member: MemberID,
+        in history: CausalHistory
     ) {
         // The timeline corrects for clock skew. Undo that, so this fact lines up with the member's other facts.
         let endNanoseconds = interval.end &- history.clockOffset(of: member, at: interval.end)
@@ -207,7 +221,6 @@ extension Fact {
         let duration = Double(interval.length) / Timestamp.nanosecondsPerSecond
 
         // The "is-open" field marks a problem that was still going on when the traces ended.
-        let isOngoing = interval.end == history.span.upperBound
         let fields: KeyValuePairs<String, String> = isOngoing ? ["is-open": ""] : [:]
         let startText = Timestamp(seconds: end - duration).timeOfDay
         let endText = isOngoing ? "the end of the traces" : Timestamp(seconds: end).timeOfDay

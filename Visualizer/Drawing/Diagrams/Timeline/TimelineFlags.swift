@@ -5,7 +5,7 @@
 //          |     |                                    |
 //
 // A flag is a label on a pole that marks its time. The label has a badge for each episode that starts there, and a
-// text. Flags that would overlap are stacked, and those near the right edge are flipped to extend left. Requests and
+// text. Flags that would overlap are stacked, and those near the right edge extend to the left. Requests and
 // captions use the same labels and badges. All lengths are in points.
 //
 // READ NEXT  TimelineLanes.swift
@@ -121,7 +121,9 @@ extension TimelineSlide {
         let halfBadgeWidth = fontSize * 0.6
         let overhang = label.numbers.isEmpty ? 1 : halfBadgeWidth
         var start = poleX - overhang
-        if start + width > Self.right {
+        if start + width > Self.right, label.numbers.isEmpty {
+            start = Self.right - width
+        } else if start + width > Self.right {
             label.isFlipped = true
             start = poleX + overhang + Self.gapAfterFlippedText - width
         }

@@ -74,13 +74,16 @@ package struct ElectionEpisode {
         guard history.lanes.allSatisfy({ $0.isInferred || stoppedMembers.contains($0.member) }) else { return false }
 
         // A member that's stopped for maintenance has an episode like any other, even if the run ends with a shutdown.
+        // The last write before a shutdown can still be applied a moment after the first stop.
         let lastStop = history.moment(of: faultStages[faultStages.count - 1].lastEvent)
-        let activity = history.events(of: EventKinds(MemberStarted.kind, RevisionWritten.kind), in: 0..<history.count)
-        let resumed = activity.contains { history.moment(of: $0) > lastStop + CausalHistory.noticeableTime }
-        if resumed { return false }
+        func happens(_ kind: EventKind, after moment: Int64) -> Bool {
+            history.events(of: EventKinds(kind), in: 0..<history.count).contains { history.moment(of: $0) > moment }
+        }
+        if happens(MemberStarted.kind, after: start) { return false }
+        if happens(RevisionWritten.kind, after: lastStop + CausalHistory.noticeableTime) { return false }
 
         // A stopping leader transfers its leadership, so that kind of election is part of a normal shutdown.
-        return election == nil || stages[0].kind == .transfer
+        return election == nil || stages.contains { $0.kind == .transfer }
     }
 
     /// The previous leader, if it hadn't stepped down when the new one was elected.
