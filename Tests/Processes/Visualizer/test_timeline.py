@@ -210,7 +210,7 @@ def test_a_slow_disk_shows_in_the_latency_of_a_load(prompt):
     def slow_write_count():
         """Counts the blue dots that are above the grid line for 100 ms."""
         dot = printed("timeline", "--from", prompt.directory, "--format", "dot")
-        line = re.search(r'pos="[^,]+,([^"]+)".*label="100 ms', dot)
+        line = re.search(r'pos="[^,]+,([^"]+)".*>100 ms<', dot)
         heights = re.findall(r'pos="[^,]+,([^"]+)".*shape=circle.*#0072B2', dot)
         return line and sum(float(height) > float(line[1]) for height in heights)
 
@@ -419,7 +419,7 @@ def test_the_playground_saves_every_format(scripted, extension, signature):
 
 @pytest.mark.parametrize(
     ("picture", "title", "caption", "label"),
-    [("timeline", "Writes were", "was elected", "n3"), ("write", "succeeded", "request reached", "fsync")],
+    [("timeline", "Writes were", "Open an episode|was elected", "n3"), ("write", "succeeded", "request reached", "fsync")],
 )
 def test_a_figure_has_no_title_or_captions(scripted, picture, title, caption, label):
     for options in ([], ["--figure"]):
@@ -428,7 +428,7 @@ def test_a_figure_has_no_title_or_captions(scripted, picture, title, caption, la
             flat,
             [scripted.type(" ".join(["draw", picture, *options])), " ".join(re.findall("<text[^>]*>([^<]*)", svg))],
         ):
-            assert label in text and (title in text) == (caption in text) == (not options), text
+            assert label in text and (title in text) == bool(re.search(caption, text)) == (not options), text
 
 
 @pytest.mark.parametrize("picture", ["timeline", "write"])

@@ -35,6 +35,8 @@ package struct WholeRun {
         package fileprivate(set) var phases: [Interval<Phase>]
         /// Stands in for each member's ID in the whole run's phases.
         package fileprivate(set) var trackIDs: [MemberID: MemberID] = [:]
+        /// `Int64.max` if it never had a leader.
+        fileprivate let firstLeaderMoment: Int64
 
         package var history: CausalHistory { summary.history }
         package var number: Int { history.cluster?.number ?? 1 }
@@ -53,7 +55,8 @@ package struct WholeRun {
     package init(_ history: CausalHistory, separatesReplacements: Bool) {
         clusters = history.wholeRun.map { history in
             let summary = RunSummary(history)
-            return Cluster(summary: summary, phases: summary.phases)
+            let firstLed = summary.phases.first { $0.value.newestLeader != nil }
+            return Cluster(summary: summary, phases: summary.phases, firstLeaderMoment: firstLed?.start ?? .max)
         }
         guard clusters.count > 1 else {
             phases = clusters[0].phases
@@ -132,33 +135,41 @@ package struct WholeRun {
     private func joinedPhases(until end: Int64) -> [Interval<Phase>] {
         let starts = Set(clusters.flatMap { $0.phases.map(\.start) }).sorted()
         var occupants: [MemberID: Occupant] = [:]
-        var startedServing: Set<Int> = []
         var joined: [Interval<Phase>] = []
         for (start, end) in zip(starts, starts.dropFirst() + [end]) {
-            let current = clusters.filter { $0.start <= start }.map { (cluster: $0, phase: $0.phases.phase(at: start)) }
-            var phase = Phase()
-            phase.outage = .noQuorum
-            for (cluster, ownPhase) in current {
-                cluster.occupyTracks(&occupants, in: ownPhase)
-                if ownPhase.newestLeader != nil || cluster.number == 1 { startedServing.insert(cluster.number) }
+            for cluster in clusters where cluster.start <= start {
+                cluster.occupyTracks(&occupants, in: cluster.phases.phase(at: start))
             }
+            var phase = Phase()
             phase.members = occupants.mapValues(\.state)
 
-            // Writes are available if any cluster accepts them. A drill doesn't count, since clients don't use it. Nor
-            // does a cluster that we merely lost sight of, once another has taken over.
-            for (cluster, ownPhase) in current where startedServing.contains(cluster.number) {
-                let isSuperseded = ownPhase.leader == nil && startedServing.contains { $0 > cluster.number }
-                if cluster.history.cluster?.isBesideOldCluster == true { continue }
-                if ownPhase.outage == .noQuorum || (isSuperseded && start >= cluster.history.span.upperBound) {
-                    continue
-                }
-                guard phase.isOutage else { break }
-                phase.outage = ownPhase.outage
-                phase.leader = ownPhase.leader.flatMap { cluster.trackIDs[$0] }
+            // Writes are available if any cluster accepts them.
+            let candidates = clustersForClients(at: start).map { (cluster: $0, phase: $0.phases.phase(at: start)) }
+            let withQuorum = candidates.filter { $0.phase.outage != .noQuorum }
+            if let best = withQuorum.last(where: { !$0.phase.isOutage }) ?? withQuorum.last {
+                phase.outage = best.phase.outage
+                phase.leader = best.phase.leader.flatMap { best.cluster.trackIDs[$0] }
+            } else {
+                phase.outage = .noQuorum
             }
             joined.append(Interval(start, end, phase))
         }
         return joined.joined { $0 }
+    }
+
+    /// The clusters that clients may have been using at a moment. A new one counts from its first election on, and a
+    /// drill never does.
+    private func clustersForClients(at moment: Int64) -> [Cluster] {
+        let established = clusters.filter { cluster in
+            let isDrill = cluster.history.cluster?.isBesideOldCluster == true
+            return !isDrill && (cluster.number == 1 || cluster.firstLeaderMoment <= moment)
+        }
+
+        // If we merely lost sight of a cluster, we give it the benefit of the doubt until another has taken over.
+        return established.filter { cluster in
+            cluster.phases.phase(at: moment).leader != nil || moment < cluster.history.span.upperBound
+                || cluster.number == established.last?.number
+        }
     }
 }
 
