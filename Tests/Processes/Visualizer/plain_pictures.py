@@ -15,9 +15,13 @@ MIN_FONT_POINTS = 7
 #: Roughly how far text extends above and below its baseline, as a fraction of the font size.
 ASCENT = 0.72
 DESCENT = 0.2
+#: Matches any option except those that belong to a request or a server's start, and the tools' own commands.
+HINT = re.compile(
+    r"--(?!rev=|prefix|from-key|consistency=|force-new-cluster)[a-z]+|[`\"](?:visualizer|draw|timeline|etcdutl)\b"
+)
 
 
-def _texts(svg):
+def svg_texts(svg):
     """Yields each text element's content, font size and bounding box (left, top, right, bottom)."""
     for attributes, words in re.findall(r"<text ([^>]*)>([^<]*)</text>", svg):
         values = dict(re.findall(r'([\w-]+)="([^"]*)"', attributes))
@@ -27,9 +31,19 @@ def _texts(svg):
             yield html.unescape(words), size, (left, y - ASCENT * size, left + width, y + DESCENT * size)
 
 
+def hints_in(svg):
+    """Searches all of an image's text, including its description for screen readers."""
+    return HINT.findall(html.unescape(re.sub(r"(?s)<style.*?</style>|<[^>]*>", " ", svg)))
+
+
+def words_in(svg):
+    return " ".join(words for words, _, _ in svg_texts(svg))
+
+
 def _words(text):
-    """The words above the legend, which differs between the forms."""
-    return set(re.findall(r"[a-z]+", re.split("More:|Dashed box|Solid|Thick line:", text)[0].lower()))
+    """The words above the legend and the hints, which differ between the forms."""
+    body = re.split(r"More:|--details\s+says|Dashed box|Solid|Thick line:", text)[0]
+    return set(re.findall(r"[a-z]+", body.lower()))
 
 
 def layout_problems(text, svg, png, is_space_time=False):
@@ -38,7 +52,7 @@ def layout_problems(text, svg, png, is_space_time=False):
     A space-time slide's labels and captions differ from those in its text form.
     """
     lines = text.splitlines()
-    texts = list(_texts(svg))
+    texts = list(svg_texts(svg))
 
     # Multiplying a list by a condition keeps the problem only if the condition holds.
     problems = [f"{len(line)} columns: {line}" for line in lines if len(line) > SCREEN_COLUMNS]

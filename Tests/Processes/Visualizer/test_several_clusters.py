@@ -15,6 +15,7 @@ import time
 import pytest
 from piped_prompt import Prompt, flat
 from timeline_rows import parse
+from plain_pictures import hints_in, words_in
 
 from harness.api import pb
 from harness.members import Cluster, retry, wait_for
@@ -163,6 +164,12 @@ def test_a_restore_starts_a_second_cluster(tool):
         text = run.draw(diagram)
         assert boundary in text and "--cluster 1" in text and not re.search("green|yellow", text), text
     assert "green" not in run.draw("timeline", "--cluster=2")
+
+    # An image says that there's another cluster, but only the terminal says how to draw it.
+    for words in (["write"], ["write", "--lecture"], ["replication"], ["timeline", "--details"]):
+        image = visualizer(*words, "--from", run.traces, "--format=svg")
+        assert "cluster 2 of 2" in words_in(image.stdout) and hints_in(image.stdout) == [], words
+        assert "--cluster 1" in image.stderr, words
 
     # The first cluster is still there, and knows nothing of `red`.
     old_timeline = run.check_is_consistent("--cluster=1")

@@ -8,9 +8,11 @@ import subprocess
 import xml.dom.minidom
 
 import pytest
+from plain_pictures import hints_in
 
 from harness.api import METHODS, pb
 from harness.servers import ETCDCTL, Server, program, work_directory
+from harness.ui.visualizer import printed, visualizer
 
 pytestmark = pytest.mark.etcd
 
@@ -31,7 +33,7 @@ def storage(source, *options, code=0):
 
 
 def svg_text(source):
-    svg = xml.dom.minidom.parseString(storage(source, "--format=svg"))
+    svg = xml.dom.minidom.parseString(printed("storage", source, "--format=svg"))
     return "\n".join(node.firstChild.data for node in svg.getElementsByTagName("text"))
 
 
@@ -125,6 +127,10 @@ def test_corruption_is_reported_and_the_rest_is_still_drawn(small):
     text = storage(directory)
     intact = database.read_bytes()[: 1 << 18]
     assert text.startswith("The WAL cannot be read") and "(changed-bytes)" in text and "current revisions" in text, text
+
+    # The advice names commands, so it goes to the terminal and stays out of the image.
+    image = visualizer("storage", directory, "--format=svg")
+    assert "etcdutl recover" in image.stderr and "recover" in text and hints_in(image.stdout) == []
 
     # Zero the first sector of a meta page, then of a tree page.
     pages = [int(page) for page in re.findall(r"└ \w+ page (\d+)", text)]

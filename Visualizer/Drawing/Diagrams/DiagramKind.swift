@@ -18,7 +18,8 @@ package enum DiagramLevel: String, Sendable {
     /// The most detail, with no attempt to fit on one screen.
     case details = "--details"
 
-    /// Notes that point the reader to the more detailed levels.
+    /// Points the reader of a text diagram to the more detailed levels. This is the same for every diagram, so it isn't
+    /// among `Diagram.hints`, or we'd repeat it each time an image is saved.
     var hints: [String] {
         switch self {
         case .plain: ["More: --lecture, --details."]

@@ -113,9 +113,14 @@ struct DatabaseReport {
 
     /// The first few problems that the consistency check found.
     var problems: [String] {
-        guard tree.problems.count > Self.maxProblems else { return tree.problems }
-        return tree.problems.prefix(Self.maxProblems) + ["`etcdutl db check` lists more problems."]
+        guard omitsProblems else { return tree.problems }
+        return tree.problems.prefix(Self.maxProblems) + [
+            "Only \(Self.maxProblems) of \(tree.problems.count) problems are listed."
+        ]
     }
+
+    /// Whether `problems` leaves some out.
+    var omitsProblems: Bool { tree.problems.count > Self.maxProblems }
 
     // MARK: - Space usage
 

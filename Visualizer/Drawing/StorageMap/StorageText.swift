@@ -15,7 +15,21 @@ package import Diagrams
 
 extension StorageMap {
     /// Returns the report as text for a terminal that's `width` columns wide.
-    package func text(width: Int) -> TextPage { StorageReport(self).text(width: width) }
+    package func text(width: Int) -> TextPage {
+        var page = StorageReport(self).text(width: width)
+        for hint in hints { page.paragraph(hint, .muted) }
+        return page
+    }
+
+    /// The commands to run next if a file is corrupt. Like `Diagram.hints`, they're in the text but not in the image.
+    package var hints: [String] {
+        var hints: [String] = []
+        if let wal, !wal.remedy.isEmpty { hints.append(wal.remedy) }
+        if StorageReport(self).database?.omitsProblems == true {
+            hints.append("`etcdutl db check` lists every problem.")
+        }
+        return hints
+    }
 }
 
 extension StorageReport {

@@ -37,6 +37,8 @@ package struct WALMap {
     package private(set) var records: [Record] = []
     /// The server's explanation of why there are no more records.
     package private(set) var endReason = ""
+    /// What the server would tell an operator to do about a corrupt WAL. Empty if there's nothing to do.
+    private(set) var remedy = ""
     /// Whether the WAL ends in a torn write, which a server would remove on startup.
     package private(set) var isTorn = false
     /// Whether reading failed, so that a server would refuse to start.
@@ -52,12 +54,16 @@ package struct WALMap {
         do throws(LogError) {
             try readSegments(in: directory, on: disk)
         } catch {
-            endReason = error.description
             isCorrupt = true
+            if case .corrupt(let row, let corruption) = error {
+                endReason = "\(error.reason) \(row.meaning)"
+                remedy = row.remedy
 
-            // If the corruption is at the very start of a segment, we haven't listed that segment yet.
-            if case .corrupt(_, let corruption) = error, corruption.file != segments.last?.name {
-                startSegment(named: corruption.file)
+                // If the corruption is at the very start of a segment, we haven't listed that segment yet.
+                if corruption.file != segments.last?.name { startSegment(named: corruption.file) }
+            } else {
+                endReason = error.reason
+                remedy = error.advice
             }
         }
 

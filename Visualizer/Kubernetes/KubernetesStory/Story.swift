@@ -131,6 +131,8 @@ package struct Story {
     private(set) var lanes: [String] = []
     /// Footnotes about what isn't shown.
     private(set) var notes: [String] = []
+    /// The options that show what's missing. Like `Diagram.hints`, they're in the text but not in the image.
+    package private(set) var hints: [String] = []
     /// Keeps the omitted writes alive, because a step's weak `Write.trigger` may point to one.
     private let allWrites: [Write]
 
@@ -152,17 +154,21 @@ package struct Story {
             shown = Array(range.lowerBound > 0 ? shown.prefix(Self.stepLimit) : shown.suffix(Self.stepLimit))
             let shownRange = shown[0].revision...shown[shown.count - 1].revision
             writesInRange = writesInRange.filter { shownRange.contains($0.revision) }
-            notes.append(
-                "Showing \(shown.count) of \(total) steps. Select others with `visualizer kubernetes --revisions`.")
+            notes.append("Showing \(shown.count) of \(total) steps.")
+            hints.append(Self.revisionsHint)
         }
 
         let omissions = writesInRange.compactMap { options.reasonToOmit($0, endOfStartup: endOfStartup) }
         if let note = Self.omissionNote(omissions) { notes.append(note) }
-        if let note = Self.missingHistoryNote(history, requestedStart: range.lowerBound) { notes.append(note) }
+        if omissions.contains(where: { $0 != .unselected }) { hints.append(Self.foldedWritesHint) }
+        if let note = Self.missingHistoryNote(history, requestedStart: range.lowerBound) {
+            notes.append(note)
+            if !history.startsAtCompaction, !hints.contains(Self.revisionsHint) { hints.append(Self.revisionsHint) }
+        }
 
         guard let first = shown.first, let last = shown.last else {
             let message = "there is nothing to show. The newest revision is \(history.newestRevision)."
-            throw StoryError(([message] + notes).joined(separator: " "))
+            throw StoryError(([message] + notes + hints).joined(separator: " "))
         }
         title = options.title ?? "What Kubernetes did in etcd, revisions \(first.revision) to \(last.revision)"
         steps = shown.map(StoryStep.init)
@@ -212,6 +218,9 @@ package struct Story {
 
     // MARK: - Footnotes
 
+    private static let revisionsHint = "Select other revisions with `visualizer kubernetes --revisions`."
+    private static let foldedWritesHint = "`visualizer kubernetes --all` shows the folded writes."
+
     /// Counts the omitted writes by reason. Nil if there are none.
     private static func omissionNote(_ omissions: [OmissionReason]) -> String? {
         guard !omissions.isEmpty else { return nil }
@@ -220,10 +229,7 @@ package struct Story {
             let count = omissions.count { $0 == reason }
             if count > 0 { summaries.append(reason.summary(count)) }
         }
-
-        let hasBackgroundWrites = omissions.contains { $0 != .unselected }
-        let hint = hasBackgroundWrites ? " `visualizer kubernetes --all` shows the folded writes." : ""
-        return "Omitted: \(summaries.joined(separator: ", ")).\(hint)"
+        return "Omitted: \(summaries.joined(separator: ", "))."
     }
 
     /// Explains why the history starts later than requested. Nil if it doesn't.
@@ -231,9 +237,14 @@ package struct Story {
         let first = history.firstRevision
         let compacted = history.compactedRevision
         guard first > max(KeyHistory.firstWriteRevision, requestedStart) else { return nil }
-        if first == compacted + 1 {
+        if history.startsAtCompaction {
             return "The history up to revision \(compacted) is compacted: etcd no longer has those changes."
         }
-        return "Revisions before \(first) were not read. Select others with `visualizer kubernetes --revisions`."
+        return "Revisions before \(first) were not read."
     }
+}
+
+extension KeyHistory {
+    /// Whether we've read back as far as etcd's history goes.
+    fileprivate var startsAtCompaction: Bool { firstRevision == compactedRevision + 1 }
 }

@@ -39,7 +39,7 @@ extension Story {
         }
 
         page.line()
-        for note in [legend] + notes { page.paragraph(note, .muted, indent: 2) }
+        for note in [legend] + notes + hints { page.paragraph(note, .muted, indent: 2) }
         return page
     }
 

@@ -29,7 +29,9 @@ extension Visualizer {
         case .html:
             let svg = try encoded(story.diagram, as: .svg)
             try write(text: story.html(svg: svg.view.lossyText), command)
-        case let format: try write(story.diagram, as: format, command)
+        case let format:
+            try write(story.diagram, as: format, command)
+            printHints(story.hints)
         }
     }
 

@@ -59,10 +59,16 @@ extension Visualizer {
     /// Writes a diagram in the command's format, which defaults to text.
     static func write(_ diagram: Diagram, _ command: DrawCommand) throws(Failure) {
         switch command.format ?? .txt {
-        case .txt: try write(page: diagram.text, command)
+        case .txt: return try write(page: diagram.text, command)
         case .mermaid: try write(text: mappingDiagramErrors(diagram.mermaidSource), command)
         case let format: try write(diagram.canvas, as: format, command)
         }
+        printHints(diagram.hints)
+    }
+
+    /// Prints the hints that an image leaves out. They go to standard error, since the image may be on standard output.
+    static func printHints(_ hints: [String]) {
+        for hint in hints { StandardStream.error.write("\(hint)\n") }
     }
 
     static func write(_ canvas: Canvas, as format: OutputFormat, _ command: DrawCommand) throws(Failure) {

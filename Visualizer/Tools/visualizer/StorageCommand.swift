@@ -43,7 +43,9 @@ extension Visualizer {
 
         switch command.format ?? .txt {
         case .txt: try write(page: storage.text(width: textWidth(command)), command)
-        case let format: try write(storage.diagram, as: format, command)
+        case let format:
+            try write(storage.diagram, as: format, command)
+            printHints(storage.hints)
         }
     }
 

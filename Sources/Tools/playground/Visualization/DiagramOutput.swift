@@ -47,6 +47,12 @@ extension Session {
         }
     }
 
+    /// Prints the hints that a saved diagram leaves out. Its text form already has them.
+    func printHints(_ hints: [String], for command: DrawCommand) {
+        guard command.output != nil, let format = command.format, format != .txt else { return }
+        for hint in hints { printLine(hint) }
+    }
+
     /// Saves text to the command's output file, or shows it if there's none.
     func deliverText(_ text: String, for command: DrawCommand) throws(PlaygroundError) {
         guard let path = command.output else { return show(text.withoutTrailingNewline) }

@@ -98,8 +98,12 @@ extension Session {
             var (kind, request) = try chooseDiagram(for: command, in: traces)
             request.history = try events(toDraw: kind, request, from: traces)
             let diagram = try kind.draw(request, width: textWidth(for: command, orElse: Self.defaultDiagramColumns))
-            if command.format == .mermaid { return try deliverText(diagram.mermaidSource(), for: command) }
-            try deliverDiagram(diagram.canvas, diagram.text, for: command)
+            if command.format == .mermaid {
+                try deliverText(diagram.mermaidSource(), for: command)
+            } else {
+                try deliverDiagram(diagram.canvas, diagram.text, for: command)
+            }
+            printHints(diagram.hints, for: command)
         } catch let error as DiagramError {
             // A file name with an unknown extension is parsed as the subject to draw, so hint at that possibility.
             let mayBeFile = command.output == nil && command.subject?.contains(".") == true

@@ -36,6 +36,7 @@ extension Session {
         } else {
             let width = textWidth(for: command, orElse: Self.defaultStoryColumns)
             try deliverDiagram(story.diagram, story.text(width: width), for: command)
+            printHints(story.hints, for: command)
         }
     }
 

@@ -2,7 +2,8 @@
 //
 // A reader will assume that anything a diagram doesn't show didn't happen, so nothing may be left out silently. Code
 // that filters out events counts them here. We also report the limits of the traces themselves, such as one that ends
-// early because its member was killed. The canvas and the text form of a diagram get the same footnotes.
+// early because its member was killed. The canvas and the text form of a diagram get the same footnotes, but only the
+// text goes on to give hints, which name the options that show more.
 //
 // READ NEXT  TextPage.swift
 
@@ -26,13 +27,16 @@ struct Footnotes: Sendable {
 
     /// What the diagram leaves out, in the order it was first reported.
     private var omissions: [Omission] = []
-    private var hints: [String] = []
+    private var notes: [String] = []
     private let problems: TraceProblems
+    /// See `Diagram.hints`.
+    var hints: [String]
 
     /// Starts with notes about the run's other clusters, and about truncated, missing or otherwise incomplete traces.
     init(_ history: CausalHistory, _ names: MemberNames) {
         problems = history.problems
-        hints = history.clusterNotes
+        notes = history.clusterNotes
+        hints = [history.clusterHint].compactMap(\.self)
 
         // If we only loaded an excerpt, every trace ends early, so that isn't worth a note.
         for member in history.truncatedMembers where !history.isExcerpt {
@@ -42,11 +46,11 @@ struct Footnotes: Sendable {
                 } else {
                     "members write their events with a short delay"
                 }
-            hint("The trace of \(names[member]) ends early: \(reason).")
+            note("The trace of \(names[member]) ends early: \(reason).")
         }
         for lane in history.lanes where lane.isInferred {
             let reason = history.isExcerpt ? "has no trace for this period" : history.missingTrace
-            hint("\(names[lane.member]) \(reason). Its activity is inferred from the other members' messages.")
+            note("\(names[lane.member]) \(reason). Its activity is inferred from the other members' messages.")
         }
     }
 
@@ -61,13 +65,13 @@ struct Footnotes: Sendable {
     }
 
     /// Adds a sentence, unless it's already there.
-    mutating func hint(_ text: String) {
-        if !hints.contains(text) { hints.append(text) }
+    mutating func note(_ text: String) {
+        if !notes.contains(text) { notes.append(text) }
     }
 
-    /// The footnotes in display order: hints, omissions and then problems.
+    /// The footnotes in display order: notes, omissions and then problems.
     var lines: [Line] {
-        var lines = hints.map { Line(text: $0) }
+        var lines = notes.map { Line(text: $0) }
         if !omissions.isEmpty {
             let counts = omissions.map { Typography.pluralized($0.count, $0.noun) }
             lines.append(Line(text: "Not drawn here: \(counts.joined(separator: ", "))."))
@@ -97,15 +101,16 @@ extension Diagram {
         self.canvas = canvas
         self.text = text
         self.claims = claims
+        hints = footnotes.hints
 
         // If any message is drawn with a question mark, explain what that means.
         var footnotes = footnotes
         for case .message(.notRecorded, _) in claims {
-            footnotes.hint("?: the traces end before they show whether the message arrived.")
+            footnotes.note("?: the traces end before they show whether the message arrived.")
         }
 
         let lines = footnotes.lines
-        appendToText(lines)
+        appendToText(lines + hints.map { Footnotes.Line(text: $0) })
         appendToCanvas(lines, top: bottom)
     }
 

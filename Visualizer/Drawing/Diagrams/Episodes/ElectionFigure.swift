@@ -75,9 +75,11 @@ extension EpisodeFigure {
         figure.notes = formatter.notes(about: tallies)
         let omittedCount = selectedSteps.count - shownSteps.count
         if omittedCount > 0 {
-            figure.notes.append("Omitted: \(Typography.pluralized(omittedCount, "earlier step")); see --all.")
+            figure.notes.append("Omitted: \(Typography.pluralized(omittedCount, "earlier step")).")
+            figure.hints.append("--all shows the omitted steps.")
         }
-        figure.notes.append("Heartbeats and repeated pre-votes are in the `timeline` diagram, with --all.")
+        figure.notes.append("Heartbeats and repeated pre-votes aren't drawn.")
+        figure.hints.append("`timeline --all` lists every heartbeat and pre-vote.")
         return figure
     }
 

@@ -28,6 +28,8 @@ struct EpisodeFigure {
     var summary: [String] = []
     /// The sentences below the figure.
     var notes: [String] = []
+    /// See `Diagram.hints`.
+    var hints: [String] = []
     /// The members that get a lane (a row or column of their own), in order.
     var members: [MemberID]
     /// The member that sends to all the others: the request's leader or the election's winner. Nil if nobody won.

@@ -64,7 +64,7 @@ struct SequenceLayout {
         networkMoment = figure.stepList.initialMoment
         diagram = StepDiagram(
             headline: figure.headline, summary: figure.waitSentence + figure.summary, notes: figure.allNotes,
-            waterfall: figure.waterfall, claims: figure.claims)
+            hints: figure.hints, waterfall: figure.waterfall, claims: figure.claims)
         diagram.isLong = formatter.level == .details && isElection
 
         addHeaders()

@@ -94,7 +94,8 @@ package struct EventList {
     init(_ request: DiagramRequest) throws(DiagramError) {
         excerpt = try Excerpt(request)
         if request.history.detailedRange.lowerBound > .min {
-            excerpt.footnotes.hint("The traces are long, so this is an excerpt. Give a time range to see more.")
+            excerpt.footnotes.note("The traces are long, so this is an excerpt.")
+            excerpt.footnotes.hints.append("Give a time range to see another part of the traces.")
         }
         narrator = Narrator(request)
         laneStyles = Array(repeating: nil, count: excerpt.members.count)

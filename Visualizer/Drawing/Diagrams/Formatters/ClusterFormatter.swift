@@ -151,6 +151,18 @@ extension CausalHistory {
 
     /// Names the run's other clusters and says how to draw them. Nil if there are none.
     package var otherClusters: String? {
+        guard let clusterPosition, let clusterHint else { return nil }
+        return "\(clusterPosition) \(clusterHint)"
+    }
+
+    /// Says which of the run's clusters this is. Nil if there's only one.
+    var clusterPosition: String? {
+        guard let cluster, clusters.count > 1 else { return nil }
+        return "This is cluster \(cluster.number) of \(clusters.count)."
+    }
+
+    /// Says how to draw the run's other clusters, which doesn't belong in an image. Nil if there are none.
+    var clusterHint: String? {
         guard let cluster, clusters.count > 1 else { return nil }
         let others = clusters.filter { $0.number != cluster.number }
         var options = others.suffix(Self.maxListedClusters).map { other in
@@ -158,12 +170,12 @@ extension CausalHistory {
         }
         if others.count > options.count { options.insert("an earlier number", at: 0) }
         let draw = others.count == 1 ? "Draw the other with" : "Draw another with"
-        return "This is cluster \(cluster.number) of \(clusters.count). \(draw) \(options.joined(separator: " or "))."
+        return "\(draw) \(options.joined(separator: " or "))."
     }
 
     /// What we say about a member whose events are inferred. It may have a trace that belongs to another cluster.
     var missingTrace: String { clusters.count > 1 ? "recorded no trace in this cluster" : "recorded no trace" }
 
-    /// The boundaries and the other clusters, for a diagram's footnotes.
-    var clusterNotes: [String] { boundaries + [otherClusters].compactMap(\.self) }
+    /// The boundaries and this cluster's position among the others, for a diagram's footnotes.
+    var clusterNotes: [String] { boundaries + [clusterPosition].compactMap(\.self) }
 }

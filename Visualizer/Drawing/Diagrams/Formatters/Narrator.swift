@@ -48,7 +48,10 @@ package struct Narrator: Sendable {
     }
 
     /// The caveats printed below a diagram, such as missing traces or members known only from their messages.
-    package var footnotes: [String] { Footnotes(history, names).lines.map(\.text) }
+    package var footnotes: [String] {
+        let footnotes = Footnotes(history, names)
+        return footnotes.lines.map(\.text) + footnotes.hints
+    }
 
     /// Describes `event`, which must be the one that `cursor` returned last.
     package func narration(of event: AnnotatedEvent, in cursor: HistoryCursor) -> Narration {

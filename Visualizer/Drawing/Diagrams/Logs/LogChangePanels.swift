@@ -43,9 +43,17 @@ extension LogFigure {
         let endMoment = selectedEvents.map(history.moment).max() ?? 0
         panels.append(finalPanel(of: finalLogs, leader: finalState.values.leader, at: endMoment))
 
-        notes = ["--indexes shows other entries."]
+        // The ordinary diagram's notes were about the panels that we've just replaced.
+        notes = []
+        if columns.contains(nil) {
+            notes.append("The logs have other entries that aren't drawn.")
+            hints.append("--indexes shows other entries.")
+        }
         let omittedCount = changes.count - excerpt.stepLimit
-        if omittedCount > 0 { notes.append("Omitted: \(Typography.pluralized(omittedCount, "earlier step")).") }
+        if omittedCount > 0 {
+            notes.append("Omitted: \(Typography.pluralized(omittedCount, "earlier step")).")
+            hints.append("--all shows the omitted steps.")
+        }
     }
 
     /// Returns the highest log indexes that the filter selects, at most `columnLimit` of them.

@@ -75,6 +75,8 @@ struct LogFigure {
     var panels: [Panel] = []
     var stepList: StepList
     var notes: [String] = []
+    /// See `Diagram.hints`.
+    var hints: [String] = []
     var history: CausalHistory { formatter.history }
 
     init(_ request: DiagramRequest, _ phases: [Interval<Phase>]) {

@@ -32,12 +32,15 @@ extension LogFigure {
         if isDetailed || request.isFigureOnly {
             let page = LogSlide(self, request, fontSize: Self.defaultFontSize).page
             if request.isFigureOnly { return Diagram(canvas: page.canvas, text: text) }
-            return Diagram(page.canvas, text, Footnotes(history, formatter.names), below: page.bottom, stating: claims)
+
+            var footnotes = Footnotes(history, formatter.names)
+            footnotes.hints += hints
+            return Diagram(page.canvas, text, footnotes, below: page.bottom, stating: claims)
         }
 
         var page = pageFittingSlide(request)
         page.fillSlide()
-        return Diagram(canvas: page.canvas, text: text, claims: claims)
+        return Diagram(canvas: page.canvas, text: text, claims: claims, hints: request.traceHints)
     }
 
     /// Uses the largest font with which the figure fits a slide. As a last resort, it also squeezes rows to one line.

@@ -32,7 +32,7 @@ extension LogFigure {
         if request.isFigureOnly { return page }
 
         addCaptions(to: &page)
-        let footer = legendAndNotes(request, conflictMarker: "!") + request.level.hints
+        let footer = legendAndNotes(request, conflictMarker: "!") + request.traceHints + request.level.hints
         page.paragraph(footer.joined(separator: " "), .muted)
         return page
     }

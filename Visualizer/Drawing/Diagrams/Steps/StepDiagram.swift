@@ -123,6 +123,8 @@ struct StepDiagram {
     var steps: [Step] = []
     /// Footnotes that explain symbols and say what was omitted.
     var notes: [String] = []
+    /// See `Diagram.hints`.
+    var hints: [String] = []
     /// A request's latency breakdown, only drawn with `--details`.
     var waterfall = Waterfall()
     /// The facts that the diagram states, which tests compare with the simulator's.
@@ -170,7 +172,7 @@ struct StepDiagram {
         }
         guard request.level == .details else {
             let slide = StepSlide(fitting: self).page
-            return Diagram(canvas: slide.canvas, text: screenText(request, width: width), claims: claims)
+            return Diagram(canvas: slide.canvas, text: screenText(request, width: width), claims: claims, hints: hints)
         }
 
         // A detailed diagram grows as long as it needs to, and ends with the latency breakdown and full footnotes.
@@ -182,13 +184,15 @@ struct StepDiagram {
         let waterfallCorner = Point(margin.left, slide.bottom + margin.top)
         let waterfallWidth = SlidePage.width - margin.left - margin.right
         let bottom = waterfall.add(to: &slide.canvas, &page, at: waterfallCorner, width: waterfallWidth)
-        return Diagram(slide.canvas, page, Footnotes(request.history, request.names), below: bottom, stating: claims)
+        var footnotes = Footnotes(request.history, request.names)
+        footnotes.hints += hints
+        return Diagram(slide.canvas, page, footnotes, below: bottom, stating: claims)
     }
 
     /// Returns the compact terminal form, which has all its footnotes in one paragraph.
     private func screenText(_ request: DiagramRequest, width: Int) -> TextPage {
         var page = text(width: min(width, Self.screenColumns))
-        page.paragraph((notes + request.level.hints).joined(separator: " "), .muted)
+        page.paragraph((notes + hints + request.level.hints).joined(separator: " "), .muted)
         return page
     }
 
@@ -205,6 +209,7 @@ struct StepDiagram {
         copy.headline = heading.headline
         copy.summary = heading.summary
         copy.notes += legend + request.traceNotes
+        copy.hints += request.traceHints
         return copy
     }
 
@@ -262,12 +267,20 @@ extension DiagramRequest {
         if level == .details { return notes }
         notes += history.clusterNotes
 
-        // An excerpt is incomplete on purpose, so it needs no warning.
-        if history.problems.count > 0, !history.isExcerpt {
-            notes.append("The traces are incomplete; --details says how.")
-        }
+        if hasIncompleteTraces { notes.append("The traces are incomplete.") }
         let untraced = CaptionFormatter(self).list(history.lanes.filter(\.isInferred).map(\.member))
         if !untraced.isEmpty { notes.append("\(untraced) \(history.missingTrace); inferred from messages.") }
         return notes
     }
+
+    /// The hints that go with `traceNotes`. With `--details`, `Footnotes` has them instead.
+    var traceHints: [String] {
+        if level == .details { return [] }
+        var hints = [history.clusterHint].compactMap(\.self)
+        if hasIncompleteTraces { hints.append("--details says what the traces lack.") }
+        return hints
+    }
+
+    /// An excerpt is incomplete on purpose, so it doesn't count.
+    private var hasIncompleteTraces: Bool { history.problems.count > 0 && !history.isExcerpt }
 }
