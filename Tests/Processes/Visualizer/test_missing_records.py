@@ -29,7 +29,7 @@ from harness.ui.visualizer import printed
 pytestmark = pytest.mark.slow
 
 #: Anything that says, or implies, that a client didn't get its OK.
-FAILURE = r"failed|got no reply|no reply before|still waiting|only heard of|anyway|gets no OK|gave up"
+FAILURE = r"failed|got no reply|no reply before|still waiting|only heard of|heard of none|anyway|gets no OK|gave up"
 
 
 def wait_until_traced(lab, text, members):

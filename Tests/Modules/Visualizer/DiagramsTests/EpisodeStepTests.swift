@@ -36,7 +36,7 @@ struct EpisodeStepTests {
             ),
             ("crash n3; disk n1 slow 300; put n1 x=1; tick 5", "300 ms waiting for n1's disk (fsync)"),
             ("crash n3; pause n2; put n1 x=1; tick 3; resume n2; tick 1", "with only 1 of 3 voters running"),
-            ("pause n1; put n2 x=1; tick 3; resume n1; tick 1", "waiting for n1, which wasn't running"),
+            ("pause n1; put n2 x=1; tick 3; resume n1; tick 1", "while n1 wasn't running"),
             ("partition n1 | n2 n3; run 5; put n1 x=1; tick 5", "with n1 cut off from the majority"),
         ])
     func longestWait(commands: String, wait: String) throws {

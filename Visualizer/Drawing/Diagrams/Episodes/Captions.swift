@@ -71,6 +71,9 @@ extension CaptionFormatter {
             let fsyncTime = history.hasTimes ? step.fsync?.nanoseconds.map(Self.duration) : nil
             let end = fsyncTime.map { "which took \($0)" } ?? "with no end on record"
             return Caption("saving", "\(name) began saving it to disk, \(end).", explanation: fsyncExplanation)
+        case .commit(let index, _) where history.isInferred(step.member):
+            // We don't see the acknowledgments that a leader without a trace counted.
+            return Caption(wording("committed", or: "commit"), "\(name) committed entry \(index).")
         case .commit(let index, let copies): return commitCaption(index: index, copies: copies, leader: name)
         case .lateCommit(let index, let term, let copies):
             return lateCommitCaption(index: index, term: term, copies: copies, leader: name)
@@ -399,7 +402,7 @@ extension CaptionFormatter {
             case .messages(let members): "waiting for messages between \(list(Array(members)))"
             case .lostMessage(let receiver): "waiting for a reply to a lost message to \(names[receiver])"
             case .electionTimer(let member): "waiting for \(names[member])'s election timer"
-            case .frozen(let member): "waiting for \(names[member]), which wasn't running"
+            case .frozen(let member): "while \(names[member]) wasn't running"
             case .voters(let running, let all): "with only \(running) of \(all) voters running"
             case .minority(let member): "with \(names[member]) cut off from the majority"
             }

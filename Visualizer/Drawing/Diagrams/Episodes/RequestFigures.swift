@@ -172,13 +172,24 @@ extension EpisodeFigure {
     private func missingMajority(of write: WriteEpisode) -> String? {
         // This only needs explaining if the client got no OK, or if it took a later leader to commit the write.
         let needsExplaining = write.client.reply != .success || write.lateCommit != nil
-        guard needsExplaining, !write.isCommitted, write.leaderPath.index != .zero, write.knowsAllHolders else {
-            return nil
-        }
+        guard needsExplaining, !write.isCommitted, write.leaderPath.index != .zero else { return nil }
+
+        // A leader that was replaced while it was frozen steps down as soon as it runs again. Counting the copies that
+        // it collected in that instant would suggest that the client had been waiting for disks.
         let leader = formatter.names[write.members.leader]
+        if let successor = write.successorOfFrozenLeader(in: stepList.phases) {
+            return "By the time \(leader) ran again and added it to its log, "
+                + "\(formatter.names[successor]) had been elected."
+        }
+
+        guard write.knowsAllHolders else { return nil }
+        let opening = "As leader of term \(write.leaderPath.term), \(leader)"
+        let majority = write.members.majority
+        if write.holders.isEmpty {
+            return "\(opening) needed a copy on \(Typography.pluralized(majority, "disk")), and heard of none."
+        }
         let fraction = "\(write.holders.count) of \(write.members.voters.count)"
-        return "As leader of term \(write.leaderPath.term), "
-            + "\(leader) only heard of a copy on \(fraction) disks, and needed \(write.members.majority)."
+        return "\(opening) only heard of a copy on \(fraction) disks, and needed \(majority)."
     }
 
     /// Completes `missingMajority` for an entry that was committed after all. Nil if it wasn't.

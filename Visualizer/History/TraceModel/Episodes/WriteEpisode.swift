@@ -145,6 +145,22 @@ package struct WriteEpisode {
         return !wasKilled && !client.isReplyUnknown && leaderEnd >= client.end.moment
     }
 
+    /// The member that had already won a later term when the leader appended the entry, provided that the leader was
+    /// paused or stalled while the write was on its way. Nil in any other case.
+    package func successorOfFrozenLeader(in phases: [Interval<Phase>]) -> MemberID? {
+        guard let appended = leaderPath.appended ?? leaderPath.proposed else { return nil }
+        let appendMoment = history.moment(of: appended)
+
+        // A stalled member only records a request's arrival once it runs again, so we look a little further back.
+        let start = client.start.moment - CausalHistory.onsetTolerance
+        let freezes = phases.periods { $0.members[members.leader]?.isFrozen == true }
+        guard freezes.contains(where: { $0.start < appendMoment && $0.end > start }) else { return nil }
+
+        let phase = phases.phase(at: appendMoment)
+        guard let successor = phase.newestLeader, let state = phase.members[successor] else { return nil }
+        return state.term > leaderPath.term ? successor : nil
+    }
+
     /// Whether the client's error is the one from applying the entry, rather than an earlier one such as a timeout.
     package var wasRefusalReported: Bool {
         guard let applied = path.applied, let reply = client.end.event else { return false }

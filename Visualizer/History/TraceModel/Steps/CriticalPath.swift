@@ -70,15 +70,13 @@ struct CriticalPath {
     mutating func add(_ reason: Wait.Reason, from start: Int?, to end: Int?) {
         guard let start, let end, !history.isSuspended(end) else { return }
         guard ![start, end].map(history.member).contains(where: history.isInferred) else { return }
-        var leg = Interval(
+        let leg = Interval(
             max(history.moment(of: start), period.start), min(history.moment(of: end), period.end), reason)
         guard leg.length > 0 else { return }
 
         // A message to a frozen process looks like a slow link, and an fsync in one looks like a slow disk.
-        if let frozenMember = reason.members.first(where: { isMostlyFrozen($0, during: leg) }) {
-            leg.value = .frozen(frozenMember)
-        }
-        legs.append(leg)
+        let frozenParts = reason.members.compactMap { self.frozenParts(of: leg, on: $0) }
+        legs += frozenParts.first ?? [leg]
     }
 
     /// Adds the wait for the reply to a message that didn't arrive, provided that we know why it didn't. The wait ends
@@ -87,18 +85,18 @@ struct CriticalPath {
         guard let message = history.stepMessage(at: sendEvent), message.received == nil else { return }
         let receiver = message.content.to
         let end = min(retry.map(history.moment) ?? .max, period.end)
-        var leg = Interval(max(message.sent.moment, period.start), end, Wait.Reason.lostMessage(to: receiver))
+        let leg = Interval(max(message.sent.moment, period.start), end, Wait.Reason.lostMessage(to: receiver))
         guard leg.length > 0 else { return }
 
         // We only estimate when a killed member crashed, so it may have received the message without recording that.
         let isDown = phases.phase(at: leg.start).obstacle(of: receiver) == .down
         if isDown, history.message(sentAt: sendEvent)?.delivery != .lost { return }
 
-        if message.delivery != .lost {
-            guard isMostlyFrozen(receiver, during: leg) else { return }
-            leg.value = .frozen(receiver)
+        if message.delivery == .lost {
+            legs.append(leg)
+        } else {
+            legs += frozenParts(of: leg, on: receiver) ?? []
         }
-        legs.append(leg)
     }
 
     /// Looks for a time in which `member` couldn't have reached a majority of `voters`. We stop at the event in which
@@ -111,15 +109,15 @@ struct CriticalPath {
         if longest.length > CausalHistory.noticeableTime { blockage = Wait(legs: [longest]) }
     }
 
-    /// Whether `member` was paused or stalled for more than half of `leg`.
-    private func isMostlyFrozen(_ member: MemberID, during leg: Interval<Wait.Reason>) -> Bool {
-        var frozenTime: Int64 = 0
-        for phase in phases where phase.value.members[member]?.isFrozen == true {
-            let overlapStart = max(phase.start, leg.start)
-            let overlapEnd = min(phase.end, leg.end)
-            if overlapStart < overlapEnd { frozenTime += overlapEnd - overlapStart }
+    /// The parts of `leg` in which `member` was paused or stalled. Nil unless they make up more than half of it.
+    private func frozenParts(of leg: Interval<Wait.Reason>, on member: MemberID) -> [Interval<Wait.Reason>]? {
+        var parts: [Interval<Wait.Reason>] = []
+        for freeze in phases.periods(where: { $0.members[member]?.isFrozen == true }) {
+            let start = max(freeze.start, leg.start)
+            let end = min(freeze.end, leg.end)
+            if start < end { parts.append(Interval(start, end, .frozen(member))) }
         }
-        return frozenTime > leg.length / 2
+        return Wait(legs: parts).nanoseconds > leg.length / 2 ? parts : nil
     }
 
     /// The noticeable wait that took more than half of the period. Nil if none did, or the traces have no timestamps.
