@@ -11,6 +11,7 @@ import grpc
 import pytest
 from faulty_clusters import Lab
 from piped_prompt import Prompt, flat
+from plain_pictures import words_in
 from recorded_clusters import read_events
 from trace_polling import eventually
 
@@ -151,6 +152,42 @@ def test_a_write_that_is_forwarded_to_an_isolated_leader_waits_for_a_lost_messag
     assert longest_wait(diagram)[0] == pytest.approx(latency, rel=0.5), diagram
 
 
+@pytest.mark.parametrize(
+    ("pause", "resume"),
+    [
+        pytest.param(lambda member: injection.begin(member, "pause"), injection.heal, id="injected"),
+        pytest.param(
+            lambda member: member.pause(), lambda member: member.resume(), id="SIGSTOP", marks=pytest.mark.prerelease
+        ),
+    ],
+)
+def test_a_write_that_is_forwarded_to_a_paused_leader_did_not_wait_for_disks(pause, resume):
+    lab = Lab(f"paused leader {time.monotonic_ns()}", flags=["--election-timeout=1000", "--enable-fault-injection"])
+
+    def check():
+        leader, *followers = lab.leader_first()
+        put(followers[0], b"color", b"blue")
+        pause(leader)
+        try:
+            key = f"k{time.monotonic_ns() % 10**6}"
+            error_of(followers[0], "Put", pb.PutRequest(key=key.encode()), timeout=2)
+            successor = lab.cluster.leader(among=followers)
+        finally:
+            resume(leader)
+
+        # Once the old leader has caught up, and every trace has a later write, the diagram is complete.
+        put(leader, b"after", key.encode())
+        wait_for(lambda: sum(event.get("value") == key for event in read_events(lab.traces)) >= 3, "the traces")
+        diagram = flat(lab.draw("write", key))
+        assert f"{leader.name} added it to its log" in diagram, diagram
+        return diagram, leader.name, successor.name
+
+    # The old leader may hear of the new term before it reads the write, and then it has no entry to explain.
+    diagram, leader, successor = eventually(check)
+    assert f"By the time {leader} ran again and added it to its log, {successor} had been elected." in diagram, diagram
+    assert not re.search(f"of 3 disks|waiting for {leader}", diagram), diagram
+
+
 def test_a_write_that_a_later_leader_commits_says_so():
     lab = Lab("late commit", flags=["--election-timeout=1000"])
 
@@ -220,6 +257,49 @@ def test_a_killed_leader_without_a_trace_did_not_step_down():
     wait_for(lambda: "green" in [event.get("value") for event in read_events(lab.traces)], "the last write")
     for text in (timeline, lab.draw("timeline"), lab.draw("election"), lab.draw("election", "--details", "--all")):
         assert not re.search(f"{untraced.name} (steps down|stepped down|still thought)", flat(text)), text
+
+
+@pytest.mark.etcd
+def test_entries_that_two_members_without_a_trace_exchanged_are_unknown_and_not_missing():
+    lab = Lab("untraced replication", flags=["--election-timeout=1000"], go_members=2)
+    traced, *untraced = lab.cluster.members
+    lab.cluster.move_leader(traced)
+    put(traced, b"color", b"blue")
+    lab.drawn("replication", "put color blue")
+    traced.kill()
+
+    # These writes need both of the other members, so both have them.
+    for value in (b"red", b"green"):
+        put(lab.cluster.leader(among=untraced), b"color", value)
+    traced.flags.append("--enable-fault-injection")
+    traced.spawn()
+    assert get(traced, b"color") == "green"
+
+    lab.drawn("replication", "put color green")
+    for level in ([], ["--lecture"], ["--details"]):
+        diagram = lab.draw("replication", *level)
+        rows = [line for line in diagram.splitlines() if line.startswith(tuple(member.name for member in untraced))]
+        assert any("│?" in row or "┃?" in row for row in rows), diagram
+        assert not any("missing" in row or "*" in row for row in rows), diagram
+        assert not re.search(r"copied to \d|of 3\.|applied 0", flat(diagram)), diagram
+
+    # The traced member has the entries in the end, so nobody lacks them in the image's last panel.
+    image = words_in(lab.draw("replication", "--format=svg"))
+    assert "missing" not in image.partition("After")[2], image
+
+    # When the traced member leads again, it learns that the follower has them. That isn't a catch-up.
+    lab.cluster.move_leader(traced)
+    put(traced, b"color", b"white")
+    lab.drawn("write", "put color white")
+    for member in untraced:
+        diagram = lab.draw("replication", member.name)
+        assert diagram.startswith("The traces show no catch-up"), diagram
+
+    # This follower gets the next write, but its acknowledgments are lost, so we can't say that it missed it.
+    injection.begin(traced, "cut", peers=[untraced[0].name], direction="from")
+    put(traced, b"color", b"black")
+    diagram = lab.drawn("replication", rf"{untraced[0].name} .* did not acknowledge \d")
+    assert not re.search("missed|missing|not caught up", flat(diagram)), diagram
 
 
 @pytest.mark.etcd

@@ -108,6 +108,9 @@ extension LogFigure {
     /// Reports a member's role and log indexes, and how far the leader believes it has replicated.
     private func status(of log: Replica, leader: Replica?) -> String {
         let role = log.activity == .running ? log.roleName : log.activity.rawValue
+        if history.isInferred(log.member) {
+            return "\(formatter.names[log.member]) was last seen as \(role) in term \(log.term)."
+        }
         var text = "\(formatter.names[log.member]) is \(role) in term \(log.term), "
         text += "with commit \(log.commit), durable \(log.durable), applied \(log.applied)"
         if let leader, leader.member != log.member, let progress = leader.progress[log.member] {

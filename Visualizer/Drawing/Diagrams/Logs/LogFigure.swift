@@ -36,7 +36,7 @@ struct LogFigure {
         case entry(Entry)
         /// The log ends before this column.
         case empty
-        /// The entry has been compacted into a snapshot.
+        /// The column's entries have been compacted into a snapshot.
         case snapshot
         /// The traces don't show what the log has here.
         case unknown
@@ -53,9 +53,24 @@ struct LogFigure {
         /// A role or fault, such as "leader" or "down". Empty for a healthy follower.
         let role: String
         let cells: [Cell]
-        let commit: LogIndex
+        /// The commit index, as in "commit 7". For a member without a trace, we only know a lower bound.
+        let commitLabel: String
         /// The number of columns to the left of the commit marker. Nil if the commit index isn't among the columns.
         let commitColumn: Int?
+
+        /// The columns that each cell covers, from left to right. A snapshot is one block, however many entries it has
+        /// replaced, and any other cell has its own column.
+        var blocks: [Range<Int>] {
+            var blocks: [Range<Int>] = []
+            for column in cells.indices {
+                if cells[column] == .snapshot, let last = blocks.last, cells[last.lowerBound] == .snapshot {
+                    blocks[blocks.count - 1] = last.lowerBound..<(column + 1)
+                } else {
+                    blocks.append(column..<(column + 1))
+                }
+            }
+            return blocks
+        }
     }
 
     struct Panel {
@@ -110,9 +125,16 @@ struct LogFigure {
                 cells.append(log.last > previousIndex ? .more : .empty)
             }
         }
+
+        // A snapshot also covers the entries that we skipped before it.
+        if let lastInSnapshot = cells.lastIndex(of: .snapshot) {
+            for column in 0..<lastInSnapshot { cells[column] = .snapshot }
+        }
+
+        let commitLabel = history.isInferred(log.member) ? "commit ≥ \(log.commit)" : "commit \(log.commit)"
         return Row(
             members: [log.member], role: roleLabel(of: log, in: phases.phase(at: moment), leader: leader), cells: cells,
-            commit: log.commit, commitColumn: commitColumn(for: log.commit))
+            commitLabel: commitLabel, commitColumn: commitColumn(for: log.commit))
     }
 
     /// The marker goes between the last committed entry and the next, so we can place it if either has a column.
@@ -139,7 +161,10 @@ struct LogFigure {
             let wasAcknowledged = log.activity == .down && index <= history.lastEntry(acknowledgedBy: log.member)
             let isLogUnknown = !log.isLogStartKnown && log.entries.isEmpty
             if wasAcknowledged || isLogUnknown { return .unknown }
-            return index <= leader.last ? .missing : .empty
+            if index > leader.last { return .empty }
+
+            // For a member without a trace, we only know of the entries that it mentioned to one with a trace.
+            return history.isInferred(log.member) ? .unknown : .missing
         }
 
         // Raft guarantees that a committed entry matches the leader's, but we also draw runs that break its rules.
@@ -149,8 +174,8 @@ struct LogFigure {
             isConflictingCommit = leaderTerm != term
         }
 
-        // If the trace reports no durable index at all, we don't flag any entry as waiting for the disk.
-        let isDurable = index <= log.durable || log.durable == .zero
+        // If the traces don't report the member's fsyncs, we don't flag any entry as waiting for the disk.
+        let isDurable = index <= log.durable || log.durable == .zero || history.isInferred(log.member)
         return .entry(
             Entry(
                 term: term, command: command(logs.content(at: index, in: log)), isCommitted: isCommitted,

@@ -6,7 +6,8 @@
 //                                      (2) discarded            a pointer from step 2 to the entry it's about
 //
 // Every entry gets a cell of the same size in its term's color. The color is solid once the member has the entry on
-// disk and knows that it's committed, and pale until then. A conflicting entry has a red outline.
+// disk and knows that it's committed, and pale until then. A conflicting entry has a red outline. A snapshot is one
+// gray block across all the entries that it has replaced.
 //
 // We draw from top to bottom, and `page.bottom` tracks how far down we are. Lengths are in points. Most heights scale
 // with the font size, so LogLayout.swift can make a figure fit by trying smaller fonts.
@@ -40,7 +41,7 @@ struct LogSlide {
         static let memberLabelCenterOffset = 34.0
         static let memberLabelWidth = 62.0
         static let commitLabelOffset = 5.0
-        static let commitLabelWidth = 50.0
+        static let commitLabelWidth = 56.0
 
         static let commitMarkerWidth = 2.6
         static let commitMarkerExtraHeight = 2.5
@@ -201,9 +202,11 @@ struct LogSlide {
         let labelCenter = Point(columnEdges[0] - Length.memberLabelCenterOffset, y)
         drawLabel(names, above: row.role, at: labelCenter, width: Length.memberLabelWidth, Palette.text, boldLine: 0)
 
-        for (column, cell) in row.cells.enumerated() {
-            let width = columnEdges[column + 1] - columnEdges[column] - Length.cellSpacing
-            drawCell(cell, at: Point(centerX(ofColumn: column), y), width: width)
+        for block in row.blocks {
+            let left = columnEdges[block.lowerBound]
+            let right = columnEdges[block.upperBound]
+            let width = right - left - Length.cellSpacing
+            drawCell(row.cells[block.lowerBound], at: Point((left + right) / 2, y), width: width)
         }
 
         if let column = row.commitColumn {
@@ -211,7 +214,7 @@ struct LogSlide {
                 at: Point(columnEdges[column], y), width: Length.commitMarkerWidth,
                 height: rowHeight + Length.commitMarkerExtraHeight, BoxStyle(fill: Palette.headline))
         }
-        let commitText = Typography.fitted("commit \(row.commit)", width: Length.commitLabelWidth, size: FontSize.note)
+        let commitText = Typography.fitted(row.commitLabel, width: Length.commitLabelWidth, size: FontSize.note)
         let commitX = columnEdges[columnEdges.count - 1] + Length.commitLabelOffset
         page.canvas.write(RichText(commitText, size: FontSize.note, color: Palette.muted), at: Point(commitX, y))
 

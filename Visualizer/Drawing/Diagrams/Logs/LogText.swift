@@ -90,24 +90,28 @@ extension LogFigure {
     private func labelLines(of row: Row) -> [String] {
         var title = formatter.names.list(row.members)
         if !row.role.isEmpty { title += ", " + row.role }
-        return [title, "  commit \(row.commit)"]
+        return [title, "  " + row.commitLabel]
     }
 
     /// Renders a row in as many lines as its label or its tallest cell needs.
     private func lines(of row: Row, labelWidth: Int, cellWidths: [Int], maxCommandLines: Int) -> [[TextSpan]] {
         let label = labelLines(of: row)
-        let cellLines = zip(row.cells, cellWidths).map { cell, width in
-            cell.lines(width: width, maxCommandLines: maxCommandLines)
+
+        // A block of several columns also takes up the borders between them.
+        let blocks = row.blocks
+        let blockWidths = blocks.map { cellWidths[$0].reduce(0, +) + ($0.count - 1) * Self.borderWidth }
+        let cellLines = zip(blocks, blockWidths).map { block, width in
+            row.cells[block.lowerBound].lines(width: width, maxCommandLines: maxCommandLines)
         }
         let height = max(label.count, cellLines.map(\.count).max() ?? 0)
 
         return (0..<height).map { line in
             let labelText = line < label.count ? label[line] : ""
             var spans = [TextSpan(TextPage.fitted(labelText, labelWidth), line == 0 ? .plain : .muted)]
-            for (column, cell) in row.cells.enumerated() {
-                let text = line < cellLines[column].count ? cellLines[column][line] : ""
-                spans.append(border(before: column, in: row))
-                spans.append(TextSpan(TextPage.fitted(text, cellWidths[column]), cell.textColor))
+            for (index, block) in blocks.enumerated() {
+                let text = line < cellLines[index].count ? cellLines[index][line] : ""
+                spans.append(border(before: block.lowerBound, in: row))
+                spans.append(TextSpan(TextPage.fitted(text, blockWidths[index]), row.cells[block.lowerBound].textColor))
             }
             spans.append(border(before: row.cells.count, in: row))
             return spans
@@ -141,7 +145,7 @@ extension LogFigure.Cell {
         case .empty: []
         case .missing: ["missing"]
         case .more: ["⋯"]
-        case .snapshot: ["in", "snapshot"]
+        case .snapshot: TextPage.wrapped("in snapshot", width: width)
         case .unknown: ["?"]
         case .entry(let entry):
             [entry.termLine(width: width)] + entry.commandLines(width: width, limit: maxCommandLines)

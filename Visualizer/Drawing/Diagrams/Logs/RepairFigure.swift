@@ -97,7 +97,7 @@ extension LogFigure {
             guard let log = cluster.state[member] else { continue }
             let row = row(of: log, at: cluster.time, comparedWith: cluster.state[leader.member] ?? leader)
             let identicalRow = rows.firstIndex {
-                $0.role == row.role && $0.cells == row.cells && $0.commit == row.commit
+                $0.role == row.role && $0.cells == row.cells && $0.commitLabel == row.commitLabel
             }
             if let identicalRow, mergesRows, member != repairedMember {
                 rows[identicalRow].members.append(member)
@@ -158,7 +158,9 @@ extension LogFigure {
     }
 
     private func missedEntriesSentence(for repair: RepairEpisode, subject: String) -> String {
-        let verb = repair.isWaitingForDisk ? "could not store" : "missed"
+        // A member without a trace may have received entries whose acknowledgments were lost.
+        var verb = repair.isWaitingForDisk ? "could not store" : "missed"
+        if history.isInferred(repair.log.member) { verb = "did not acknowledge" }
         let entries = Typography.pluralized(repair.missedCount, repair.missedOnlyWrites ? "write" : "log entry")
 
         // If only part of the traces was loaded, a member that's still behind may have gone on to miss more.
@@ -181,9 +183,11 @@ extension LogFigure {
         return "\(subject) kept \(entries), which \(title) \(leaderName) lacks."
     }
 
-    /// Says whether the member caught up. Nil for a resolved conflict, which `conflictSentence` already reports.
+    /// Says whether the member caught up. Nil for a resolved conflict, which `conflictSentence` already reports, and
+    /// for a member without a trace that we haven't heard from since.
     private func outcomeSentence(for repair: RepairEpisode) -> String? {
         guard let end = repair.end else {
+            if history.isInferred(repair.log.member) { return nil }
             return history.mayContinue ? "The loaded traces show no repair." : "It has not caught up yet."
         }
         if repair.hasConflict { return nil }
@@ -257,8 +261,8 @@ extension LogFigure {
         let content = logs.content(at: replication.index, in: replication.leader)
         let subject = content.isWrite ? "`\(command(content))`" : "Entry \(replication.index)"
         let voterCount = history.voters(of: replication.leader).count
-        headline =
-            "\(subject) was copied to \(CaptionFormatter.memberFraction(replication.holders.count, of: voterCount))."
+        let holders = CaptionFormatter.memberFraction(replication.holders.count, of: voterCount)
+        headline = "\(subject) was copied to \(replication.mayHaveMoreHolders ? "at least " : "")\(holders)."
         if filter.keys.isEmpty, content.isHidden(by: filter) {
             summary.append("This write came from `load`. Your own writes are not among the recent entries.")
         }

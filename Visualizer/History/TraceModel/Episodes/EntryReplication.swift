@@ -25,6 +25,8 @@ extension LogHistory {
         package let settled: ClusterLogs
         /// The voters that have the entry at the end of the traces.
         package let holders: [Replica]
+        /// Whether another voter may have it too, because that one recorded no trace.
+        package let mayHaveMoreHolders: Bool
 
         /// The members that had the entry on disk when it was committed.
         package var copies: [MemberID] {
@@ -77,11 +79,14 @@ extension LogHistory {
         // Follow the leader's messages to the followers. That doesn't depend on the request, so we pass an empty one.
         let path = history.path(ofEntry: index, leader.term, appendedAt: appended.event, for: RequestReceived())
         let receiveEvents = path.followers.filter { $0.issued != nil }.compactMap(\.received)
-        let voterLogs = history.voters(of: leader).compactMap { finalLogs.state[$0] }
+        let voters = history.voters(of: leader)
+        let holders = voters.compactMap { finalLogs.state[$0] }.filter(hasEntry)
+        let otherVoters = voters.filter { !holders.map(\.member).contains($0) }
         return EntryReplication(
             index: index, leader: leader, appended: appended,
             firstReceiveEvent: receiveEvents.min(by: history.isDisplayed),
-            committed: committed, settled: settled ?? finalLogs, holders: voterLogs.filter(hasEntry))
+            committed: committed, settled: settled ?? finalLogs, holders: holders,
+            mayHaveMoreHolders: otherVoters.contains { finalLogs.state[$0] == nil || history.isInferred($0) })
     }
 
     /// Picks the last write in `log` that `filter` allows, falling back on the last write and then the last entry.

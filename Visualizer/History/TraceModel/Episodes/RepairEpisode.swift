@@ -76,6 +76,10 @@ package struct RepairEpisode {
         lastMissed = logs.lastEntry(in: leader, existingAt: episode.start)
         guard mismatch <= lastMissed || logs.conflicts(at: mismatch, in: log, with: leader) else { return nil }
 
+        // We don't see the messages between two members without a trace. So if one of them created the entry, the other
+        // may have had it all along.
+        if logs.history.isInferred(member), !logs.isFromTracedLeader(mismatch, in: leader) { return nil }
+
         // Find when the member caught up. If it got a snapshot, its log may start after the target.
         let target = logs.catchUpTarget(in: leader, from: mismatch)
         self.target = target
@@ -196,6 +200,12 @@ extension LogHistory {
         // The leader's log doesn't go back that far, so compare with the entry that was applied at this index.
         guard let appliedTerm = applied[index] else { return false }
         return appliedTerm != term
+    }
+
+    /// Whether both the current leader and the one that created its entry at `index` recorded a trace.
+    fileprivate func isFromTracedLeader(_ index: LogIndex, in leader: Replica) -> Bool {
+        guard let term = leader.term(at: index) ?? applied[index], let creator = leaders[term] else { return false }
+        return !history.isInferred(creator) && !history.isInferred(leader.member)
     }
 
     /// The first index at which `log` conflicts with the leader's or lacks an entry. With `onDisk`, entries that
