@@ -16,6 +16,40 @@ struct LabelPlacer {
         fileprivate func x(atY y: Double) -> Double {
             start.x + (end.x - start.x) * (y - start.y) / (end.y - start.y)
         }
+
+        /// The two sides of an arrowhead at the line's end. They're a little larger than the head that Graphviz draws.
+        var headSides: [Line] {
+            let headLength = 7.0
+            let spread = 0.42
+
+            // This is within a few percent of the line's length, which is close enough.
+            let width = abs(end.x - start.x)
+            let height = abs(end.y - start.y)
+            let length = max(width, height) + 0.35 * min(width, height)
+
+            let scale = headLength / max(length, headLength)
+            let backX = (start.x - end.x) * scale
+            let backY = (start.y - end.y) * scale
+            return [-spread, spread].map { side in
+                Line(start: Point(end.x + backX - side * backY, end.y + backY + side * backX), end: end)
+            }
+        }
+
+        /// Splits the line into the parts that remain visible if it passes behind `areas`, from start to end.
+        func parts(behind areas: [Area]) -> [Line] {
+            let pointsDown = start.y < end.y
+            let crossed = areas.filter { $0.isCrossed(by: self) }.sorted { $0.y.lowerBound < $1.y.lowerBound }
+
+            var parts: [Line] = []
+            var partStart = start
+            for area in pointsDown ? crossed : Array(crossed.reversed()) {
+                let entryY = pointsDown ? area.y.lowerBound : area.y.upperBound
+                let exitY = pointsDown ? area.y.upperBound : area.y.lowerBound
+                parts.append(Line(start: partStart, end: Point(x(atY: entryY), entryY)))
+                partStart = Point(x(atY: exitY), exitY)
+            }
+            return parts + [Line(start: partStart, end: end)]
+        }
     }
 
     /// A rectangle on the canvas.
@@ -47,8 +81,8 @@ struct LabelPlacer {
 
     /// Points added to a label's width, to keep it clear of its neighbors.
     private static let horizontalPadding = 2.0
-    /// Points taken off a label's height, which already includes blank line spacing.
-    private static let verticalTrim = 1.0
+    /// Points taken off the top of a label, which is blank line spacing. Letters such as "y" reach its bottom edge.
+    private static let topTrim = 1.0
 
     /// The x coordinates that labels must stay within.
     let extent: ClosedRange<Double>
@@ -59,9 +93,9 @@ struct LabelPlacer {
     /// Reserves space for a label at the first of `centers` that's free, and returns it. Returns nil if none is.
     mutating func place(_ label: RichText, at centers: [Point]) -> Point? {
         let width = label.reservedWidth + Self.horizontalPadding
-        let height = label.height - Self.verticalTrim
+        let height = label.height - Self.topTrim
         for center in centers {
-            let area = Area(center: center, width: width, height: height)
+            let area = Area(center: Point(center.x, center.y + Self.topTrim / 2), width: width, height: height)
             guard isFree(area) else { continue }
             areas.append(area)
             return center

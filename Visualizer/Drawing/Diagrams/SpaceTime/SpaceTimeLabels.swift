@@ -81,8 +81,10 @@ extension SpaceTimeLanes {
     /// Returns label positions just above and below a lane, at increasing distances from `anchor`.
     private func candidates(for label: RichText, around anchor: Point, isAtClient: Bool) -> [Point] {
         // The top lane prefers labels above it, where there are no arrows. The other lanes prefer them below.
-        let clearance = (Self.laneHeight + label.height) / 2 + 0.5
-        let yOffsets = anchor.y == firstLaneY ? [-clearance, clearance] : [clearance, -clearance]
+        // A label is only blank at its top, so above a lane it needs more room to clear the lane's outline.
+        let below = (Self.laneHeight + label.height) / 2 + 0.5
+        let above = -below - 0.8
+        let yOffsets = anchor.y == firstLaneY ? [above, below] : [below, above]
         let beside = label.width / 2 + Self.dotGap
         let farthest = beside + Self.dotSize / 2
         let xOffsets: [Double] = [0, -beside / 2, beside / 2, -beside, beside, -farthest, farthest]

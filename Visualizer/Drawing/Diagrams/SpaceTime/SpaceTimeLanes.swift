@@ -44,6 +44,9 @@ struct SpaceTimeLanes {
     /// The distance from the heading to the first lane's center. Only a member's lane has labels above it.
     private static let topMargin = (member: 19.0, client: 12.0)
     private static let minSpanWidth = 1.0
+    private static let numberSize = 9.0
+    /// How much taller a lane is with its outline, which is thicker if the member has a fault.
+    private static let outlineHeight = (normal: 1.0, fault: 2.5)
 
     var page: SlidePage
     let figure: EpisodeFigure
@@ -58,6 +61,10 @@ struct SpaceTimeLanes {
     var insideLanes = LabelPlacer(extent: labelExtent)
     /// The areas covered by the steps' dots.
     var dots: [LabelPlacer.Area] = []
+    /// The areas of the numbers in those dots, which we need to know before drawing any arrow.
+    private(set) var numberAreas: [LabelPlacer.Area] = []
+    /// The ends of the arrows whose messages aren't known to have arrived.
+    var unconfirmedEnds: [Point] = []
 
     var formatter: CaptionFormatter { figure.formatter }
     var steps: [EpisodeStep] { figure.stepList.steps }
@@ -77,8 +84,13 @@ struct SpaceTimeLanes {
             drawHeader(of: member)
         }
         drawPartitionLines()
+
+        numberAreas = numberedSteps.map { steps[$0] }.filter(hasLane).map { step in
+            LabelPlacer.Area(center: position(of: step), width: Self.numberSize, height: Self.numberSize)
+        }
         drawClient()
         let arrowGroups = steps.flatMap { drawArrows(of: $0) }
+        drawQuestionMarks()
         for (index, step) in steps.enumerated() {
             let captionNumber = numberedSteps.firstIndex(of: index).map { $0 + 1 }
             drawMark(of: step, number: captionNumber)
@@ -235,7 +247,8 @@ struct SpaceTimeLanes {
         for fault in faults { drawBar(fault.extent, y: y, height: Self.laneHeight + 1, faultOutline) }
 
         let center = Point(SlidePage.width / 2, y)
-        betweenLanes.areas.append(LabelPlacer.Area(center: center, width: SlidePage.width, height: Self.laneHeight))
+        let height = Self.laneHeight + (faults.isEmpty ? Self.outlineHeight.normal : Self.outlineHeight.fault)
+        betweenLanes.areas.append(LabelPlacer.Area(center: center, width: SlidePage.width, height: height))
     }
 
     /// Writes a member's name in the left margin, with its initial status underneath if there's space.

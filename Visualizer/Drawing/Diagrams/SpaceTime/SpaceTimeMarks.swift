@@ -33,10 +33,19 @@ extension SpaceTimeLanes {
     }
 
     private mutating func drawLine(from start: Point, to end: Point, _ style: ArrowStyle) {
-        page.canvas.arrow(from: start, to: end, style, classes: "message")
         let line = LabelPlacer.Line(start: start, end: end)
-        betweenLanes.lines.append(line)
-        insideLanes.lines.append(line)
+
+        // An arrow that crosses another lane is interrupted at a numbered dot, or it would strike out the number.
+        let parts = line.parts(behind: numberAreas)
+        for (index, part) in parts.enumerated() {
+            var partStyle = style
+            if index < parts.count - 1 { partStyle.head = .none }
+            page.canvas.arrow(from: part.start, to: part.end, partStyle, classes: "message")
+        }
+
+        let obstacles = style.head == .none ? [line] : [line] + line.headSides
+        betweenLanes.lines += obstacles
+        insideLanes.lines += obstacles
     }
 
     // MARK: - The client
@@ -117,7 +126,8 @@ extension SpaceTimeLanes {
         static let stopDistance = 1.7
         static let rightMargin = 5.0
         static let symbolSize = 8.0
-        static let questionMarkOffset = 3.5
+        /// The horizontal distances from the arrow's end at which to try a question mark.
+        static let questionMarkOffsets = [4.5, -5.5, 7.5, -8.5, 10.5]
     }
 
     /// Draws a step's messages. Returns their arrows grouped by message type, with the best one to label first.
@@ -185,13 +195,25 @@ extension SpaceTimeLanes {
     /// Ends an arrow with a cross, or with a question mark if the traces don't show whether the message arrived.
     private mutating func markUndelivered(_ message: StepMessage, at end: Point) {
         if message.delivery == .notRecorded {
-            let center = Point(end.x + UndeliveredLayout.questionMarkOffset, end.y)
-            page.canvas.write(RichText("?", color: message.arrowColor, isBold: true), at: center, .center)
+            unconfirmedEnds.append(end)
         } else {
             page.cross(at: end)
         }
         let size = UndeliveredLayout.symbolSize
         betweenLanes.areas.append(LabelPlacer.Area(center: end, width: size, height: size))
+    }
+
+    /// Puts a question mark next to the end of each unconfirmed arrow. The arrows of a broadcast run close together, so
+    /// this has to wait until they've all been drawn.
+    mutating func drawQuestionMarks() {
+        let mark = RichText("?", color: Palette.lateMessage, isBold: true)
+        var placer = LabelPlacer(extent: 0...SlidePage.width, lines: betweenLanes.lines)
+        for end in unconfirmedEnds {
+            let centers = UndeliveredLayout.questionMarkOffsets.map { Point(end.x + $0, end.y) }
+            guard let center = placer.place(mark, at: centers) else { continue }
+            page.canvas.write(mark, at: center, .center)
+        }
+        betweenLanes.areas += placer.areas
     }
 
     /// Returns a message's labels. The longer one adds the fields that a student would check against the Raft paper.

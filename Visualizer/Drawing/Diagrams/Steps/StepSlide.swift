@@ -39,6 +39,7 @@ struct StepSlide {
     private static let longestWordWidth = 5.0
     /// The vertical distance between arrows that share a label.
     private static let arrowSpacing = 6.0
+    private static let arrowheadLength = 9.0
     /// How far before a partition line a blocked arrow stops.
     private static let partitionGap = 5.0
     private static let doubleLineOffsets = [-1.1, 1.1]
@@ -204,6 +205,27 @@ struct StepSlide {
 
     private var arrowLabelHeight: Double { figureFontSize * RichText.lineHeightFactor }
 
+    /// Whether a label is about as wide as its column, which happens in larger clusters. It then reaches the arrowhead.
+    private func labelFillsColumn(_ messages: StepDiagram.MessageGroup) -> Bool {
+        Typography.width(messages.label, size: figureFontSize) + 2 * Self.arrowheadLength > columns.width
+    }
+
+    /// The extra space that a label needs above its arrows, to clear an arrowhead or the dot on the hub.
+    private func labelClearance(of messages: StepDiagram.MessageGroup, in row: StepDiagram.Row) -> Double {
+        labelFillsColumn(messages) || labelOffsets(of: messages, in: row) == [0] ? 1.5 : 0
+    }
+
+    /// Where labels go, relative to the hub: on each side whose top arrow isn't cut short by a partition, or else on
+    /// the hub itself.
+    private func labelOffsets(of messages: StepDiagram.MessageGroup, in row: StepDiagram.Row) -> [Double] {
+        var offsets: [Double] = []
+        for arrow in messages.arrowRows.first ?? [] where row.partitionBoundary(blocking: arrow) == nil {
+            let isRightOfHub = max(arrow.from, arrow.to) > messages.hub
+            offsets.append(isRightOfHub ? columns.width / 2 : -columns.width / 2)
+        }
+        return offsets.isEmpty ? [0] : offsets
+    }
+
     private func label(of row: StepDiagram.Row) -> RichText {
         RichText(wrapping: row.label, width: columns.labelWidth, size: fontSize - 1, Palette.text)
     }
@@ -222,7 +244,8 @@ struct StepSlide {
 
     private func height(of row: StepDiagram.Row) -> Double {
         if let messages = row.messages {
-            return arrowLabelHeight + Double(messages.arrowRows.count) * Self.arrowSpacing + spacing
+            let arrowsHeight = Double(messages.arrowRows.count) * Self.arrowSpacing
+            return arrowLabelHeight + labelClearance(of: messages, in: row) + arrowsHeight + spacing
         }
         let tileHeight = row.tiles.values.map { text(of: $0).height }.max() ?? 0
         let labelHeight = row.label.isEmpty ? 0 : label(of: row).height
@@ -235,7 +258,7 @@ struct StepSlide {
         let height = height(of: row)
         let middle = top + height / 2
         if let messages = row.messages {
-            let firstArrowY = top + spacing / 2 + arrowLabelHeight + 2
+            let firstArrowY = top + spacing / 2 + arrowLabelHeight + labelClearance(of: messages, in: row) + 2
             for (index, arrows) in messages.arrowRows.enumerated() {
                 let y = firstArrowY + Double(index) * Self.arrowSpacing
                 for arrow in arrows { drawArrow(arrow, style: messages.style, in: row, y: y) }
@@ -294,18 +317,11 @@ struct StepSlide {
 
     /// Labels a group of messages next to its hub, the column that they all share.
     private mutating func drawLabel(of messages: StepDiagram.MessageGroup, in row: StepDiagram.Row, above y: Double) {
-        // Label each side whose top arrow isn't cut short by a partition, or else the hub itself.
-        var offsets: [Double] = []
-        for arrow in messages.arrowRows.first ?? [] where row.partitionBoundary(blocking: arrow) == nil {
-            let isRightOfHub = max(arrow.from, arrow.to) > messages.hub
-            offsets.append(isRightOfHub ? columns.width / 2 : -columns.width / 2)
-        }
-        if offsets.isEmpty { offsets = [0] }
-
         let label = RichText(messages.label, size: figureFontSize, color: messages.style.color)
-        let fitsTwice = label.width + 4 < columns.width
-        let labelBottom = y - 2.5
-        for offset in offsets.prefix(fitsTwice ? 2 : 1) {
+        let labelBottom = y - 2.5 - labelClearance(of: messages, in: row)
+
+        // A label that fills its column would run into its own copy on the other side of the hub.
+        for offset in labelOffsets(of: messages, in: row).prefix(labelFillsColumn(messages) ? 1 : 2) {
             let center = Point(columns.center(of: messages.hub) + offset, labelBottom - label.height / 2)
             page.canvas.box(at: center, width: label.width, height: label.height - 2, Palette.blank, isBackground: true)
             page.canvas.write(label, at: center, .center)
