@@ -14,8 +14,8 @@ import time
 
 import pytest
 from piped_prompt import Prompt, flat
-from timeline_rows import parse
 from plain_pictures import hints_in, words_in
+from timeline_rows import parse
 
 from harness.api import pb
 from harness.members import Cluster, retry, wait_for
@@ -166,7 +166,13 @@ def test_a_restore_starts_a_second_cluster(tool):
     assert "green" not in run.draw("timeline", "--cluster=2")
 
     # An image says that there's another cluster, but only the terminal says how to draw it.
-    for words in (["write"], ["write", "--lecture"], ["replication"], ["timeline", "--details"]):
+    for words in (
+        ["write"],
+        ["write", "--lecture"],
+        ["replication"],
+        ["timeline", "--details"],
+        ["timeline", "--cluster=2"],
+    ):
         image = visualizer(*words, "--from", run.traces, "--format=svg")
         assert "cluster 2 of 2" in words_in(image.stdout) and hints_in(image.stdout) == [], words
         assert "--cluster 1" in image.stderr, words

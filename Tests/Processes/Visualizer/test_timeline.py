@@ -419,7 +419,10 @@ def test_the_playground_saves_every_format(scripted, extension, signature):
 
 @pytest.mark.parametrize(
     ("picture", "title", "caption", "label"),
-    [("timeline", "Writes were", "Open an episode|was elected", "n3"), ("write", "succeeded", "request reached", "fsync")],
+    [
+        ("timeline", "Writes were", "Open an episode|was elected", "n3"),
+        ("write", "succeeded", "request reached", "fsync"),
+    ],
 )
 def test_a_figure_has_no_title_or_captions(scripted, picture, title, caption, label):
     for options in ([], ["--figure"]):

@@ -101,8 +101,9 @@ extension Timeline {
     private mutating func addHints(for request: DiagramRequest) {
         if hasSeveralClusters, let number = request.history.cluster?.number {
             hints.append("The episodes are cluster \(number)'s. To see another's, draw it alone with --cluster N.")
-        } else if let otherClusters = request.history.otherClusters {
-            footnotes.insert(otherClusters, at: 0)
+        } else if let position = request.history.clusterPosition, let hint = request.history.clusterHint {
+            footnotes.insert(position, at: 0)
+            hints.append(hint)
         }
 
         let visibleEpisodes = notes.filter { range.contains($0.time) }.flatMap(\.episodeNumbers)
