@@ -242,7 +242,7 @@ def test_going_back_to_the_old_directory_resumes_the_old_cluster(is_killed):
     run.stop()
     timeline = run.check_is_consistent()
     assert timeline.startswith("A restored cluster was given up") and "lost" not in timeline, timeline
-    assert re.search(r"put color red[^(]*revision[^(]*\(cluster 2\)", timeline), timeline
+    assert re.search(r"put color red[^(]*revision[^(]*\(not in cluster 1\)", timeline), timeline
     assert "cluster 1 of 2" in run.draw("mvcc")
 
 
@@ -327,7 +327,7 @@ def test_the_count_of_lost_writes_is_only_exact_if_the_traces_prove_it():
     # Every cluster so far has had a revision 3, and the traces don't say which one this backup is from.
     run.put("pink")
     run.put("white")
-    assert restore_and_count(newer, 4) == "at least 1"
+    assert restore_and_count(newer, 4) == "at least 3"
     assert "The backup could be from any of clusters 1, 2 and 3" in run.draw("timeline")
 
     # Here, a boot without a trace acknowledges one of the two writes.
@@ -461,7 +461,7 @@ def test_a_member_that_is_restored_by_mistake_does_not_hide_the_running_cluster(
     run.stop()
     assert "cluster 1 of 2" in run.draw("mvcc") and "`green` now" in run.draw("mvcc")
     timeline = run.draw("timeline")
-    assert timeline.startswith("A restored cluster ran beside the old one") and "lost" not in timeline, timeline
+    assert "which found no leader. The old one carried on." in timeline and "lost" not in timeline, timeline
     assert "--cluster 1" in visualizer("mvcc", run.traces, "--cluster=2", status=1).stderr
 
 
@@ -588,6 +588,40 @@ def test_a_drill_beside_a_serving_cluster_has_no_outage_and_loses_nothing():
     assert list(rows[0].lanes) == [name, f"{name}(2)"] and not any(row.is_outage for row in rows[:-2]), timeline
     assert any(all("█" in cell for cell in row.lanes.values()) for row in rows), timeline
     assert "`red` now" in run.draw("mvcc")
+    assert "went back" not in visualizer("explain", run.traces, status=4).stdout
+
+
+def test_drills_under_another_name_are_compared_with_the_real_cluster_even_if_it_pauses_for_one():
+    run = Run(1)
+    run.put("blue")
+    backup, _ = run.back_up()
+    drill = Cluster(["ours", "ours"], flags=[f"--trace-dir={run.traces}"])
+    member = drill.members.pop()
+    drill.introduce(member, [member], "new")
+    pathlib.Path(member.directory).mkdir(exist_ok=True)
+
+    def practice():
+        run.restore(backup, [member])
+        run.start([member])
+        run.put("pink", member)
+        time.sleep(0.2)
+        run.stop([member])
+
+    for value in "green", "yellow":
+        practice()
+        time.sleep(0.2)
+        run.put(value)
+    time.sleep(0.2)
+    run.stop()
+    assert "It lacks 2 acknowledged writes of cluster 1." in run.draw("timeline", "--cluster=3")
+    assert not re.search("No leader (for|at)", flat(printed("timeline", run.members[0].log, member.log)))
+
+    practice()
+    run.start()
+    time.sleep(1.1)
+    run.put("red")
+    run.stop()
+    assert run.draw("timeline").startswith("A restored cluster was given up") and "`red` now" in run.draw("mvcc")
 
 
 def test_successive_restores_add_up_and_a_killed_cluster_ends_at_its_last_event():
@@ -650,4 +684,5 @@ def test_a_timeline_from_logs_names_a_leader_whose_term_was_used_before_the_rest
         run.start([member])
         run.stop([member])
     timeline = flat(printed("timeline", first.log, second.log))
-    assert timeline.startswith(f"{first.name} was leader, then {second.name}, then {first.name}."), timeline
+    leaders = f"{first.name} was leader, then {second.name} in a new cluster, then {first.name} in a new cluster."
+    assert timeline.startswith(leaders), timeline

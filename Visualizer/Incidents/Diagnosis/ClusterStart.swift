@@ -103,10 +103,11 @@ struct ClusterStart {
     var mayOldDataRemain: Bool {
         if wasOutlived { return true }
 
-        // Every old member that we know of must have stopped, or have started again with other data.
+        // Every old member that we know of must have stopped, or have started again with other data. That goes
+        // for all earlier clusters, because the one that this took over from may itself have been a drill.
         let oldRuns = olderRuns.filter { predecessors.contains($0.cluster) }
         let endedMembers = evidence.lastRunByMember.values.filter { $0.cluster >= number || !$0.isRunning }.members
-        let oldMembers = oldRuns.members + oldRuns.flatMap { $0.peers(in: evidence) }
+        let oldMembers = olderRuns.members + oldRuns.flatMap { $0.peers(in: evidence) }
         if !oldMembers.allSatisfy(endedMembers.contains) { return true }
 
         // If the operator went back to the old directories, the logs may show no more than an ordinary restart.

@@ -125,7 +125,9 @@ extension Evidence {
 
             // Draw conclusions on a copy, so that they don't carry over into the next phase.
             var phase = current
-            if phase.lacksLeader(comparingLogs: doClocksAgree) { phase.outage = .noQuorum }
+            if phase.lacksLeader(comparingLogs: doClocksAgree), !mayOldClusterServe(in: phase, at: change.time) {
+                phase.outage = .noQuorum
+            }
             phase.inferLeader(among: Array(membersWithoutLogs))
 
             // A change before the window replaces the initial phase. A later one ends the previous phase.
@@ -139,6 +141,18 @@ extension Evidence {
 
         // Merge neighboring phases that turned out to be equal.
         return phases.joined { $0 }
+    }
+
+    /// Whether the members that lack a leader are in a new cluster, such as a drill, while an old one may be serving.
+    private func mayOldClusterServe(in phase: Phase, at time: Double) -> Bool {
+        guard let newest = phase.members.values.filter(\.isUp).map(\.cluster).max() else { return false }
+
+        // A drill can reuse the old members' names and so take over their lanes, but their logs go on.
+        if timedRuns.contains(where: { $0.cluster < newest && $0.hadLeader && $0.start < time && time < $0.end }) {
+            return true
+        }
+        let oldMembers = phase.members.values.filter { $0.cluster < newest }
+        return oldMembers.contains { $0.leads || $0.presence == .unknown }
     }
 
     /// The states that one process went through, in time order.

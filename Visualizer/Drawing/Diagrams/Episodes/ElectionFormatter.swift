@@ -91,6 +91,9 @@ struct ElectionFormatter {
         let phase = episode.finalPhase(in: phases)
         guard let leader = phase.leader, !phase.isInMinority(leader), phase.members[leader]?.isFrozen == false else {
             if history.mayContinue { return "The loaded traces show no election." }
+            if let old = episode.oldLeader?.member, phase.members[old]?.presence == .removed, cause?.member != old {
+                return "The leader \(names[old]) was removed later."
+            }
             return phase.newestLeader == nil ? "No leader was elected." : "No new leader has been elected yet."
         }
         guard leader == episode.oldLeader?.member else { return "\(names[leader]) ended up as leader." }

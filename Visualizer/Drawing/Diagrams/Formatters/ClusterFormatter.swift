@@ -20,7 +20,7 @@ extension RunCluster {
         return [beginning, loss, doubt, overlap].compactMap(\.self).joined(separator: " ")
     }
 
-    private var founders: String { CaptionFormatter.list(founderNames.map { Typography.printable($0) }) }
+    fileprivate var founders: String { CaptionFormatter.list(founderNames.map { Typography.printable($0) }) }
 
     private var beginning: String? {
         let subject = number == 1 ? "The cluster" : "Cluster \(number)"
@@ -57,6 +57,10 @@ extension RunCluster {
 
     /// Names the old cluster, so that nobody takes this to be about the request in the diagram.
     private var loss: String? {
+        // What a cluster lacked no longer matters once the operator has gone back to the old one.
+        if isAbandoned, !isBesideOldCluster { return nil }
+        if hasLostNothing, concurrentClusters.isEmpty { return "It has all of the old cluster's writes to keys." }
+
         guard let lost = lostWrites else { return nil }
         let count = lost.acknowledged
         let extent = lost.isExact && count > 0 ? "" : ", up to revision \(lost.lastRevision)"
@@ -109,6 +113,9 @@ extension [RunCluster] {
             case .founded: "new, empty cluster"
             case .joined, .restarted, .unknown: "cluster with other data"
             }
+        if subject.isBesideOldCluster, !subject.hadLeader {
+            return "\(subject.founders) started a \(newCluster), which found no leader. The old one carried on."
+        }
         if subject.isBesideOldCluster {
             return "A \(newCluster) ran beside the old one\(hadOutage ? "" : ", which kept serving")."
         }
@@ -117,7 +124,7 @@ extension [RunCluster] {
         guard let lost = lostWrites else {
             let hasLostNothing = lineage.allSatisfy { $0.hasLostNothing || $0.number == 1 }
             return
-                "A \(newCluster) replaced the old one\(hasLostNothing ? ", and no acknowledged write was lost" : "")."
+                "A \(newCluster) replaced the old one\(hasLostNothing ? ", and no write to a key was lost" : "")."
         }
         let writes = lost.acknowledged > 0 ? lost.amount("acknowledged write") : "the old cluster's later changes"
         if lost.mayRemainElsewhere { return "The \(newCluster) lacks \(writes)." }

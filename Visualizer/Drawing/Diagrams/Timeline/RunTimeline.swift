@@ -240,7 +240,8 @@ extension Timeline {
         if cluster.isNumbered {
             captions.append(Caption(number: episode.number, topic: topic, text: caption, isEssential: isEssential))
         } else if isEssential {
-            captions.append(Caption(number: nil, topic: topic, text: "\(timestamp(notes[index].time)): \(caption)"))
+            captions.append(
+                Caption(number: nil, topic: topic, text: "From \(timestamp(notes[index].time)): \(caption)"))
         }
     }
 

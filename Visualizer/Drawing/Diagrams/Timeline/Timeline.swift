@@ -273,7 +273,7 @@ package struct Timeline {
 
         var seen: Set<Leadership> = []
         var leaders: [String] = []
-        var previousName = ""
+        var previous: Leadership?
         for phase in phases {
             // A phase can have several leaders, since a replaced one may not have noticed yet.
             let leading = phase.value.members.filter(\.value.leads).sorted {
@@ -282,11 +282,12 @@ package struct Timeline {
             for (member, state) in leading {
                 // It isn't a leader change if an old leader wakes up in its old term, or the current one is reelected.
                 // But a restored cluster counts its terms from the beginning again.
-                let isNewTerm = seen.insert(Leadership(member: member, cluster: state.cluster, term: state.term))
-                    .inserted
-                guard isNewTerm, names[member] != previousName else { continue }
-                previousName = names[member]
-                leaders.append(previousName)
+                let leadership = Leadership(member: member, cluster: state.cluster, term: state.term)
+                let isNewCluster = !seen.isEmpty && !seen.contains { $0.cluster == state.cluster }
+                guard seen.insert(leadership).inserted else { continue }
+                guard isNewCluster || names[member] != previous.map({ names[$0.member] }) else { continue }
+                previous = leadership
+                leaders.append(names[member] + (isNewCluster ? " in a new cluster" : ""))
             }
         }
         return leaders

@@ -49,6 +49,10 @@ struct TimelineCluster {
     /// What became of an acknowledged write, if a later cluster didn't inherit it.
     func fate(ofRevision revision: Revision?) -> WriteFate? {
         guard let revision, let number = history.cluster?.number else { return nil }
+        if history.cluster?.isAbandoned == true, history.cluster?.isBesideOldCluster == false {
+            return lineage.first.map { .missing(fromCluster: $0.number) }
+        }
+
         let heir = lineage.first { $0.lostWrites?.contains(revision, ofCluster: number) == true }
         guard let heir else { return nil }
         return heir.lostWrites?.mayRemainElsewhere == true ? .missing(fromCluster: heir.number) : .lost
@@ -58,7 +62,7 @@ struct TimelineCluster {
 /// Why an acknowledged write isn't in the cluster that's in use at the end.
 enum WriteFate: Equatable {
     case lost
-    /// The old cluster was still running, so it may not be too late to get the write from there.
+    /// Its own cluster was still running, or ran later, so it may not be too late to get the write from there.
     case missing(fromCluster: Int)
 
     var label: String {
@@ -86,7 +90,8 @@ extension Timeline {
         for cluster in run.clusters {
             guard let info = cluster.history.cluster else { continue }
             let name = "cluster \(info.number)"
-            let members = info.names.map { Typography.printable($0) }.joined(separator: ", ")
+            let memberNames = Set(cluster.history.members.compactMap { cluster.history.names[$0] })
+            let members = memberNames.sorted().map { Typography.printable($0) }.joined(separator: ", ")
             let bar = Bar(labels: ["\(name) (\(members))", name, "\(info.number)"], style: Palette.cluster)
             for period in cluster.activePeriods where isVisible(period) {
                 let row = packer.place(Double(period.start)...Double(period.end)) ?? 0
@@ -107,7 +112,9 @@ extension Timeline {
         for heir in heirs {
             guard let revision = heir.backupRevisions.first, marked.insert(revision).inserted else { continue }
             guard let time = cluster.run.moment(ofRevision: revision) else { continue }
-            let data = heir.start == .restored ? "the backup" : "the older data"
+            let owner =
+                heirs.contains { $0.backupRevisions != heir.backupRevisions } ? "cluster \(heir.number)'s" : "the"
+            let data = owner + (heir.start == .restored ? " backup" : " older data")
             let text = "\(data) ends here, at revision \(revision)"
             notes.append(Note(time: time, text: text, color: .entry, rank: .flag, marksBackup: true))
         }

@@ -50,7 +50,11 @@ extension TimelineSlide {
                 drawColumn(x: column.x, height: fullHeight * column.totalRate / fullRate, Palette.fault)
             }
             if column.successRate > 0 {
-                drawColumn(x: column.x, height: fullHeight * column.successRate / fullRate, Palette.throughput)
+                let isLost = timeline.lostLoad.contains {
+                    $0.contains(axis.time(at: column.x + Histogram.binWidth / 2))
+                }
+                let color = isLost ? Palette.gridLine : Palette.throughput
+                drawColumn(x: column.x, height: fullHeight * column.successRate / fullRate, color)
             }
         }
         for period in timeline.lostLoad { strikeOut(period, y: bottom - fullHeight / 3) }

@@ -137,6 +137,7 @@ extension PhaseChange.Kind {
         case .stopped: "stopped"
         case .restarted: "restart"
         case .resumed: "resume"
+        case .impaired(.silent): "go silent"
         default: nil
         }
     }

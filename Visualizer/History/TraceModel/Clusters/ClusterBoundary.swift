@@ -49,7 +49,7 @@ package struct RunCluster: Hashable, Sendable {
     fileprivate(set) var forcedAt: ForcedMember?
     /// Nil unless the traces show a change that it didn't inherit.
     package fileprivate(set) var lostWrites: LostWrites?
-    /// Whether the traces prove that it inherited every change.
+    /// Whether the traces prove that it inherited every change to a key. It may still lack a lease or a user.
     package fileprivate(set) var hasLostNothing = false
     /// The numbers of the clusters that its data can have come from. A backup's revision is all we have to go by.
     package fileprivate(set) var possibleSources: [Int] = []
@@ -58,6 +58,7 @@ package struct RunCluster: Hashable, Sendable {
     package fileprivate(set) var concurrentClusters: [Int] = []
     /// Whether it exchanged messages with one of them, which is possible if they have the same cluster ID.
     package fileprivate(set) var hadContact = false
+    package fileprivate(set) var hadLeader = false
     /// Whether it came to nothing, and an earlier cluster carried on instead.
     package fileprivate(set) var isAbandoned = false
     /// Whether an earlier cluster was serving before this one began and until it ended, as in a restore drill.
@@ -133,6 +134,7 @@ struct ClusterBoundaries {
         let earlier = 0..<index
         cluster.concurrentClusters = earlier.filter { ranAtOnce($0, index) }.map { $0 + 1 }
         cluster.hadContact = earlier.contains { hadContact($0, index) }
+        cluster.hadLeader = hadLeader(index)
         cluster.isAbandoned = earlier.contains { isAbandoned(index, for: $0) }
         cluster.isBesideOldCluster = earlier.contains { servedThroughout(index, $0) }
         cluster.mayRunUnseen = mayRunUnseen(index)
@@ -213,13 +215,14 @@ struct ClusterBoundaries {
     }
 
     /// Whether an earlier cluster carried on while a later one found no leader, after it was shut down, or by taking
-    /// back all of its members.
+    /// back all of its members. The earlier one may have been stopped in the meantime.
     private func isAbandoned(_ later: Int, for earlier: Int) -> Bool {
         if !hadLeader(later) { return outlivedStart(of: later, earlier) }
         let end = period(of: later).upperBound
         let isShutDown = lives(of: later).allSatisfy { history.exitEvent(ofLane: $0.lanes[$0.lanes.count - 1]) != nil }
         let isOutlived = period(of: earlier).upperBound &- end > RunCluster.endTolerance
-        if isShutDown, isOutlived, servedThroughout(later, earlier) { return true }
+        let ledAfterward = lives(of: earlier).contains { history.hadLeader($0, after: end) }
+        if isShutDown, isOutlived, ledAfterward { return true }
 
         let returned = lives(of: earlier).filter {
             $0.lanes.contains { history.wallTimes(ofLane: $0).lowerBound > end }
@@ -257,13 +260,13 @@ struct ClusterBoundaries {
             let firstRevision = history.inheritance(of: definingLife(of: old))?.revision ?? .zero
             if firstRevision >= inheritance.revision { continue }
 
-            // Otherwise, it may be from this cluster or from any earlier one that reached the same revision.
+            // Otherwise, it may be from this cluster or from any earlier one that reached the same revision. If we can't
+            // tell, we keep going, since the writes past that revision are lost either way.
             let alternatives = remaining.filter { hasReached(inheritance.revision, $0) }
             if !alternatives.isEmpty { lost.isExact = false }
-            if hasReached(inheritance.revision, old) {
-                cluster.possibleSources = (alternatives + [old]).map { $0 + 1 }
-                break
-            }
+            guard hasReached(inheritance.revision, old) else { continue }
+            cluster.possibleSources.insert(old + 1, at: 0)
+            if alternatives.isEmpty { break }
         }
 
         lost.mayRemainElsewhere = (0..<index).contains { mayStillHave(lost, $0, afterStartOf: index) }
@@ -313,10 +316,15 @@ struct ClusterBoundaries {
         history.highestRevision(of: lives(of: cluster)) ?? .zero >= revision
     }
 
+    /// Whether a cluster ran beside an older one, which was still running when a third began.
+    private func isFinishedDrill(_ cluster: Int, before third: Int) -> Bool {
+        (0..<cluster).contains { servedThroughout(cluster, $0) && outlivedStart(of: third, $0) }
+    }
+
     /// The earlier clusters that this one may have taken the place of, oldest first.
     private func predecessors(of index: Int) -> [Int] {
         let first = definingLife(of: index)
-        let earlier = (0..<index).filter(hadLeader)
+        let earlier = (0..<index).filter { hadLeader($0) && !isFinishedDrill($0, before: index) }
         let names = Set(lives(of: index).map(\.name))
         let namesakes = earlier.filter { lives(of: $0).contains { names.contains($0.name) } }
 

@@ -41,6 +41,9 @@ extension Diagnosis {
         let events = (changes + restarts + effects(since: first.time)).sorted { $0.time < $1.time }
 
         var explanation = "A test, the playground or the simulator disturbed the cluster on purpose."
+        if injections.count > 1, let latest = injections.max(by: { $0.time < $1.time }) {
+            explanation += " The latest fault: \(ListedEvent(time: latest.time, text: describeInjection(latest)).line)"
+        }
         if events.count > Self.maxListedEvents {
             explanation += " These are the last \(Self.maxListedEvents) of \(events.count) events."
         }

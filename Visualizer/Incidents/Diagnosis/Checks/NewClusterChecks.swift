@@ -147,10 +147,10 @@ extension Diagnosis {
             case .replaced: "started with other data"
             case .empty, .kept: "started without data"
             }
-        let outcome =
-            start.hadLeader
-            ? "The operator then went back to the old data, which lacks any write that was made in between."
-            : "No source shows a leader in that new cluster, so it accepted no writes."
+        var outcome = "No source shows a leader in that new cluster, so it accepted no writes."
+        if start.hadLeader {
+            outcome = "That new cluster has ended, and the old one lacks any write that was made in it."
+        }
         let advice =
             start.hadLeader
             ? "If clients used the new cluster, restart those that cache or watch. Keep its data directories until you "
@@ -350,9 +350,12 @@ extension OldProgress {
 }
 
 extension ClusterStart {
-    /// When the cluster began, and the timeline's sentences about what that cost. Nil if the traces show no cost.
+    /// When the cluster began, and the timeline's sentences about what that cost. Nil if the traces don't say.
     fileprivate var tracedSummary: String? {
-        guard traced?.lostWrites != nil, let boundary = traced?.boundary else { return nil }
+        guard let traced, let boundary = traced.boundary else { return nil }
+        guard traced.lostWrites != nil || (traced.hasLostNothing && traced.concurrentClusters.isEmpty) else {
+            return nil
+        }
         return "At \(timeOfDay), \(names) started a new cluster. \(boundary)"
     }
 

@@ -200,6 +200,11 @@ package struct DrawCommand {
         }
         request.level = needsDetails ? .details : level
         request.isFigureOnly = has(.figure)
+
+        // The user reads times off the whole run's timeline, but the event list counts from its own cluster's start.
+        guard request.level == .details, let time = request.filter.time else { return }
+        let offset = request.history.span.lowerBound - request.history.wholeRun[0].span.lowerBound
+        request.filter.time = (time.lowerBound - offset)...(time.upperBound - offset)
     }
 
     /// Builds the diagram request for a prompt, which draws its own cluster's history.
