@@ -99,6 +99,14 @@ struct ClusterStart {
         return !sharesMembers && !rivals.isEmpty
     }
 
+    /// Whether the logs leave it open that this is a drill: an older cluster with other members isn't seen to stop.
+    var mayBeDrill: Bool {
+        guard traced == nil else { return false }
+        return leftBehind.contains { old in
+            old.isRunning && !evidence.clusters[old.cluster].runs.members.contains(where: runs.members.contains)
+        }
+    }
+
     /// Whether the logs leave it open that an old member still has the writes that this cluster lacks.
     var mayOldDataRemain: Bool {
         if wasOutlived { return true }

@@ -154,15 +154,17 @@ extension TimelineSlide {
 
     private mutating func drawLatencies(of requests: [Interval<LoadRequest>], x: Double, y: (Int64) -> Double) {
         let successes = requests.filter { $0.value.reply == .success }
-        if let median = successes.medianLength, let slowest = successes.map(\.length).max(), y(median) > y(slowest) + 1
-        {
+        let reads = successes.filter { !$0.value.isWrite }
+        let writes = successes.filter(\.value.isWrite)
+        let higherMedian = [reads, writes].compactMap(\.medianLength).max()
+        if let median = higherMedian, let slowest = successes.map(\.length).max(), y(median) > y(slowest) + 1 {
             let extent = (x - LatencyPlot.tailWidth / 2)...(x + LatencyPlot.tailWidth / 2)
             drawBox(extent, y: (y(median) + y(slowest)) / 2, height: y(median) - y(slowest), Palette.latencyTail)
         }
 
         let series = [
-            (requests: successes.filter { !$0.value.isWrite }, color: Palette.readLatency),
-            (requests: successes.filter(\.value.isWrite), color: Palette.entry),
+            (requests: reads, color: Palette.readLatency),
+            (requests: writes, color: Palette.entry),
             (requests: requests.filter(\.value.reply.isFailure), color: Palette.fault),
         ]
         for (requests, color) in series {

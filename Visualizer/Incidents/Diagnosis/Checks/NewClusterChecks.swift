@@ -240,7 +240,9 @@ extension Diagnosis {
         let strays = start.leftBehind.filter { $0.origin == .restored && $0.isRunning }
         if !strays.isEmpty { summary += " A separate restore put \(strays.members.asEnglishList) in another cluster." }
 
-        if start.rivals.isEmpty, let rollback = describeRollback(start, to: revisions.last, summary: summary) {
+        if start.rivals.isEmpty, !start.mayBeDrill,
+            let rollback = describeRollback(start, to: revisions.last, summary: summary)
+        {
             return rollback
         }
         if start.tracedSummary == nil { summary += " It lacks any write that was made after that snapshot was taken." }
