@@ -101,7 +101,7 @@ def test_a_restore_is_reported_with_the_revisions_of_the_right_clusters():
     backup = save(cluster.leader())
     restore(cluster, backup, "ours")
     for sources in (logs(cluster.members), [traces]):
-        begins_with(explain(*sources), f"{RESTORED} ... at revision {backup.state.revision}.", "a second restore")
+        begins_with(explain(*sources), f"{RESTORED} ... revision {backup.state.revision}.", "a second restore")
 
 
 @pytest.mark.parametrize("kind", ["ours", "real"])

@@ -328,7 +328,7 @@ def test_the_count_of_lost_writes_is_only_exact_if_the_traces_prove_it():
     run.put("pink")
     run.put("white")
     assert restore_and_count(newer, 4) == "at least 3"
-    assert "The backup could be from any of clusters 1, 2 and 3" in run.draw("timeline")
+    assert "The backup could be from any of clusters 1 and 3" in run.draw("timeline")
 
     # Here, a boot without a trace acknowledges one of the two writes.
     run = Run(1)

@@ -307,7 +307,9 @@ extension Diagnosis {
     /// Nil if nothing shows that the old cluster was past the revision `baseline`.
     private func oldProgress(before start: ClusterStart, above baseline: Int) -> OldProgress? {
         let observed = highestRevision(before: start)
-        if let lost = start.traced?.lostWrites {
+
+        // If the backup fits several clusters, some of the lost writes may be the cost of an earlier restore.
+        if let traced = start.traced, traced.possibleSources.count <= 1, let lost = traced.lostWrites {
             let revision = Int(lost.lastRevision.rawValue)
             let fact = observed?.revision == revision ? observed?.fact : nil
             return revision > baseline ? OldProgress(revision: revision, citation: citation(fact)) : nil
