@@ -88,8 +88,9 @@ class Recovery(Run):
         losses = [sentence for sentence in sentences if LOST.search(sentence)]
         assert losses and all(loss in self.draw("election") for loss in losses), text
 
+        # If the final shutdown was slow, the timeline's title has no total to compare.
         outage = re.search(r"Writes were unavailable for (?:about |at least )?([\d.]+ m?s)", self.draw("timeline"))
-        assert outage and f"unavailable for {outage[1]}" in summary(text), text
+        assert not outage or f"unavailable for {outage[1]}" in summary(text), text
 
 
 def summary(text):

@@ -36,8 +36,8 @@ struct Recording: Sendable {
 
     var stepCount: Int { context.events.count }
 
-    /// If the request's history is an excerpt, `overview` supplies the timeline of the whole run. `isRingOnly` skips the
-    /// data that only the detailed views need.
+    /// If the request's history is an excerpt, `overview` supplies the timeline of the whole run. `isRingOnly` skips
+    /// the data that only the detailed views need.
     init(_ request: DiagramRequest, overview: CausalHistory?, isRingOnly: Bool) {
         // Without an overview, the user can't step into another cluster, so the timeline doesn't show any.
         var wholeRun = overview.map { DiagramRequest($0) } ?? request

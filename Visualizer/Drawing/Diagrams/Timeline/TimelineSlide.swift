@@ -43,7 +43,7 @@ struct TimelineSlide {
     private static let paragraphSpacing = 2.5
     private static let smallFontSize = 7.5
     private static let maxAltTextNotes = 60
-    /// We keep the captions of this many faults and elections, even if the slide has to grow: ten, and the first election.
+    /// Ten faults and the first election keep their captions, even if the slide has to grow.
     private static let guaranteedCaptions = 11
     private static let gapBetweenColumns = 10.0
 

@@ -28,7 +28,7 @@ extension TimelineSlide {
         if timeline.requests.isEmpty { return }
         write("requests", at: Point(Self.margin, bottom + requestRowSpacing / 2))
 
-        // The lane's name gets first pick of the space. Next come failures and lost writes, the most interesting requests.
+        // The lane's name gets first pick of the space. Next come failures and lost writes, which matter most.
         let failures = timeline.requests.filter(\.value.isFailure)
         let others = timeline.requests.filter { !$0.value.isFailure }
         var packer = RowPacker(maxRows: maxRows)

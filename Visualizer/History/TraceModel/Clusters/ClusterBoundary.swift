@@ -201,8 +201,8 @@ struct ClusterBoundaries {
         }
     }
 
-    /// Whether a cluster ends with a lone member that never stopped. If a later member has its name, we take it that the
-    /// old process is gone. The exception is another lone member with a new ID, which is just what a drill looks like.
+    /// Whether a cluster ends with a lone member that never stopped. If a later member has its name, we take it that
+    /// the old process is gone. The exception is another lone member with a new ID, which is what a drill looks like.
     private func mayRunUnseen(_ cluster: Int) -> Bool {
         lives(of: cluster).contains { life in
             let lastLane = life.lanes[life.lanes.count - 1]
@@ -260,8 +260,8 @@ struct ClusterBoundaries {
             let firstRevision = history.inheritance(of: definingLife(of: old))?.revision ?? .zero
             if firstRevision >= inheritance.revision { continue }
 
-            // Otherwise, it may be from this cluster or from any earlier one that reached the same revision. If we can't
-            // tell, we keep going, since the writes past that revision are lost either way.
+            // Otherwise, it may be from this cluster or from any earlier one that reached the same revision. If we
+            // can't tell, we keep going, since the writes past that revision are lost either way.
             let alternatives = remaining.filter { hasReached(inheritance.revision, $0) }
             if !alternatives.isEmpty { lost.isExact = false }
             guard hasReached(inheritance.revision, old) else { continue }

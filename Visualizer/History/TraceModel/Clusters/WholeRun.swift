@@ -9,8 +9,8 @@
 //     n1(3)                                    [ cluster 3 ][ down ]     a drill, whose name was already in use
 //     writes               |-- outage ----|
 //
-// We can only find the outage after joining. On its own, the old cluster ends with an ordinary shutdown, and the new one
-// begins with an ordinary election. Clusters exchange no messages, so all this relies on their wall clocks.
+// We can only find the outage after joining. On its own, the old cluster ends with an ordinary shutdown, and the new
+// one begins with an ordinary election. Clusters exchange no messages, so all this relies on their wall clocks.
 //
 // SHOWN BY   test_several_clusters.py
 // READ NEXT  TraceSources.swift

@@ -127,7 +127,7 @@ extension [Interval<Phase>] {
         return outages.filter { last.end - $0.start >= Self.longestShutdown || $0.start < lastStartup }
     }
 
-    /// When a member last came up. The final shutdown can't have begun before that, however quick the rest of the run was.
+    /// When a member last came up. The final shutdown can't have begun before that, even if the run ends soon after.
     private var lastStartupTime: Int64 {
         let startup = zip(self, dropFirst()).reversed().first { before, after in
             after.value.members.contains { $0.value.isUp && before.value.members[$0.key]?.isUp != true }
