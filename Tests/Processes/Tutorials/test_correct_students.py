@@ -6,12 +6,13 @@ To save time, most programs run only a few stages and random seeds. ETCD_BENCH=1
 import re
 
 import pytest
-from course import COURSE, examine, python_student, run, student
+from course import COURSE, examine, python_student, student
 from student_programs import BEGINNER, DESIGNS
 
 from harness.clients.go import go
 from harness.generated import check_generated
 from harness.servers import CHECKOUT, CHECKS_TIMING, IS_LONG, program, work_directory
+from harness.ui.visualizer import printed
 
 pytestmark = [pytest.mark.slow, pytest.mark.benchmark]
 
@@ -94,8 +95,7 @@ def test_the_solution_reaches_the_goals_in_the_pictures():
     for stage, command in zip(ALL_STAGES, diagram_commands, strict=True):
         # Seed 0 is the stage's goal, its basic scenario.
         examine(directory, "--stage", stage, "--seed", 0, check=True)
-        diagram = run(
-            program("visualizer"),
+        diagram = printed(
             *command.split(),
             "--details",
             "--from",
@@ -104,7 +104,6 @@ def test_the_solution_reaches_the_goals_in_the_pictures():
             "svg",
             "--title",
             f"The goal of stage {stage}",
-            check=True,
         )
         assert "no majority" not in diagram, f"the picture of stage {stage} doubts a correct election"
         check_generated(COURSE / f"pictures/{stage}.svg", diagram)

@@ -10,6 +10,7 @@ import itertools
 import os
 import runpy
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 
@@ -23,6 +24,11 @@ same_diagram = runpy.run_path(f"{CHECKOUT}/Tutorials/scripts/diagrams.py")["same
 def check_generated(path, text):
     """Fails unless the file contains this text. A relative path starts at the checkout."""
     file = Path(CHECKOUT, path)
+
+    # A browser shows nothing of an SVG that isn't well formed, for example because a hint ended up in it.
+    if file.suffix == ".svg":
+        ElementTree.fromstring(text)
+
     old = file.read_text() if file.exists() else ""
     if old == text or file.suffix == ".svg" and same_diagram(old, text):
         return
