@@ -83,6 +83,7 @@ def check_demo(demo, kinds):
 @pytest.mark.parametrize("demo", ["minority-leader", "joint-consensus"])
 def test_labels_do_not_collide_with_five_members(demo):
     check_demo(demo, ["election", "write", "replication"])
+    assert collisions(printed("demo", demo, "--diagram=timeline", "--format=svg")) == []
 
 
 @pytest.mark.prerelease

@@ -62,7 +62,7 @@ struct TimelineCluster {
 /// Why an acknowledged write isn't in the cluster that's in use at the end.
 enum WriteFate: Equatable {
     case lost
-    /// Its own cluster was still running, or ran later, so it may not be too late to get the write from there.
+    /// Its own cluster was still running or was set aside, so it may not be too late to get the write from there.
     case missing(fromCluster: Int)
 
     var label: String {
@@ -132,8 +132,8 @@ extension Timeline {
 
         // The flags say how the other clusters began, but not that they overlapped.
         let overlaps = clusters.filter { $0.number != subject.number }.compactMap(\.overlap)
-        boundary = ([subject.boundary].compactMap(\.self) + overlaps.suffix(Self.maxListedOverlaps)).joined(
-            separator: " ")
+        let sentences = [subject.boundary].compactMap(\.self) + overlaps.suffix(Self.maxListedOverlaps)
+        boundary = sentences.joined(separator: " ")
     }
 
     private static let maxListedOverlaps = 2

@@ -150,23 +150,24 @@ extension TimelineSlide {
 
     /// Draws a label whose left end is at `start`.
     mutating func drawLabel(_ label: BadgedLabel, at start: Point) {
+        // Graphviz rounds the font size down, and only places the left end of a text exactly where we ask.
+        func drawnWidth(_ text: String) -> Double { Typography.width(text, size: Double(Int(fontSize))) }
+
+        let text = label.text + label.remark
         var badgesX = start.x
         var textX = start.x + badgesWidth(label.numbers)
-        let text = label.text + label.remark
         if label.isFlipped {
             badgesX = start.x + textWidth(text) * SlideFont.widthFactor + Self.gapAfterFlippedText
-            textX = badgesX - Self.gapAfterBadge - textWidth(text)
+            textX = badgesX - Self.gapAfterFlippedText - drawnWidth(text)
         }
 
         if label.isStruckOut, !label.text.isEmpty {
-            // A renderer's font may be narrower than ours, so the remark is placed by itself, clear of the line.
-            let line = textX...(textX + textWidth(label.text))
+            // The remark is placed by itself, so that it's clear of the line even in a narrower font.
+            let line = textX...(textX + drawnWidth(label.text))
+            let remarkStart = Point(line.upperBound + drawnWidth(" "), start.y)
             write(label.text, at: Point(textX, start.y), label.textColor)
             drawBox(line, y: start.y + Self.strikeOffset * fontSize, height: 0.6, BoxStyle(fill: label.textColor))
-            write(
-                String(label.remark.dropFirst()), at: Point(line.upperBound + textWidth(" "), start.y), label.textColor)
-        } else if label.isFlipped {
-            write(text, at: Point(badgesX - Self.gapAfterBadge, start.y), label.textColor, .right)
+            write(String(label.remark.dropFirst()), at: remarkStart, label.textColor)
         } else {
             write(text, at: Point(textX, start.y), label.textColor)
         }

@@ -170,7 +170,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         case .figure: (nil, "leave out the title and captions")
         case .predict: (nil, "have a replay's viewer predict each vote and commit")
         case .redact: (nil, "replace keys and values with numbers")
-        case .cluster: ("N", "after a restore, use this cluster instead of the latest")
+        case .cluster: ("N", "after a restore, use only this cluster")
         case .episode: ("N", "draw the episode with this number on the timeline")
         case .lecture: (nil, "a space-time diagram with Raft's message names (as text, a ladder)")
         case .details: (nil, "every step or event, or a request's latency breakdown")
