@@ -102,8 +102,11 @@ struct ClusterStart {
     /// Whether the logs leave it open that this is a drill: an older cluster with other members isn't seen to stop.
     var mayBeDrill: Bool {
         guard traced == nil else { return false }
-        return leftBehind.contains { old in
-            old.isRunning && !evidence.clusters[old.cluster].runs.members.contains(where: runs.members.contains)
+
+        // Members that were themselves just restored are more likely part of the same, botched, recovery.
+        let running = leftBehind.filter { $0.isRunning && $0.origin != .restored }
+        return running.contains { old in
+            !evidence.clusters[old.cluster].runs.members.contains(where: runs.members.contains)
         }
     }
 
