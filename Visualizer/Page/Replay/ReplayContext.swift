@@ -1,8 +1,8 @@
 // ReplayContext.swift: translates a history's events, members and timestamps into the numbers that the page uses.
 //
 // A `CausalHistory` identifies events by index and members by ID. The replay page numbers the events it shows as
-// consecutive steps, refers to members by their column, and measures time from the first step. Everything that collects
-// data for the page (Recording.swift) shares one `ReplayContext`, so that their numbers agree.
+// consecutive steps, refers to members by their column, and measures time from the start of its timeline. Everything
+// that collects data for the page (Recording.swift) shares one `ReplayContext`, so that their numbers agree.
 //
 // READ NEXT  MemberFacts.swift
 
@@ -52,7 +52,7 @@ struct ReplayContext: Sendable {
     /// The position of a member from left to right, or -1 if the traces know nothing about it.
     func column(of member: MemberID) -> Int { columns[member] ?? -1 }
 
-    /// An event's time in microseconds since the first step. If the trace has no timestamps, this is a logical time:
+    /// An event's time in microseconds since the timeline began. Without timestamps, this is a logical time:
     /// the length of the longest causal chain that leads to the event.
     func time(of event: Int) -> Int64 { time(at: history.moment(of: event)) }
 

@@ -4,7 +4,7 @@
 //     lease …7a01         [ TTL 5 s  .   .   .     ] expired after 9 s
 //
 // A lane is a name followed by bars along the time axis. A member's bars show its role, and are outlined in red while
-// it has a fault. The extra lanes further down show leases, locks, watches and keys. Each bar gets the longest of its
+// it has a fault. The extra lanes show clusters, leases, locks, watches and keys. Each bar gets the longest of its
 // labels that fits. All lengths are in points.
 //
 // READ NEXT  TimelineTraffic.swift
