@@ -109,7 +109,7 @@ extension Evidence {
     // MARK: - Directories
 
     private mutating func readDirectory(_ path: String, shownAs displayName: String, depth: Int) throws {
-        if let directory = [joinPath(path, "member"), path].first(where: Self.isMemberDirectory) {
+        if case .dataDirectory(let directory) = SourceKind(of: path) {
             let database = joinPath(directory, "snap/db")
             stores.append(try StoredData(database: database, memberDirectory: directory, file: displayName))
             return
@@ -118,13 +118,6 @@ extension Evidence {
             if name.hasPrefix(".") || Self.ignoredSuffixes.contains(where: name.hasSuffix) { continue }
             read(joinPath(path, name), shownAs: joinPath(displayName, name), depth: depth + 1)
         }
-    }
-
-    /// Either a database or a write-ahead log (WAL) is enough, since the incident may have destroyed the other.
-    private static func isMemberDirectory(_ path: String) -> Bool {
-        if exists(joinPath(path, "snap/db")) { return true }
-        guard let names = try? disk.list(joinPath(path, "wal")) else { return false }
-        return names.contains { $0.hasSuffix(".wal") }
     }
 
     // MARK: - Archives
@@ -193,7 +186,7 @@ extension Evidence {
             }
         }
 
-        if try Self.hasBoltHeader(path) || path.hasSuffix(".db") {
+        if SourceKind(of: path) == .database {
             stores.append(try StoredData(database: path, memberDirectory: nil, file: displayName))
             return
         }
@@ -205,16 +198,6 @@ extension Evidence {
             text = decompressed.slice()
         }
         readText(text, file: displayName)
-    }
-
-    /// The magic number of bbolt, etcd's database format. It follows the first page's header.
-    private static let boltMagic: ByteSlice = [0xED, 0xDA, 0x0C, 0xED]
-    private static let boltMagicOffset = 16
-
-    private static func hasBoltHeader(_ path: String) throws -> Bool {
-        var header = ByteBuffer()
-        _ = try disk.open(path, .reading).read(boltMagicOffset + boltMagic.count, at: 0, into: &header)
-        return header.view.find(boltMagic.view) == boltMagicOffset
     }
 
     private mutating func readText(_ text: ByteSlice, file: String) {
