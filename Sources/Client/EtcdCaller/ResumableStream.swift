@@ -29,6 +29,8 @@ package class ResumableStream: GRPCClientHandler {
     let client: EtcdCaller
     /// Called each time the stream has broken and will be opened again.
     package var interrupted: (() -> Void)?
+    /// Why the stream last broke.
+    private(set) var lastFailure: GRPCStatus?
     private let path: String
     /// More header fields for each attempt.
     private let fields: [(String, String)]
@@ -47,9 +49,10 @@ package class ResumableStream: GRPCClientHandler {
     /// Whether the stream has been canceled or has failed for good.
     private var hasEnded = false
 
-    init(_ path: String, of client: EtcdCaller, fields: [(String, String)] = []) {
+    /// With `requiresLeader`, a member that has no leader ends the stream, so that we try another instead of waiting.
+    init(_ path: String, of client: EtcdCaller, fields: [(String, String)] = [], requiresLeader: Bool = true) {
         self.path = path
-        self.fields = fields
+        self.fields = requiresLeader ? fields + [("hasleader", "true")] : fields
         self.client = client
     }
 
@@ -73,7 +76,7 @@ package class ResumableStream: GRPCClientHandler {
             guard !hasEnded, self.call == nil else { return }
             if let failure { return retry(after: failure) }
             let call = client.channel.call(
-                path, metadata: client.metadata(fields + [("hasleader", "true")]), waitsForReady: true, handler: self)
+                path, metadata: client.metadata(fields), waitsForReady: true, handler: self)
             self.call = call
 
             // A call that has already ended at this point means that the client was closed.
@@ -118,6 +121,7 @@ package class ResumableStream: GRPCClientHandler {
         retryTimer.action = { [self] in open() }
         client.loop.deadlines.arm(retryTimer, after: backoff.next())
         client.retryObserver?(path, status)
+        lastFailure = status
         interrupted?()
     }
 

@@ -20,7 +20,7 @@
 // compaction. The caller then has to read all keys and start a new watch from there.
 //
 // SHOWN BY  EtcdCallerTests
-// READ NEXT  LeaseKeeper.swift
+// READ NEXT  PastEvents.swift
 
 internal import Bytes
 package import EtcdAPI
@@ -34,10 +34,10 @@ extension EtcdCaller {
     /// only called while the event loop runs. A proxy passes the token of its own client in `fields`.
     @discardableResult
     package func watch(
-        _ request: WatchCreateRequest, fields: [(String, String)] = [],
+        _ request: WatchCreateRequest, fields: [(String, String)] = [], requiresLeader: Bool = true,
         received: @escaping (Result<WatchResponse, GRPCStatus>) -> Void
     ) -> Watcher {
-        let watcher = Watcher(request, of: self, fields: fields, report: received)
+        let watcher = Watcher(request, of: self, fields: fields, requiresLeader: requiresLeader, report: received)
         watcher.open()
         return watcher
     }
@@ -54,12 +54,12 @@ package final class Watcher: ResumableStream {
     private var fragments: [Event] = []
 
     fileprivate init(
-        _ request: WatchCreateRequest, of client: EtcdCaller, fields: [(String, String)],
+        _ request: WatchCreateRequest, of client: EtcdCaller, fields: [(String, String)], requiresLeader: Bool,
         report: @escaping (Result<WatchResponse, GRPCStatus>) -> Void
     ) {
         self.request = request
         self.report = report
-        super.init("/etcdserverpb.Watch/Watch", of: client, fields: fields)
+        super.init("/etcdserverpb.Watch/Watch", of: client, fields: fields, requiresLeader: requiresLeader)
     }
 
     /// The first revision whose events were not reported yet. Zero until a watch from "now" was created.

@@ -57,7 +57,7 @@ package struct SavedDatabase {
     private static let blockBytes = 512
 
     /// Whether a file of this size ends with a checksum.
-    static func hasDigest(fileSize: Int) -> Bool { fileSize % blockBytes == digestBytes }
+    package static func hasDigest(fileSize: Int) -> Bool { fileSize % blockBytes == digestBytes }
 
     /// Whether a file is a member's own database, which never has a checksum, rather than some kind of backup.
     private static func isInDataDirectory(_ path: String) -> Bool { path.hasSuffix("snap/db") }
@@ -99,6 +99,23 @@ package struct SavedDatabase {
                 "invalid database", hint: "\(path), \(error.reason).\n\(Self.corruptionAdvice(for: path))",
                 underlyingError: Fault.invalidFile(error))
         }
+    }
+
+    /// Opens and checks a snapshot, a `db` file or the database in a data directory. `progress` gets the fraction of
+    /// the file whose checksum has been computed.
+    package static func verified(
+        at path: String, progress: (Double) -> Void = { _ in }
+    ) throws(CommandFailure) -> SavedDatabase {
+        let databases = ["member/snap/db", "snap/db"].map { joinPath(path, $0) }
+        let saved = try SavedDatabase(databases.first { (try? FileSystem().status(of: $0)) != nil } ?? path)
+        if saved.isInDataDirectory {
+            try saved.checkTree()
+        } else {
+            try saved.checkEnding(progress: progress)
+            try saved.checkTree()
+            saved.warnIfChecksumIsMissing()
+        }
+        return saved
     }
 
     /// Opens the file for reading. Throws if a server uses it.
@@ -181,14 +198,14 @@ package struct SavedDatabase {
     }
 
     /// Throws unless the file ends with a checksum that matches, or with the last page of a database.
-    package func checkEnding() throws(CommandFailure) {
+    package func checkEnding(progress: (Double) -> Void = { _ in }) throws(CommandFailure) {
         if isPlainDatabase { return }
         guard let digest else {
             throw CommandFailure(
                 "sha256 checksum not found [bytes: \(mapping.count)]", hint: unexpectedSizeAdvice,
                 underlyingError: Fault.unexpectedSize)
         }
-        let computed = Digest.sha256.of(mapping[0..<(mapping.count - digest.count)])
+        let computed = checksum(ofFirst: mapping.count - digest.count, progress: progress)
         guard computed == digest else {
             // Print the checksums the way Go prints a byte slice, such as [12 255 7].
             func list(_ bytes: ByteSlice) -> String {
@@ -199,6 +216,16 @@ package struct SavedDatabase {
                 hint: "The file has changed since it was saved, or it is incomplete. " + Self.lastResort,
                 underlyingError: Fault.checksumMismatch)
         }
+    }
+
+    private func checksum(ofFirst length: Int, progress: (Double) -> Void) -> ByteSlice {
+        let chunkBytes = 16 << 20
+        var running = RunningDigest(.sha256)
+        for start in stride(from: 0, to: length, by: chunkBytes) {
+            progress(Double(start) / Double(length))
+            running.update(mapping[start..<min(start + chunkBytes, length)])
+        }
+        return running.finish()
     }
 
     /// Checks the B+tree's structure, and throws an error that lists the problems.

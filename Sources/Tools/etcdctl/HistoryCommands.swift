@@ -46,11 +46,6 @@ let historyCommands = [
 
 // MARK: - history
 
-/// The pause between progress requests while we replay a deleted key's history.
-private let progressPollNanoseconds: UInt64 = 100_000_000
-/// How many progress notifications without any events it takes to conclude that there are none.
-private let maxProgressPolls = 5
-
 /// Prints each surviving version of a key, oldest first, as a diff against the one before.
 private func history(_ invocation: Invocation) throws(CommandFailure) {
     let key = ShellWords.bytes(try name(invocation, "history command needs a key as its argument"))
@@ -80,91 +75,23 @@ private func history(_ invocation: Invocation) throws(CommandFailure) {
 }
 
 /// Returns a key's events since the last compaction, and that compaction's revision (zero if there was none).
-///
-/// A watch from an early revision replays past events, but we have to know when to stop. If the key exists, we stop at
-/// its latest revision. If it was deleted, we request a progress notification, which the member sends once the watch
-/// has caught up. Before 3.5.8, though, etcd sends it immediately. So we watch again from the last event we received,
-/// until nothing new turns up:
-///
-///     watch from 1    events 2, 3    progress       Is 3 the last one?
-///     watch from 3    events 3, 5    progress       No. Is it 5?
-///     watch from 5    event 5        progress       Yes.
 private func allEvents(
     of key: ByteSlice, _ connection: Connection
 ) throws(CommandFailure) -> (compacted: Revision, events: [Event]) {
+    // If the key exists, we know the revision of its last change.
     let current = try connection.call(RangeRequest(key: key))
-    let newest = current.kvs.first?.modRevision
+    let end = current.kvs.first.map { ReplayEnd.change(at: $0.modRevision) } ?? .revision(current.header?.revision ?? 1)
+
+    // Start at the first revision. If that has been compacted, start over from the oldest one that still exists.
     var compacted = Revision.zero
-    var start: Revision = 1
-    var events: [Event] = []
     while true {
-        if let newest, start > newest { break }
-        let (oldest, replayed) = try replayEvents(key, from: start, current, connection.client)
-        if let oldest {
-            // Watch again from the oldest revision that still exists.
-            compacted = oldest
-            start = oldest
-            events = []
-            continue
-        }
-
-        // Each repeated watch begins with the last event we already have, so skip that one. We're done once a watch
-        // finds nothing newer or reaches the key's current version.
-        let startsWithDuplicate = replayed.first?.kv?.modRevision == events.last?.kv?.modRevision
-        events += replayed.dropFirst(startsWithDuplicate ? 1 : 0)
-        guard let last = replayed.last?.kv?.modRevision, last != start, last != newest else { break }
-        start = last
-    }
-    return (compacted, events)
-}
-
-/// Collects events from `start` until the watch reaches the key's current version or reports that it has caught up. If
-/// `start` has been compacted, it returns the oldest available revision instead.
-private func replayEvents(
-    _ key: ByteSlice, from start: Revision, _ current: RangeResponse, _ client: EtcdCaller
-) throws(CommandFailure) -> (oldest: Revision?, events: [Event]) {
-    let responses = Inbox<Result<WatchResponse, GRPCStatus>>(of: client)
-    let watcher = client.watch(WatchCreateRequest(key: key, startRevision: start)) { responses.put($0) }
-    let progressTimer = Deadline()
-    progressTimer.action = {
-        // etcd doesn't create watchers while it's reading past events. So we wait for a throwaway watcher to be
-        // created, which means any such read has finished, and only then request progress.
-        var probe: Watcher?
-        probe = client.watch(WatchCreateRequest(key: key)) { _ in
-            probe?.cancel()
-            watcher.requestProgress()
-            client.loop.deadlines.arm(progressTimer, after: progressPollNanoseconds)
-        }
-    }
-
-    // We only need progress notifications for a deleted key. Otherwise its current revision tells us when to stop.
-    if current.kvs.isEmpty { client.loop.deadlines.arm(progressTimer, after: 0) }
-    defer {
-        client.loop.deadlines.cancel(progressTimer)
-        watcher.cancel()
-    }
-    var events: [Event] = []
-    var notifications = 0
-    while true {
-        switch responses.next() {
-        case .failure(let status):
-            guard let oldest = watcher.lastResponse?.compactRevision, oldest > .zero else {
-                throw CommandFailure(status)
-            }
-            return (oldest, [])
-        case .success(let response) where !response.events.isEmpty:
-            events += response.events
-            guard let newest = current.kvs.first?.modRevision, let last = events.last?.kv?.modRevision else { continue }
-            if last >= newest { return (nil, events) }
-        case .success(let response):
-            // A follower may not have the latest revision yet.
-            let isCurrent = (response.header?.revision ?? .zero) >= (current.header?.revision ?? .zero)
-            guard !response.created, isCurrent else { continue }
-            notifications += 1
-            // etcd may take 0.1 seconds to start replaying, so poll several times before concluding there are no
-            // events.
-            if !events.isEmpty || notifications == maxProgressPolls { return (nil, events) }
-        }
+        var events: [Event] = []
+        let request = WatchCreateRequest(key: key, startRevision: max(1, compacted))
+        do {
+            let compaction = try connection.client.replay(request, through: end) { events.append($0) }
+            guard let compaction else { return (compacted, events) }
+            compacted = compaction
+        } catch { throw CommandFailure(error) }
     }
 }
 

@@ -16,11 +16,8 @@
 import Backend
 import Bytes
 import CommandTree
-import Disk
 import EtcdAPI
 package import EtcdCaller
-import EventLoop
-import Files
 import GRPC
 import Identifiers
 import MVCC
@@ -72,8 +69,6 @@ package struct KeyHistory {
     /// How many to load after them, since a later Kubernetes Event may identify a writer.
     private static let contextAfter = 100
 
-    private static let watchTimeoutNanoseconds: UInt64 = 60_000_000_000
-
     /// Decodes the changes into writes, oldest first. Drops the oldest changes if the objects take too much memory.
     mutating func decode() -> [Write] {
         var newestFirst: [Write] = []
@@ -123,16 +118,8 @@ package struct KeyHistory {
 
     /// Reads a snapshot, a `db` file or a stopped member's data directory.
     package init(path: String, around wanted: ClosedRange<Int>?) throws(StoryError) {
-        let databases = ["member/snap/db", "snap/db"].map { joinPath(path, $0) }
         do {
-            let databasePath = databases.first { (try? FileSystem().status(of: $0)) != nil } ?? path
-            let saved = try SavedDatabase(databasePath)
-            if databasePath == path {
-                try saved.verify()
-                saved.warnIfChecksumIsMissing()
-            } else {
-                try saved.checkTree()
-            }
+            let saved = try SavedDatabase.verified(at: path)
             try read(saved.backend(), around: wanted)
             withExtendedLifetime(saved) {}
         } catch let failure as CommandFailure {
@@ -141,23 +128,14 @@ package struct KeyHistory {
     }
 
     private mutating func read(_ backend: borrowing Backend, around wanted: ClosedRange<Int>?) throws {
-        let compaction = try backend.get("scheduledCompactRev", in: .meta).flatMap(StoredKey.init)
-        compactedRevision = Self.clamped(compaction?.revision.main ?? .zero)
-
-        // The first pass only finds the newest revision, which we need in order to choose a range.
-        newestRevision = max(1, compactedRevision)
-        let start = KeyRevision(main: .zero, sub: 0)
-        var cursor = try History(of: backend, from: start)
-        while cursor.isValid {
-            newestRevision = max(newestRevision, Self.clamped(cursor.stored.revision.main))
-            try cursor.next()
-        }
+        compactedRevision = Self.clamped(try Store.storedCompaction(in: backend))
+        newestRevision = Self.clamped(try Store.storedRevision(in: backend))
         let lastRevision = chooseRevisions(around: wanted)
 
-        // The second pass collects the changes. A record doesn't include the value it replaced, so we start from the
-        // beginning and remember where each key was last written.
+        // A record doesn't include the value it replaced, so we start from the beginning and remember where each key
+        // was last written.
         var latestRecords: [ByteSlice: KeyRevision] = [:]
-        cursor = try History(of: backend, from: start)
+        var cursor = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
         while cursor.isValid {
             let revision = Self.clamped(cursor.stored.revision.main)
             if revision > lastRevision { break }
@@ -215,37 +193,15 @@ package struct KeyHistory {
     /// Adds the changes from a watch on all keys. Returns nil once it reaches `last`, or the compaction revision if the
     /// server canceled the watch because the changes are gone.
     private mutating func watch(_ client: EtcdCaller, from start: Int, through last: Int) throws(GRPCStatus) -> Int? {
-        let responses = Inbox<Result<WatchResponse, GRPCStatus>>(of: client)
         let request = WatchCreateRequest(
             key: [0], rangeEnd: [0], startRevision: Revision(rawValue: Int64(start)), prevKV: true, fragment: true)
-        let watcher = client.watch(request) { responses.put($0) }
-        let idleTimer = Timer(on: client.loop) {
-            responses.put(.failure(GRPCStatus(.deadlineExceeded, "the watch has been silent for a minute")))
+        let compaction = try client.replay(request, through: .change(at: Revision(rawValue: Int64(last)))) { event in
+            guard let keyValue = event.kv else { return }
+            let value = event.type == .delete ? nil : keyValue.value
+            let previous = event.prevKV.map { PreviousValue(value: $0.value, revision: Self.clamped($0.modRevision)) }
+            let revision = Self.clamped(keyValue.modRevision)
+            add(Change(revision: revision, key: keyValue.key, value: value, previous: previous))
         }
-        defer {
-            idleTimer.stop()
-            watcher.cancel()
-        }
-
-        while true {
-            idleTimer.start(after: Self.watchTimeoutNanoseconds)
-            let response = responses.next()
-            if let compaction = watcher.lastResponse?.compactRevision, compaction > .zero {
-                return Self.clamped(compaction)
-            }
-
-            var revision = 0
-            for event in try response.get().events {
-                guard let keyValue = event.kv else { continue }
-                revision = Self.clamped(keyValue.modRevision)
-                if revision > last { break }
-                let value = event.type == .delete ? nil : keyValue.value
-                let previous = event.prevKV.map {
-                    PreviousValue(value: $0.value, revision: Self.clamped($0.modRevision))
-                }
-                add(Change(revision: revision, key: keyValue.key, value: value, previous: previous))
-            }
-            if revision >= last { return nil }
-        }
+        return compaction.map(Self.clamped)
     }
 }

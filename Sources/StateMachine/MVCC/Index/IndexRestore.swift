@@ -138,8 +138,13 @@ extension Store {
     package static func storedRevision(in backend: borrowing Backend) throws(BoltError) -> Revision {
         var cursor = try backend.tree(.key).cursor()
         let newest = try cursor.last() ? StoredKey(cursor.key)?.revision.main : nil
-        let compacted = try backend.get(Compaction.scheduledMark, in: .meta).flatMap { StoredKey($0)?.revision.main }
-        return max(newest ?? 1, compacted ?? 1)
+        let compacted = try storedCompaction(in: backend)
+        return max(newest ?? 1, compacted)
+    }
+
+    /// Returns the revision of a database's last compaction, finished or not, or 0 if there was none.
+    package static func storedCompaction(in backend: borrowing Backend) throws(BoltError) -> Revision {
+        try backend.get(Compaction.scheduledMark, in: .meta).flatMap { StoredKey($0)?.revision.main } ?? .zero
     }
 
     /// Bumps a restored database's revision by `amount` (`--bump-revision`) and returns the new revision.
