@@ -22,6 +22,8 @@
 //
 // READ NEXT  ScenarioCommands.swift
 
+import Bytes
+import EtcdAPI
 package import Identifiers
 import Member
 import Protobuf
@@ -159,6 +161,17 @@ package final class Scenario {
         case .elect(let name): try elect(name, in: cluster)
         case .put(let name, let key, let value): cluster.put(at: try id(name), key: key, value: value)
         case .read(let name, let key): cluster.read(at: try id(name), key: key)
+        case .get(let name, let key, let revision):
+            let request = RangeRequest(key: ByteSlice(utf8: key), revision: Revision(rawValue: Int64(revision)))
+            try call(.range, request, at: name, in: cluster)
+        case .txn(let name, let puts):
+            let requests = puts.map { PutRequest(key: ByteSlice(utf8: $0.key), value: ByteSlice(utf8: $0.value)) }
+            let operations = requests.map { RequestOp(request: .requestPut($0)) }
+            try call(.txn, TxnRequest(success: operations), at: name, in: cluster)
+        case .delete(let name, let key):
+            try call(.deleteRange, DeleteRangeRequest(key: ByteSlice(utf8: key)), at: name, in: cluster)
+        case .compact(let name, let revision):
+            try call(.compact, CompactionRequest(revision: Revision(rawValue: Int64(revision))), at: name, in: cluster)
         case .transfer(let from, let to): cluster.operate(try id(from), .transferLeadership(to: try id(to)))
         case .change(let name, let changes, let transition):
             try changeMembership(at: name, changes, transition, in: cluster)
@@ -166,6 +179,15 @@ package final class Scenario {
             // An empty change asks Raft to leave the joint configuration.
             cluster.operate(try id(name), .proposeChange(.several(ConfChangeV2())))
         default: try executeFault(action, in: cluster)
+        }
+    }
+
+    /// Sends a request as an external client (ExternalClients.swift). The transcript only shows its reply if it fails.
+    private func call(
+        _ method: Member.Method, _ request: some WireMessage, at name: String, in cluster: Cluster
+    ) throws(Failure) {
+        _ = cluster.call(method, request.encoded(), at: try id(name)) { [unowned self] reply in
+            if case .error(let reason) = reply { recordEvent("the client of \(name) receives an error: \(reason)") }
         }
     }
 

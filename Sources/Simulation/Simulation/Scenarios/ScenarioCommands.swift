@@ -26,6 +26,9 @@
 //     elect A | campaign A            A starts an election: wait until it leads | do not wait
 //     put A K=V                       a client sends a put to A
 //     read A K                        a client sends a linearizable read to A (ReadIndex, thesis 6.4)
+//     get A K at N                    a client asks A for the value that K had at revision N
+//     txn A K=V K=V ...               a client sends A a transaction with these puts
+//     delete A K | compact A N        a client asks A to delete K | to discard the revisions before N
 //     partition A | B C               cut the links between the groups
 //     cut A -> B | heal               cut the link in one direction | restore all links
 //     lose N TYPE [A -> B]            drop the next N messages of this type (app, vote, ...)
@@ -98,6 +101,17 @@ package struct ScenarioCommand: Hashable, Sendable {
         }
     }
 
+    /// One argument of the `txn` command, such as `x=1`.
+    package struct Put: Hashable, Sendable {
+        let key: String
+        let value: String
+
+        package init(_ key: String, _ value: String) {
+            self.key = key
+            self.value = value
+        }
+    }
+
     /// The commands listed at the top of this file. Strings are member names, unless their label or comment says
     /// otherwise.
     package enum Action: Hashable, Sendable {
@@ -112,6 +126,10 @@ package struct ScenarioCommand: Hashable, Sendable {
         case campaign(String)
         case put(at: String, key: String, value: String)
         case read(at: String, key: String)
+        case get(at: String, key: String, revision: Int)
+        case txn(at: String, [Put])
+        case delete(at: String, key: String)
+        case compact(at: String, revision: Int)
         case partition([[String]])
         case cut(from: String, to: String)
         case heal

@@ -138,8 +138,15 @@ private struct ScenarioParser {
         case "run": return .run(try readNumber("a number of milliseconds"))
         case "elect": return .elect(try readWord("a member"))
         case "campaign": return .campaign(try readWord("a member"))
-        case "put": return try readPut()
+        case "put":
+            let member = try readWord("a member")
+            let put = try readPut()
+            return .put(at: member, key: put.key, value: put.value)
         case "read": return .read(at: try readWord("a member"), key: try readWord("a key"))
+        case "get": return try readGet()
+        case "txn": return try readTransaction()
+        case "delete": return .delete(at: try readWord("a member"), key: try readWord("a key"))
+        case "compact": return .compact(at: try readWord("a member"), revision: try readNumber("a revision"))
         case "partition": return try readPartition()
         case "cut":
             let (from, to) = try readLink()
@@ -171,11 +178,25 @@ private struct ScenarioParser {
         return .members(names)
     }
 
-    private mutating func readPut() throws(ScenarioError) -> ScenarioCommand.Action {
-        let member = try readWord("a member")
+    private mutating func readPut() throws(ScenarioError) -> ScenarioCommand.Put {
         let word = try readWord("KEY=VALUE")
         guard let (key, value) = splitKeyValue(word) else { throw syntaxError("`\(word)` is not KEY=VALUE") }
-        return .put(at: member, key: key, value: value)
+        return ScenarioCommand.Put(key, value)
+    }
+
+    /// Reads the arguments of `get A K at N`.
+    private mutating func readGet() throws(ScenarioError) -> ScenarioCommand.Action {
+        let member = try readWord("a member")
+        let key = try readWord("a key")
+        try readLiteral("at")
+        return .get(at: member, key: key, revision: try readNumber("a revision"))
+    }
+
+    private mutating func readTransaction() throws(ScenarioError) -> ScenarioCommand.Action {
+        let member = try readWord("a member")
+        var puts = [try readPut()]
+        while !words.isEmpty { puts.append(try readPut()) }
+        return .txn(at: member, puts)
     }
 
     private mutating func readPartition() throws(ScenarioError) -> ScenarioCommand.Action {
