@@ -426,7 +426,8 @@ let visualizer: [Target] = [
         dependencies: [
             "Backend", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText",
             "GzipCoding", "HTTP", "Identifiers", "JSON", "KnownMessages", "MVCC", "MemberStorage", "Membership",
-            "OfflineData", "Protobuf", "RaftMessages", "StateMachine", "TLS", "Trace", "TraceModel", "WriteAheadLog",
+            "OfflineData", "Protobuf", "RaftMessages", "StateMachine", "TLS", "ToolConnection", "Trace", "TraceModel",
+            "WriteAheadLog",
         ]),
     module(
         "Visualizer/Incidents/Diagnosis",
@@ -435,15 +436,16 @@ let visualizer: [Target] = [
     module(
         "Visualizer/Kubernetes/KubernetesStory",
         dependencies: [
-            "Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EmbeddedFiles", "EtcdAPI", "EtcdCaller",
-            "EventLoop", "Files", "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Prompts",
+            "Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EmbeddedFiles", "EtcdAPI", "EtcdCaller", "Files",
+            "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Prompts",
             "Protobuf", "Replay", "Trace", "TraceModel",
         ], exclude: ["Files"], settings: [neverOptimized]),
     executable(
         "Visualizer/Tools/visualizer",
         dependencies: [
             "Bytes", "CommandTree", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Files",
-            "Graphviz", "Identifiers", "KnownMessages", "KubernetesStory", "ProjectVersion", "Prompts", "Replay",
+            "Graphviz", "Identifiers", "KnownMessages", "KubernetesStory", "OfflineData", "ProjectVersion", "Prompts",
+            "Replay",
             "Simulation", "StorageMap", "TLAExport", "TLS", "Trace", "TraceModel",
         ], settings: [neverOptimized]),
 ]

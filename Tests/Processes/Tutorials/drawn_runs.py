@@ -321,7 +321,7 @@ class Cluster:
         """Compares each key's current value in the mvcc diagram with the last one that a client wrote or read."""
         for key, value in list(self.final_values().items())[-MAX_KEYS:]:
             diagram = self.draw("mvcc", key)
-            current = re.match(rf"`{re.escape(key)}` .*is (?:`(.*)`|deleted) now", diagram)
+            current = re.match(rf"`{re.escape(key)}` .*(?:is `(.*)` now|was deleted at)", diagram)
             if current and not (current[1] and is_shown_as(value, current[1])):
                 yield f"a client last saw {key} = {value}, but:\n{diagram}"
 

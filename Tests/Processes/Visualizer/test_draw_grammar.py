@@ -123,7 +123,8 @@ def test_draw_lists_the_same_options_without_a_cluster(name):
         assert flags, f"the help lists no options:\n{text}"
         return flags
 
-    assert options(PlaygroundCLI("empty").run(f"draw {name} --help")) == options(printed(name, "-h")) - {"--from"}
+    without_sources = options(printed(name, "-h")) - {"--from", "--endpoints"}
+    assert options(PlaygroundCLI("empty").run(f"draw {name} --help")) == without_sources
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ import pytest
 from label_collisions import collisions
 from piped_prompt import Prompt, flat
 from plain_pictures import hints_in, words_in
+from revision_table import marked_notes
 
 from harness.servers import CHECKOUT, work_directory
 from harness.ui.visualizer import demos, printed, visualizer
@@ -84,6 +85,23 @@ def check_demo(demo, kinds):
 def test_labels_do_not_collide_with_five_members(demo):
     check_demo(demo, ["election", "write", "replication"])
     assert collisions(printed("demo", demo, "--diagram=timeline", "--format=svg")) == []
+
+
+def test_the_table_of_revisions_explains_itself():
+    check_demo("revisions", ["mvcc"])
+    marks, notes = marked_notes(printed("demo", "revisions"))
+    assert marks == notes == [1, 2, 3, 4, 5]
+
+    words = words_in(printed("demo", "revisions", "--format=svg"))
+    for label in (
+        "current value",
+        "older value",
+        "tombstone",
+        "compacted away",
+        "readable from revision 4",
+        "read failed",
+    ):
+        assert label in words
 
 
 @pytest.mark.prerelease

@@ -15,6 +15,7 @@ import time
 import pytest
 from piped_prompt import Prompt, flat
 from plain_pictures import hints_in, words_in
+from revision_table import cells
 from timeline_rows import parse
 
 from harness.api import pb
@@ -183,7 +184,7 @@ def test_a_restore_starts_a_second_cluster(tool):
     old_timeline = run.check_is_consistent("--cluster=1")
     assert boundary in old_timeline and "color red" not in old_timeline, old_timeline
     revisions = run.draw("mvcc", "--cluster=1")
-    assert "is `yellow` at revision" in revisions and not re.search(r"\bred\b", revisions), revisions
+    assert "was set to `yellow` at revision" in revisions and not re.search(r"\bred\b", revisions), revisions
     assert "this run has 2 clusters" in visualizer("timeline", run.traces, "--cluster=3", status=1).stderr
 
     # An export has one cluster, and can be drawn by itself.
@@ -464,7 +465,60 @@ def test_a_member_that_is_restored_by_mistake_does_not_hide_the_running_cluster(
     assert "cluster 1 of 2" in run.draw("mvcc") and "`green` now" in run.draw("mvcc")
     timeline = run.draw("timeline")
     assert "which found no leader. The old one carried on." in timeline and "lost" not in timeline, timeline
-    assert "--cluster 1" in visualizer("mvcc", run.traces, "--cluster=2", status=1).stderr
+    assert "--cluster 1" in visualizer("write", run.traces, "--cluster=2", status=1).stderr
+    assert run.draw("mvcc", "--cluster=2").startswith("`color` was inherited with the value `blue`.")
+
+
+@pytest.mark.parametrize("flags", [[], ["--bump-revision=1000000000", "--mark-compacted"]], ids=["plain", "bumped"])
+def test_restored_keys_are_marked_as_inherited(flags):
+    run = Run(size=1)
+    member = run.members[0]
+    for key in b"size", b"gone":
+        member.ask("Put", pb.PutRequest(key=key, value=b"big"))
+    member.ask("DeleteRange", pb.DeleteRangeRequest(key=b"gone"))
+    run.put("blue")
+    backup, revision = run.back_up()
+    revision += 1_000_000_000 if flags else 0
+    run.put("green")
+    run.stop()
+    old_traces = set(run.traces.iterdir())
+
+    def table(*sources):
+        text = printed("mvcc", *sources)
+        assert "green" not in text and "gone" not in text, text
+        return cells(text), text.count("inherited")
+
+    # The restored cluster hasn't done anything yet. Its own trace doesn't even have the names of the keys.
+    run.restore(backup, flags=flags)
+    run.start()
+    run.stop()
+    assert table(run.traces) == ({revision: {"color": "blue", "size": "big"}}, 3)
+    assert table(*set(run.traces.glob("*.ndjson")) - old_traces)[0] == {revision: {}}
+
+    run.start()
+    run.put("red")
+    run.stop()
+    assert run.draw("mvcc").startswith("`color` was `blue`, and is `red` now.")
+    assert table(run.traces)[0][revision + 1] == {"color": "red", "size": "big"}
+    own_table, _ = table(*set(run.traces.glob("*.ndjson")) - old_traces)
+    assert own_table == {revision: {"color": "?"}, revision + 1: {"color": "red"}}
+
+
+def test_keys_are_not_inherited_from_a_cluster_that_had_other_keys():
+    """The backup has a revision that the traced cluster reached too, but it's from somewhere else."""
+    stranger = Run(size=1)
+    for key in b"a", b"b":
+        stranger.members[0].ask("Put", pb.PutRequest(key=key, value=b"1"))
+    backup = snapshots.save(stranger.members[0]).path
+
+    run = Run(size=1)
+    run.put("blue")
+    run.put("green")
+    run.stop()
+    run.restore(backup)
+    run.start()
+    run.stop()
+    assert "green" not in run.draw("mvcc") and "earlier values of 2 keys" in run.draw("mvcc")
 
 
 def test_late_founders_and_replacements_stay_in_their_cluster():

@@ -20,7 +20,7 @@ import time
 
 import pytest
 from piped_prompt import Prompt, flat
-from plain_pictures import layout_problems
+from plain_pictures import layout_problems, svg_texts
 from playground_truth import CLOCK_ERROR, named
 from recorded_clusters import read_events
 from replay_facts import Facts, poor_sentences
@@ -220,14 +220,14 @@ def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_disti
         )
         assert not (poor := poor_sentences(facts["steps"])), "\n".join(poor[:10])
 
-        # Without it, long keys are abbreviated with "…", but each must still identify exactly one stored key.
+        # Without it, the text has every key in full. An image may abbreviate them with "…", but each must still
+        # identify exactly one stored key.
         table = drawn("mvcc")
-        names = set(re.findall(r'(?m)^(\S+) +{"kind', table))
         stored = set(re.findall(r"(?m)^/\S+$", prompt.type("get /* --keys-only")))
-        assert names, f"found no keys in:\n{table}"
-        assert "All keys start with /registry/." in table and len(names) == len(stored), (
-            f"the prefix should be written once:\n{table}"
-        )
+        assert stored and set(re.findall(r"(?m)^/\S+", table)) == stored, table
+        labels = [label for label, _, _ in svg_texts(drawn("mvcc", "--format=svg"))]
+        names = {label for label in labels if re.fullmatch(r"[^ {]+/\S+", label)}
+        assert "All keys start with /registry/." in " ".join(labels) and len(names) == len(stored), labels
         for name in names:
             fitting = [
                 key for key in stored if re.fullmatch("/registry/" + ".+".join(map(re.escape, name.split("…"))), key)

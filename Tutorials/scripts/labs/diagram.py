@@ -268,7 +268,9 @@ def table_block(key: str, paragraph: list[str]) -> list[str]:
     key_rows = list(itertools.takewhile(lambda row: row.startswith((key, " ")), paragraph[TABLE_HEADING_ROWS:]))
     if not any(row.startswith(key) for row in key_rows):
         return []
-    return [mask_values(key, row).rstrip() for row in heading + key_rows]
+    # We leave out the diagram's notes, so their numbers have to go too.
+    rows = [re.sub(r"\[\d\]", "   ", row) for row in heading + key_rows]
+    return [mask_values(key, row).rstrip() for row in rows if row.strip(" ║")]
 
 
 def mask_values(key: str, row: str) -> str:

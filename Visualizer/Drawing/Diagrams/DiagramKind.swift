@@ -103,7 +103,7 @@ package enum DiagramKind: String, CaseIterable, Sendable {
         case .election: try EpisodeFigure.ofElection(request).diagram(request, width: width)
         case .replication: try LogFigure.ofReplication(request).diagram(request, width: width)
         case .write, .read: try EpisodeFigure.ofRequest(self, request).diagram(request, width: width)
-        case .mvcc: try MVCCFigure.draw(request).diagram(request, width: width)
+        case .mvcc: try TracedKeys(request).diagram(width: width)
         }
     }
 }

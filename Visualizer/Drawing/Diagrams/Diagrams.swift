@@ -10,7 +10,7 @@
 //     diagram                 drawn from        default          --lecture         --details
 //     election, write, read   StepList          SequenceLayout   SpaceTimeSlide    SequenceLayout and Waterfall.swift
 //     replication             RepairEpisode     LogFigure        LogFigure         LogFigure
-//     mvcc                    KeyspaceHistory   MVCCFigure       MVCCFigure        MVCCFigure
+//     mvcc                    KeyspaceHistory   RevisionTable    RevisionTable     RevisionTable
 //     timeline                RunSummary        Timeline                           EventList
 //
 // The directories, in reading order:
@@ -18,7 +18,8 @@
 //     Episodes      an episode's headline, captions and sequence diagram
 //     SpaceTime     the same steps with time running to the right
 //     Logs          the members' logs side by side
-//     Steps         the layout of numbered rows that sequence diagrams and the MVCC diagram share
+//     Keys          the MVCC diagram, a table of keys and revisions
+//     Steps         the layout of a sequence diagram's numbered rows
 //     Canvas        drawing primitives: boxes, text and arrows
 //     Formatters    the sentences that describe events, messages and requests
 //     Timeline      the overview of a whole run

@@ -12,6 +12,8 @@
 // SourceLoader.swift reads each source separately, and `finish` then reconciles them. It corrects for time zones and
 // gives each member a single name, since the sources may refer to it by name, ID, host or endpoint.
 //
+// KeyReader.swift and KeyWatcher.swift read the same files and clusters for the MVCC diagram, which needs far less.
+//
 // COST     The logs' text stays in memory, because facts point into it.
 // READ NEXT  Fact.swift
 

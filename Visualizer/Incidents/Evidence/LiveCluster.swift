@@ -6,7 +6,7 @@
 // All requests are read-only. Certificates and credentials come from etcdctl's environment variables, such as
 // ETCDCTL_CACERT.
 //
-// READ NEXT  SourceLoader.swift
+// READ NEXT  SourceKind.swift
 
 import Bytes
 import EtcdAPI

@@ -29,6 +29,7 @@ package enum SourceKind: Equatable {
     case other
 
     private static let disk = FileSystem()
+    private static let sampleBytes = 32 << 10
     private static let archiveSuffixes = [".tar", ".tgz", ".gz", ".xz", ".bz2", ".zst", ".zip"]
 
     /// The magic number of bbolt, etcd's database format. It follows the first page's header.
@@ -40,7 +41,7 @@ package enum SourceKind: Equatable {
             self = .other
             return
         }
-        self = status.isDirectory ? Self.kind(ofDirectory: path) : Self.kind(ofFile: path)
+        self = status.isDirectory ? Self.kind(ofDirectory: path) : Self.kind(ofFile: path, size: status.size)
     }
 
     private static func kind(ofDirectory path: String) -> SourceKind {
@@ -51,9 +52,10 @@ package enum SourceKind: Equatable {
         return names.contains { $0 == "db" || $0.hasSuffix(".wal") } ? .partOfDataDirectory : .other
     }
 
-    private static func kind(ofFile path: String) -> SourceKind {
-        // The name counts too, so that a database with a corrupt header is reported as corrupt.
-        if hasBoltHeader(path) || path.hasSuffix(".db") || path.hasSuffix("snap/db") { return .database }
+    private static func kind(ofFile path: String, size: Int) -> SourceKind {
+        // Don't open a pipe or a device, which has no size and could block. The name counts too, so that a database
+        // with a corrupt header is reported as corrupt.
+        if (size > 0 && hasBoltHeader(path)) || path.hasSuffix(".db") || path.hasSuffix("snap/db") { return .database }
         if path.hasSuffix(".wal") || path.hasSuffix(".snap") { return .partOfDataDirectory }
         return archiveSuffixes.contains(where: path.hasSuffix) ? .archive : .other
     }
@@ -63,6 +65,13 @@ package enum SourceKind: Equatable {
         if (try? disk.status(of: joinPath(path, "snap/db"))) != nil { return true }
         guard let names = try? disk.list(joinPath(path, "wal")) else { return false }
         return names.contains { $0.hasSuffix(".wal") }
+    }
+
+    /// Whether a file starts like the log of an etcd server.
+    package static func isServerLog(_ path: String) -> Bool {
+        var start = ByteBuffer()
+        _ = try? disk.open(path, .reading).read(sampleBytes, at: 0, into: &start)
+        return !ServerLogParser(start.slice(), file: path).runs.isEmpty
     }
 
     private static func hasBoltHeader(_ path: String) -> Bool {

@@ -7,7 +7,7 @@
 // A key's values are kept as hashes (fingerprints). That's enough to compare them without revealing secrets.
 //
 // COST     The keys of all revisions and log entries are in memory.
-// READ NEXT  TraceFacts.swift
+// READ NEXT  KeyReader.swift
 
 import Backend
 import BoltFile
@@ -230,9 +230,7 @@ package struct StoredData {
         // We don't need the leases, but counting them throws if their tree can't be read.
         _ = try backend.tree(.lease).count()
 
-        if let compaction = try backend.get("scheduledCompactRev", in: .meta).flatMap(StoredKey.init) {
-            compactRevision = Int(compaction.revision.main.rawValue)
-        }
+        compactRevision = Int(try Store.storedCompaction(in: backend).rawValue)
         try readKeyHistory(backend)
         try readMembers(backend)
         try readAlarms(backend)

@@ -4,7 +4,7 @@
 // text or a `DrawCommand`, which holds the subcommand, its input paths and its options. This file adds the parts that
 // need a file system, such as resolving `--tag` to the directory of a local playground cluster.
 //
-// READ NEXT  TraceLoading.swift
+// READ NEXT  SourceRouting.swift
 
 import CommandTree
 import Diagrams
@@ -42,7 +42,7 @@ extension Visualizer {
 
     private static func run(_ command: DrawCommand) throws(Failure) {
         switch command.subcommand {
-        case .diagram(let kind): try draw(kind, command)
+        case .diagram(let kind): try drawDiagram(kind, command)
         case .replay:
             let history = try loadHistory(command)
             try replay(DiagramRequest(history, filter: command.filter, title: command.title), command)

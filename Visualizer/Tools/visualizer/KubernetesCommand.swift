@@ -52,7 +52,7 @@ extension Visualizer {
 
     /// Returns the settings for connecting to a live cluster. The options are named after etcdctl's flags and default
     /// to its environment variables, so a shell that's set up for etcdctl works here too.
-    private static func clientSettings(_ command: DrawCommand) -> ClientSettings {
+    static func clientSettings(_ command: DrawCommand) -> ClientSettings {
         func setting(_ option: DrawOption) -> String { command[option] ?? etcdctlVariable(forFlag: option.rawValue) }
 
         var settings = ClientSettings(endpoints: command.endpoints)

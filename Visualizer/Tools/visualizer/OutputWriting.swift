@@ -9,6 +9,7 @@
 import Bytes
 import Diagrams
 import Disk
+import Evidence
 import Files
 import Graphviz
 import Prompts
@@ -97,6 +98,11 @@ extension Visualizer {
 
     /// Creates or replaces the file at `path`.
     static func write(_ bytes: ByteView, to path: String) throws(Failure) {
+        // A slip such as `-o backup.db --format txt` must not cost the user their data.
+        if [.database, .partOfDataDirectory].contains(SourceKind(of: path)) {
+            throw Failure(reason: "\(path) is one of etcd's own files, so we won't replace it", code: .usage)
+        }
+
         var mode = OpenMode.replacing
         mode.permissions = .shared
         do {

@@ -48,7 +48,10 @@ extension Visualizer {
         } catch {
             throw Failure(reason: "\(error)")
         }
-        guard history.count > 0 else { throw noEventsFailure(for: history, sources: sources) }
+        guard history.count > 0 else {
+            let path = playground.map { joinPath($0, "trace") } ?? sources.first ?? ""
+            throw wrongSourceFailure(path, command, problem: history.problems.list.first)
+        }
         do { try command.checkCluster(of: history) } catch { throw Failure(reason: error.description) }
 
         if let playground, let requests = promptRequests(inPlayground: playground, on: disk) {
@@ -76,14 +79,5 @@ extension Visualizer {
         let path = joinPath(directory, "requests")
         guard let contents = try? disk.contents(of: path, limit: maxRequestsFileBytes) else { return nil }
         return contents.lossyText.split(separator: "\n").compactMap { PromptRequest(line: String($0)) }
-    }
-
-    private static func noEventsFailure(for history: CausalHistory, sources: [String]) -> Failure {
-        var reason = "found no trace events in `\(sources.joined(separator: "`, `"))`."
-        if let problem = history.problems.list.first { reason += " The first problem: \(problem)." }
-        let advice =
-            "Start each member with `etcd --trace-dir DIRECTORY`, and pass that directory. Without traces, "
-            + "`visualizer timeline LOG...` draws the members' roles from ordinary server logs."
-        return Failure(reason: "\(reason)\n\(advice)")
     }
 }

@@ -4,7 +4,7 @@
 // is a web page for stepping through the run, and an export is the merged trace in a format for other tools. The `demo`
 // subcommand calls the same functions with traces from the simulator.
 //
-// READ NEXT  OutputWriting.swift
+// READ NEXT  StoredKeysCommand.swift
 
 import Bytes
 import Diagrams

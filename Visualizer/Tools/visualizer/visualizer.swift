@@ -7,6 +7,7 @@
 //     visualizer 3 DIRECTORY                               episode 3 of that timeline, such as an election
 //     visualizer election DIRECTORY --format svg -o election.svg
 //     visualizer replay DIRECTORY -o run.html              a web page for stepping through the run
+//     visualizer mvcc KEY SNAPSHOT                         a key's history in any etcd (SourceRouting.swift)
 //     visualizer explain LOG...                            diagnose any etcd cluster (ExplainCommand.swift)
 //     visualizer kubernetes SNAPSHOT                       what Kubernetes did in etcd (KubernetesCommand.swift)
 //     visualizer demo --list                               list the simulator's scenarios

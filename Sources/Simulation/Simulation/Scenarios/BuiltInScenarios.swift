@@ -1,6 +1,6 @@
 // BuiltInScenarios.swift: the scenarios that `visualizer demo` can draw.
 //
-// Each scenario is a short script that demonstrates one aspect of Raft on a simulated cluster. ScenarioCommands.swift
+// Each scenario is a short script that demonstrates one aspect of etcd on a simulated cluster. ScenarioCommands.swift
 // describes the language. Two commands let time pass: `run` counts milliseconds, and `tick` counts Raft clock ticks of
 // 100 ms. The `expect` lines make sure that a scenario still shows what its title says.
 //
@@ -251,6 +251,30 @@ package struct BuiltInScenario: Hashable, Sendable {
                 run 5
                 read n3 x
                 run 20
+                """),
+        BuiltInScenario(
+            name: "revisions", title: "MVCC: a transaction, a delete, a compaction and reads of old revisions",
+            diagram: "mvcc",
+            script: """
+                members n1 n2 n3
+                elect n1
+                put n1 alice=100
+                run 20
+                put n1 coupon=10%
+                run 20
+                txn n1 alice=70 bob=30
+                run 20
+                delete n1 coupon
+                run 20
+                put n1 alice=65
+                run 20
+                compact n1 4
+                tick 1
+                get n1 alice at 3
+                run 20
+                get n1 alice at 5
+                run 20
+                expect alice=65 on n1 n2 n3
                 """),
     ]
 }

@@ -223,10 +223,10 @@ struct NodeDiagramsTests {
         request.level = .plain
         let text = try DiagramKind.mvcc.draw(request, width: 100).text.plain
         let table = try #require(text.split(separator: "\n\n").dropFirst().first)
-        #expect(table.contains(/revision +3 *║ *4 .* 10/), "\(text)")
+        #expect(table.contains(/revision +║5 .* 10/) && table.contains("readable from 4"), "\(text)")
 
         let headlineValues = text.prefix { $0 != "\n" }.matches(of: /value\d+/).map(\.0)
-        #expect(headlineValues.count == 3 && headlineValues.allSatisfy { table.contains($0) }, "\(text)")
+        #expect(headlineValues.count == 2 && headlineValues.allSatisfy { table.contains($0) }, "\(text)")
     }
 
     @Test("a headline doesn't mention a deletion that the table leaves out")
@@ -235,8 +235,7 @@ struct NodeDiagramsTests {
         for change in [("y", "1"), ("y", "2"), ("x", "1"), ("x", nil)] as [RecordedNode.Change] {
             node.write(change.1 == nil ? .deleteRange : .put, [change])
         }
-        for key in "yyyx" { node.write(.put, [("\(key)", "9")]) }
-        node.compact(4)
+        for key in "yyyyyx" { node.write(.put, [("\(key)", "9")]) }
         var request = DiagramRequest(CausalHistory.of([node]))
         request.level = .plain
         #expect(try DiagramKind.mvcc.draw(request, width: 100).canvas.title == "`x` is `9` now.")
@@ -359,7 +358,7 @@ struct NodeDiagramsTests {
         // In the recorded trace, request 133 writes y at revision 7.
         request.filter.request = "133"
         let one = try DiagramKind.mvcc.draw(request, width: 100).text.plain
-        #expect(one.contains(/revision +7\n/) && one.contains("\ny ") && !one.contains("\nz "))
+        #expect(one.contains(/revision +║7\n/) && one.contains("\ny ") && !one.contains("\nz "))
         request.filter = Filter()
         request.filter.terms = 1...1
         #expect(throws: DiagramError.self) { try DiagramKind.mvcc.draw(request, width: 100) }

@@ -135,16 +135,25 @@ package enum Palette {
     /// The two strokes of the cross that marks a lost message.
     static let cross = ArrowStyle(color: fault, width: 1.8, head: .none)
     static let highlighted = BoxStyle(fill: Color("#FFF3B0"))
-    /// A key's latest value. Also marks a successful step or request.
-    static let currentValue = BoxStyle.rounded(fill: Color("#CFEDE4"), line: success)
-    /// An old value that compaction has removed. Also marks a request with no known outcome, or a wait for a lock.
-    static let compactedValue = BoxStyle.rounded(fill: white, line: gridLine, stroke: .dashed)
+    /// A successful step or request.
+    static let succeeded = BoxStyle.rounded(fill: Color("#CFEDE4"), line: success)
+    /// A request with no known outcome, or a wait for a lock.
+    static let undecided = BoxStyle.rounded(fill: white, line: gridLine, stroke: .dashed)
     static let lane = ArrowStyle(color: gridLine, width: 1, head: .none)
     static let divider = ArrowStyle(color: Color("#E6E6E6"), width: 0.6, head: .none)
     /// The same red as in the browser's cluster view. The orange of `failure` could be mistaken for a term's color.
     static let fault = Color("#C4332B", .failure)
     static let faulty = BoxStyle.rounded(fill: Color("#FDECEA"), line: fault)
     static let partitionLine = BoxStyle(fill: fault)
+
+    // MARK: - The table of revisions
+
+    static let latestValue = BoxStyle.rounded(fill: Color("#007F5F"), line: nil)
+    static let oldValue = BoxStyle.rounded(fill: Color("#D3EFE6"), line: Color("#6CC3A8"))
+    static let compactedValue = BoxStyle.rounded(fill: white, line: Color("#999999"), stroke: .dashed)
+    static let compactedRevisions = BoxStyle(fill: Color("#EDEEF0"))
+    static let compactionLine = BoxStyle(fill: text)
+    static let columnLine = BoxStyle(fill: Color("#E0E0E0"))
 
     // MARK: - The timeline
 

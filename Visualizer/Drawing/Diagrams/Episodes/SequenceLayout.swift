@@ -251,7 +251,7 @@ struct SequenceLayout {
 
         guard !text.isEmpty else { return nil }
         switch step.textColor {
-        case .success: return Tile(text: text, style: Palette.currentValue, color: Palette.successText, isBold: true)
+        case .success: return Tile(text: text, style: Palette.succeeded, color: Palette.successText, isBold: true)
         case .failure: return .fault(text)
         default: return Tile(text: text, style: Palette.action)
         }

@@ -12,7 +12,7 @@
 // We draw from top to bottom, and `page.bottom` tracks how far down we are. Lengths are in points. Most heights scale
 // with the font size, so LogLayout.swift can make a figure fit by trying smaller fonts.
 //
-// READ NEXT  StepDiagram.swift
+// READ NEXT  MVCCFigure.swift
 
 import Identifiers
 import TraceModel

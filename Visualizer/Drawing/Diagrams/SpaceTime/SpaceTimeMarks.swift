@@ -71,7 +71,7 @@ extension SpaceTimeLanes {
         let end = axis.x(lastStep.instant) + (lastStep.isReply ? ClientLayout.arrowWidth : 0)
         let hasFailed = lastStep.textColor == .failure
         let color = hasFailed ? Palette.fault : Palette.successText
-        let fill = hasFailed ? Palette.faulty.fill : Palette.currentValue.fill
+        let fill = hasFailed ? Palette.faulty.fill : Palette.succeeded.fill
         let bar = drawBar(start...max(start, end), y: firstLaneY, BoxStyle(fill: fill, line: color, lineWidth: 0.7))
         betweenLanes.areas.append(bar)
         drawLaneName("client", y: firstLaneY)

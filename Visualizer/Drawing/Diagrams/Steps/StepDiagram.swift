@@ -1,6 +1,6 @@
 // StepDiagram.swift: a diagram made of a headline and numbered steps, before it's laid out.
 //
-// Elections, writes, reads and key histories are all explained the same way:
+// Elections, writes and reads are all explained the same way:
 //
 //     `put x 1` succeeded in 2 ms.                              a headline
 //
@@ -11,8 +11,8 @@
 //     1  The client sent ...                                    a sentence or two for each step
 //
 // A `StepDiagram` holds that content without any coordinates, so that every output format can share it.
-// SequenceLayout.swift fills one in for an election, write or read, and MVCCFigure.swift for a key history.
-// StepText.swift, StepSlide.swift and StepMermaid.swift then lay it out for a terminal, an image and Mermaid.
+// SequenceLayout.swift fills one in, and StepText.swift, StepSlide.swift and StepMermaid.swift then lay it out for a
+// terminal, an image and Mermaid.
 //
 // RULES      Without `--details`, a diagram fits a terminal of 80 x 46 characters and a slide of 1280 x 720 pixels.
 //            Each message that arrives gets its own arrow. Colors identify terms, and red is a fault (Palette.swift).
@@ -29,8 +29,6 @@ struct StepDiagram {
         var style: BoxStyle?
         var color = Palette.text
         var isBold = false
-        /// If set, the tile is drawn as a bar across this many columns.
-        var span: Int?
     }
 
     /// One message between two columns.
@@ -80,13 +78,12 @@ struct StepDiagram {
 
     /// A horizontal slice of the figure. Its dictionaries are keyed by column.
     struct Row {
-        /// Text for the left margin, such as a timestamp or a key.
+        /// Text for the left margin, such as a timestamp.
         var label = ""
         var tiles: [Int: Tile] = [:]
         var messages: MessageGroup?
         /// The columns that have a double line on their right, in ascending order.
         var partitionBoundaries: [Int] = []
-        var highlightedColumn: Int?
         /// Lanes without an entry are drawn as plain lines.
         var lanes: [Int: LaneStyle] = [:]
 
@@ -113,13 +110,10 @@ struct StepDiagram {
     var headline = ""
     /// Background sentences that go between the headline and the figure.
     var summary: [String] = []
+    /// One for each column. Below each header is a lane, a vertical line along which time runs down.
     var headers: [Tile] = []
-    /// Whether the columns are members, each with a vertical line along which time runs down.
-    var hasLanes = true
     /// Whether the reader will have to scroll. If so, headers repeat, and a terminal puts each sentence above its rows.
     var isLong = false
-    /// A full-width table to draw as the figure. The steps then have no rows, and are listed below it.
-    var table: [Row] = []
     var steps: [Step] = []
     /// Footnotes that explain symbols and say what was omitted.
     var notes: [String] = []
@@ -131,7 +125,7 @@ struct StepDiagram {
     var claims: [Claim] = []
 
     var headerRow: Row { Row(tiles: Dictionary(uniqueKeysWithValues: zip(headers.indices, headers))) }
-    var rows: [Row] { [headerRow] + table + steps.flatMap(\.rows) }
+    var rows: [Row] { [headerRow] + steps.flatMap(\.rows) }
     var columnCount: Int { 1 + (rows.flatMap { $0.tiles.keys }.max() ?? 0) }
 
     mutating func addStep(_ sentence: String, _ rows: [Row] = []) {
@@ -199,7 +193,7 @@ struct StepDiagram {
     /// A copy with only the figure. Its steps are still numbered, so a teacher can refer to them.
     private var withoutSentences: StepDiagram {
         let drawnSteps = steps.filter { !$0.rows.isEmpty }.map { Step(sentence: "", rows: $0.rows, waits: $0.waits) }
-        return StepDiagram(headers: headers, hasLanes: hasLanes, isLong: isLong, table: table, steps: drawnSteps)
+        return StepDiagram(headers: headers, isLong: isLong, steps: drawnSteps)
     }
 
     /// Returns a copy with the user's title, a legend, and notes about gaps in the traces.
@@ -216,7 +210,7 @@ struct StepDiagram {
     /// An explanation of each special symbol that appears in the diagram.
     private var legend: [String] {
         var legend: [String] = []
-        if hasLanes, rows.contains(where: { !$0.partitionBoundaries.isEmpty }) {
+        if rows.contains(where: { !$0.partitionBoundaries.isEmpty }) {
             legend.append("Double line: links cut in one or both directions.")
         }
         if rows.contains(where: { $0.lanes.values.contains(.inactive) }) { legend.append("Dotted lane: not running.") }

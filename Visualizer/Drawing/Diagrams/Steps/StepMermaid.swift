@@ -8,7 +8,7 @@
 //     p0->>p1: put x 1                         a message
 //     Note over p1: entry 5                    a tile (a short text in one column)
 //
-// READ NEXT  MVCCFigure.swift
+// READ NEXT  Waterfall.swift
 
 import TraceModel
 
@@ -19,7 +19,7 @@ extension StepDiagram {
 
     /// The diagram's Mermaid source, or nil if its columns aren't members.
     var mermaid: String? {
-        guard hasLanes, !headers.isEmpty else { return nil }
+        guard !headers.isEmpty else { return nil }
 
         var lines: [String] = []
         if !headline.isEmpty { lines.append("title " + Self.escaped(headline)) }

@@ -6,8 +6,8 @@
 //      (1)    0 ms    ●─── put ───>┃            │        The client sent ...
 //      (2)    0.1 ms  │        [entry 5]        │        n1 appended ...
 //
-// If the figure is a table, it takes the full width and the sentences go below it. Either way, the height depends on
-// how the text wraps, so we find the largest font that fits by trial layout. All lengths are in points.
+// The height depends on how the text wraps, so we find the largest font that fits by trial layout. All lengths are in
+// points.
 //
 // READ NEXT  WrappedText.swift
 
@@ -21,7 +21,7 @@ struct StepSlide {
         let top: Double
     }
 
-    private static let maxFontSize = (sequence: 10.0, table: 12.0)
+    private static let maxFontSize = 10.0
     private static let minFontSize = 8.0
     private static let fontSizeStep = 0.5
     private static let minFigureFontSize = 4.0
@@ -52,19 +52,18 @@ struct StepSlide {
     private let figureFontSize: Double
     private let spacing: Double
     private let columns: Columns
-    private let hasLanes: Bool
     private let laneCount: Int
     private var openSegments: [Int: LaneSegment] = [:]
 
     /// Lays out the diagram in the largest font that fits, and spreads it over the slide.
     init(fitting diagram: StepDiagram) {
-        // A sequence diagram's sentences sit close together, so it gains more from spacing than from a large font.
-        var fontSize = diagram.hasLanes ? Self.maxFontSize.sequence : Self.maxFontSize.table
+        // The sentences sit close together, so the diagram gains more from spacing than from a large font.
+        var fontSize = Self.maxFontSize
         while fontSize > Self.minFontSize, Self.minimumHeight(of: diagram, fontSize: fontSize) > SlidePage.height {
             fontSize -= Self.fontSizeStep
         }
 
-        // Divide the leftover height among the gaps: two per step, one per row, and two around the headers or table.
+        // Divide the leftover height among the gaps: two per step, one per row, and two around the headers.
         let spareHeight = SlidePage.height - Self.minimumHeight(of: diagram, fontSize: fontSize)
         let gapCount = Double(2 * diagram.steps.count + diagram.rows.count + 2)
         self.init(diagram, fontSize: fontSize, spacing: max(0, min(Self.maxSpacing, spareHeight / gapCount)))
@@ -78,8 +77,7 @@ struct StepSlide {
         )
         self.fontSize = fontSize
         self.spacing = spacing
-        hasLanes = diagram.hasLanes
-        laneCount = hasLanes ? diagram.headers.count : 0
+        laneCount = diagram.headers.count
         columns = Columns(diagram, labelFontSize: fontSize - 1)
         let largestFittingFont = (columns.width - Self.tileTextInset) / Self.longestWordWidth
         figureFontSize = max(Self.minFigureFontSize, min(fontSize - 1, largestFittingFont))
@@ -91,14 +89,8 @@ struct StepSlide {
     }
 
     private mutating func draw(_ diagram: StepDiagram) {
-        // Start with the column headers, or with the table and a blank row.
         page.bottom += Self.gapAboveFigure + spacing
-        let openingRows = diagram.table.isEmpty ? [diagram.headerRow] : diagram.table + [StepDiagram.Row()]
-        for row in openingRows {
-            let top = page.bottom
-            page.bottom += drawRow(row, at: top)
-            drawPartitionLines(of: row, from: top)
-        }
+        page.bottom += drawRow(diagram.headerRow, at: page.bottom)
 
         for (index, step) in diagram.steps.enumerated() {
             if diagram.isLong, index > 0, index.isMultiple(of: Self.stepsPerHeader) {
@@ -121,7 +113,7 @@ struct StepSlide {
         // The step is as tall as its tallest part, and all parts are centered vertically.
         let sentence = RichText(wrapping: step.sentence, width: columns.sentenceWidth, size: fontSize, Palette.text)
         let rowsHeight = step.rows.reduce(0) { $0 + height(of: $1) }
-        let padding = hasLanes ? 1.0 : 4.0
+        let padding = 1.0
         let top = page.bottom
         page.bottom += max(rowsHeight, sentence.height, Self.badgeSize) + padding + 2 * spacing
         let middle = (top + page.bottom) / 2
@@ -230,13 +222,13 @@ struct StepSlide {
         RichText(wrapping: row.label, width: columns.labelWidth, size: fontSize - 1, Palette.text)
     }
 
-    /// Wraps a tile's text. In a sequence diagram, we save height by joining its lines if they fit comfortably on one.
+    /// Wraps a tile's text. We save height by joining its lines if they fit comfortably on one.
     private func text(of tile: StepDiagram.Tile) -> RichText {
         let margin = 4.0
-        let width = columns.width * Double(tile.span ?? 1) - Self.tileTextInset
+        let width = columns.width - Self.tileTextInset
         let singleLine = tile.text.split(separator: "\n").joined(separator: ", ")
         let usesSingleLine =
-            hasLanes && Typography.width(singleLine, size: figureFontSize, isBold: tile.isBold) <= width - 2 * margin
+            Typography.width(singleLine, size: figureFontSize, isBold: tile.isBold) <= width - 2 * margin
         let text = usesSingleLine ? singleLine : tile.text
         return RichText(
             wrapping: text, width: width, size: figureFontSize, tile.color, isBold: tile.isBold, margin: margin)
@@ -249,7 +241,7 @@ struct StepSlide {
         }
         let tileHeight = row.tiles.values.map { text(of: $0).height }.max() ?? 0
         let labelHeight = row.label.isEmpty ? 0 : label(of: row).height
-        let padding = hasLanes ? 4.5 : 6
+        let padding = 4.5
         return max(labelHeight, tileHeight) + padding + spacing
     }
 
@@ -265,11 +257,6 @@ struct StepSlide {
             }
             drawLabel(of: messages, in: row, above: firstArrowY)
         }
-        if let column = row.highlightedColumn {
-            let center = Point(columns.center(of: column), middle)
-            let width = columns.width - Self.tileGap / 2
-            page.canvas.box(at: center, width: width, height: height, Palette.highlighted, isBackground: true)
-        }
         page.canvas.write(label(of: row), at: Point(Self.labelX, middle))
         for (column, tile) in row.tiles.sorted(by: { $0.key < $1.key }) {
             drawTile(tile, at: Point(columns.center(of: column), middle), rowHeight: height)
@@ -277,24 +264,13 @@ struct StepSlide {
         return height
     }
 
-    /// Draws a tile whose first column is centered on `point`.
-    private mutating func drawTile(_ tile: StepDiagram.Tile, at point: Point, rowHeight: Double) {
-        let extraWidth = columns.width * Double((tile.span ?? 1) - 1)
-
+    private mutating func drawTile(_ tile: StepDiagram.Tile, at center: Point, rowHeight: Double) {
         // Even an unstyled tile needs a white box, or the lane would run through its text.
-        let defaultStyle = hasLanes ? Palette.blank : nil
-        if let style = tile.style ?? defaultStyle {
-            let verticalGap = hasLanes ? 1.0 : 2.0
-            page.canvas.box(
-                at: Point(point.x + extraWidth / 2, point.y), width: columns.width + extraWidth - Self.tileGap,
-                height: rowHeight - verticalGap - spacing / 3, style)
-        }
-
-        // A bar's text stays in its first column if it can, and otherwise spills over to the right.
-        let text = text(of: tile)
-        let padding = 16.0
-        let overflow = extraWidth > 0 ? max(0, text.width + padding - columns.width) : 0
-        page.canvas.write(text, at: Point(point.x + overflow / 2, point.y), .center)
+        let verticalGap = 1.0
+        page.canvas.box(
+            at: center, width: columns.width - Self.tileGap, height: rowHeight - verticalGap - spacing / 3,
+            tile.style ?? Palette.blank)
+        page.canvas.write(text(of: tile), at: center, .center)
     }
 
     private mutating func drawArrow(_ arrow: StepDiagram.Arrow, style: ArrowStyle, in row: StepDiagram.Row, y: Double) {
@@ -338,8 +314,8 @@ extension StepSlide {
         private static let gapBeforeSentence = 10.0
         private static let gapAfterSentence = 6.0
         /// These limits keep long labels from squeezing the columns, and a few columns from stretching too far.
-        private static let maxLabelWidth = (table: 130.0, sequence: 90.0)
-        private static let maxWidth = (table: 150.0, figureOnly: 190.0, besideSentences: 110.0)
+        private static let maxLabelWidth = 90.0
+        private static let maxWidth = (figureOnly: 190.0, besideSentences: 110.0)
 
         /// The left edge of the first column.
         let left: Double
@@ -348,19 +324,16 @@ extension StepSlide {
         let sentenceX: Double
 
         init(_ diagram: StepDiagram, labelFontSize: Double) {
-            let isTable = !diagram.table.isEmpty
             let labelWidths = diagram.rows.map { RichText($0.label, size: labelFontSize).width + Self.labelPadding }
-            let labelLimit = isTable ? Self.maxLabelWidth.table : Self.maxLabelWidth.sequence
-            left = Self.badgeAreaWidth + min(labelLimit, labelWidths.max() ?? 0)
+            left = Self.badgeAreaWidth + min(Self.maxLabelWidth, labelWidths.max() ?? 0)
 
             let count = diagram.columnCount
-            if isTable || diagram.headline.isEmpty {
-                let limit = isTable ? Self.maxWidth.table : Self.maxWidth.figureOnly
-                width = min(limit, (SlidePage.width - Self.pageMargin - left) / Double(count))
+            if diagram.headline.isEmpty {
+                width = min(Self.maxWidth.figureOnly, (SlidePage.width - Self.pageMargin - left) / Double(count))
             } else {
                 width = min(Self.maxWidth.besideSentences, (Self.rightLimit(columnCount: count) - left) / Double(count))
             }
-            sentenceX = isTable ? StepSlide.labelX : left + width * Double(count) + Self.gapBeforeSentence
+            sentenceX = left + width * Double(count) + Self.gapBeforeSentence
         }
 
         /// Returns how far right the columns may extend. Larger clusters take some space from the sentences.

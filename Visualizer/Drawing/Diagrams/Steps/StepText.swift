@@ -19,9 +19,6 @@ extension StepDiagram {
     func text(width: Int) -> TextPage {
         var page = TextPage(headline: headline, summary: summary, width: width)
         let grid = StepGrid(self, width: page.width)
-        if !repeatsHeaders {
-            for row in table.isEmpty ? [headerRow] : table { grid.add(row, hasLanes: false, to: &page) }
-        }
         if isLong {
             addInterleavedSteps(on: grid, to: &page)
         } else {
@@ -30,14 +27,12 @@ extension StepDiagram {
         return page
     }
 
-    /// Whether every step gets its own column headers, which it needs when sentences interrupt the lanes.
-    private var repeatsHeaders: Bool { isLong && hasLanes }
-
     private func addFigureThenSentences(on grid: StepGrid, to page: inout TextPage) {
+        grid.add(headerRow, to: &page)
         for (index, step) in steps.enumerated() {
             for wait in step.waits { page.line(grid.waitBand(wait), .vote) }
             for (rowIndex, row) in step.rows.enumerated() {
-                grid.add(row, stepNumber: rowIndex == 0 ? index + 1 : nil, hasLanes: hasLanes, to: &page)
+                grid.add(row, stepNumber: rowIndex == 0 ? index + 1 : nil, to: &page)
             }
         }
         page.line()
@@ -47,14 +42,13 @@ extension StepDiagram {
         page.line()
     }
 
+    /// The sentences interrupt the lanes, so every step gets its own column headers.
     private func addInterleavedSteps(on grid: StepGrid, to page: inout TextPage) {
-        if !repeatsHeaders { page.line() }
         for (index, step) in steps.enumerated() {
             for wait in step.waits { page.line(grid.waitBand(wait), .vote) }
             addSentence(ofStep: index, to: &page)
-            if repeatsHeaders { grid.add(headerRow, hasLanes: hasLanes, to: &page) }
-            for row in step.rows { grid.add(row, hasLanes: hasLanes, to: &page) }
-            if repeatsHeaders || index == steps.count - 1 { page.line() }
+            for row in [headerRow] + step.rows { grid.add(row, to: &page) }
+            page.line()
         }
     }
 
@@ -78,20 +72,22 @@ extension TextPage {
     }
 }
 
+/// A line of output with one span per character cell, so that any part of it can be overwritten.
+struct GridLine {
+    private(set) var cells: [TextSpan]
+
+    init(width: Int) { cells = Array(repeating: TextSpan(" "), count: width) }
+
+    /// Stores `text` in the cell at `start` and empties the others it covers. Does nothing if it doesn't fit.
+    mutating func put(_ text: String, at start: Int, _ color: TextColor = .plain) {
+        let end = start + TextPage.displayWidth(text)
+        guard start >= 0, start < end, end <= cells.count else { return }
+        for offset in start..<end { cells[offset] = TextSpan(offset == start ? text : "", color) }
+    }
+}
+
 /// Renders a diagram's rows as text. All widths and offsets count character cells.
 private struct StepGrid {
-    /// A line of output with one span per cell, so that any part of it can be overwritten.
-    private struct Line {
-        var cells: [TextSpan]
-
-        /// Stores `text` in the cell at `start` and empties the others it covers. Does nothing if it doesn't fit.
-        mutating func put(_ text: String, at start: Int, _ color: TextColor = .plain) {
-            let end = start + TextPage.displayWidth(text)
-            guard start >= 0, start < end, end <= cells.count else { return }
-            for offset in start..<end { cells[offset] = TextSpan(offset == start ? text : "", color) }
-        }
-    }
-
     static let numberWidth = 3
     private static let minColumnWidth = 3
     private static let maxColumnWidth = 25
@@ -101,8 +97,6 @@ private struct StepGrid {
     private let margin: Int
     private let columnWidth: Int
     private let columnCount: Int
-    /// A table's tiles are left-aligned, so that they mark where their bars start. Other tiles are centered.
-    private let isTable: Bool
 
     init(_ diagram: StepDiagram, width: Int) {
         // Row labels may take up a quarter of the terminal, and wrap beyond that.
@@ -113,7 +107,6 @@ private struct StepGrid {
         margin = Self.numberWidth + (labelWidth > 0 ? labelWidth + 1 : 0)
         columnCount = diagram.columnCount
         columnWidth = max(Self.minColumnWidth, min(Self.maxColumnWidth, (width - margin) / columnCount))
-        isTable = !diagram.table.isEmpty
     }
 
     private var totalWidth: Int { margin + columnCount * columnWidth }
@@ -130,10 +123,10 @@ private struct StepGrid {
     }
 
     /// Appends a row to the page, on as many lines as it needs.
-    func add(_ row: StepDiagram.Row, stepNumber: Int? = nil, hasLanes: Bool, to page: inout TextPage) {
-        let background = background(of: row, hasLanes: hasLanes)
+    func add(_ row: StepDiagram.Row, stepNumber: Int? = nil, to page: inout TextPage) {
+        let background = background(of: row)
         let labelLines = StepDiagram.lines(row.label) { TextPage.displayWidth($0) < margin - Self.numberWidth }
-        var lines: [Line]
+        var lines: [GridLine]
         if let messages = row.messages {
             lines = messageLines(messages, in: row, on: background)
         } else {
@@ -141,16 +134,16 @@ private struct StepGrid {
         }
 
         for (index, label) in zip(lines.indices, labelLines) {
-            lines[index].put(label, at: isTable ? 0 : Self.numberWidth)
+            lines[index].put(label, at: Self.numberWidth)
         }
         if let stepNumber { lines[0].put("\(stepNumber)", at: 0, .bold) }
         for line in lines { page.line(line.cells) }
     }
 
     /// Returns a line with only the row's lanes and partition boundaries.
-    private func background(of row: StepDiagram.Row, hasLanes: Bool) -> Line {
-        var line = Line(cells: Array(repeating: TextSpan(" "), count: totalWidth))
-        for column in 0..<columnCount where hasLanes && row.tiles[column] == nil {
+    private func background(of row: StepDiagram.Row) -> GridLine {
+        var line = GridLine(width: totalWidth)
+        for column in 0..<columnCount where row.tiles[column] == nil {
             switch row.lanes[column] {
             case .leader: line.put("┃", at: centerCell(of: column))
             case .inactive: line.put("┊", at: centerCell(of: column), .failure)
@@ -163,7 +156,7 @@ private struct StepGrid {
 
     // MARK: - Tiles
 
-    private func tileLines(of row: StepDiagram.Row, on background: Line, minimumCount: Int) -> [Line] {
+    private func tileLines(of row: StepDiagram.Row, on background: GridLine, minimumCount: Int) -> [GridLine] {
         var lines = Array(repeating: background, count: minimumCount)
         for (column, tile) in row.tiles {
             let left = firstCell(of: column)
@@ -171,23 +164,13 @@ private struct StepGrid {
                 if index == lines.count { lines.append(background) }
                 let length = TextPage.displayWidth(text)
                 let centered = min(left + (columnWidth - length) / 2, totalWidth - length)
-                lines[index].put(text, at: isTable ? left : centered, tile.isBold ? .bold : tile.color.terminalColor)
-
-                // A bar's first line continues as a rule to the end of its last column.
-                guard index == 0, let span = tile.span else { continue }
-                for offset in stride(from: length + 1, to: span * columnWidth - 1, by: 1) {
-                    lines[0].put("─", at: left + offset)
-                }
+                lines[index].put(text, at: centered, tile.isBold ? .bold : tile.color.terminalColor)
             }
         }
         return lines
     }
 
     private func wrap(_ tile: StepDiagram.Tile, in row: StepDiagram.Row) -> [String] {
-        if isTable {
-            return StepDiagram.lines(tile.text) { TextPage.displayWidth($0) < columnWidth * (tile.span ?? 1) }
-        }
-
         // Try a single line first. A tile that has the row to itself can fill its column, or even spread out to the
         // neighboring lanes if it has one on each side.
         let isAlone = row.tiles.count == 1
@@ -209,12 +192,12 @@ private struct StepGrid {
     // MARK: - Messages
 
     private func messageLines(
-        _ messages: StepDiagram.MessageGroup, in row: StepDiagram.Row, on background: Line
-    ) -> [Line] {
+        _ messages: StepDiagram.MessageGroup, in row: StepDiagram.Row, on background: GridLine
+    ) -> [GridLine] {
         // Write the label into every arrow that can hold it between its tail and its head.
         let inlineLabel = " \(messages.label) "
         let inlineWidth = TextPage.displayWidth(inlineLabel)
-        var lines: [Line] = []
+        var lines: [GridLine] = []
         var isLabeled = false
         for arrows in messages.arrowRows {
             var line = background
@@ -240,7 +223,7 @@ private struct StepGrid {
 
     /// Draws an arrow up to the receiver's lane, or to the partition that blocked it. Returns the cells it covers.
     private func draw(
-        _ arrow: StepDiagram.Arrow, stroke: Stroke, in row: StepDiagram.Row, on line: inout Line
+        _ arrow: StepDiagram.Arrow, stroke: Stroke, in row: StepDiagram.Row, on line: inout GridLine
     ) -> ClosedRange<Int> {
         let tail = centerCell(of: arrow.from)
         let target = row.partitionBoundary(blocking: arrow).map(lastCell) ?? centerCell(of: arrow.to)

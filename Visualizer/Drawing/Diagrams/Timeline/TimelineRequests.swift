@@ -333,7 +333,7 @@ extension RunRequest {
 
     fileprivate var barStyle: BoxStyle {
         if hasFailed { return Palette.faulty }
-        return outcome == .success ? Palette.currentValue : Palette.compactedValue
+        return outcome == .success ? Palette.succeeded : Palette.undecided
     }
 
     fileprivate var barColor: Color {
@@ -356,9 +356,9 @@ extension RunRequest {
     fileprivate var command: String {
         // An applied log entry has details that the traced request lacks, such as a put's value.
         if let granted = entry?.granted { return "lease grant \(granted.ttl)" }
-        if let revoked = entry?.revoked { return "lease revoke \(revoked.timelineLabel)" }
+        if let revoked = entry?.revoked { return "lease revoke \(revoked.shortName)" }
         if received?.method == .put, let written = entry?.writes.first {
-            let leaseSuffix = written.lease == .none ? "" : " with lease \(written.lease.timelineLabel)"
+            let leaseSuffix = written.lease == .none ? "" : " with lease \(written.lease.shortName)"
             return CaptionFormatter.command(written) + leaseSuffix
         }
 
@@ -412,7 +412,7 @@ extension RunRequest {
         }
 
         guard let entry else { return "OK" }
-        if let granted = entry.granted { return granted.lease.timelineLabel }
+        if let granted = entry.granted { return granted.lease.shortName }
         if entry.decision?.succeeded == false { return "comparison failed" }
         if let written = entry.writes.first { return "revision \(written.main)" }
         return received?.method == .deleteRange ? "no such key" : "OK"

@@ -59,7 +59,7 @@ extension Timeline {
 
     private mutating func addLease(_ lifetime: Interval<StoreActivity.Lease>, in run: RunSummary) {
         let lease = lifetime.value
-        let name = "lease \(lease.granted.lease.timelineLabel)"
+        let name = "lease \(lease.granted.lease.shortName)"
 
         // Renewals aren't in the Raft log, so a new leader can't know how much time is left and restarts every lease's
         // timer. We show that by starting a new bar at each election.
@@ -120,7 +120,7 @@ extension Timeline {
     /// Adds bars and notes for one client waiting for a lock and then holding it. We name the client after its lease.
     private mutating func addLockAttempt(_ attempt: Interval<StoreActivity.LockContender>, lockName: String, lane: Int)
     {
-        let client = attempt.value.lease.timelineLabel
+        let client = attempt.value.lease.shortName
         let acquired = attempt.value.acquired
         let bracketID = nextBracketID
         func note(_ action: String, at time: Int64) -> Note {
@@ -129,7 +129,7 @@ extension Timeline {
 
         let hadToWait = acquired != attempt.start
         if hadToWait {
-            let bar = Bar(labels: ["\(client) waits", "waits"], style: Palette.compactedValue, color: Palette.muted)
+            let bar = Bar(labels: ["\(client) waits", "waits"], style: Palette.undecided, color: Palette.muted)
             lanes[lane].bars.append(Interval(attempt.start, acquired ?? attempt.end, bar))
             notes.append(note("waits for", at: attempt.start))
         }
@@ -211,5 +211,8 @@ extension Timeline {
 
 extension LeaseID {
     /// A short name for the lease: the last four hex digits of the ID that etcdctl prints.
-    var timelineLabel: String { "…" + String(rawValue, radix: 16).suffix(4) }
+    var shortName: String {
+        let digits = String(rawValue, radix: 16)
+        return digits.count > 4 ? "…" + digits.suffix(4) : digits
+    }
 }

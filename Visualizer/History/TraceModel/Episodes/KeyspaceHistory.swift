@@ -9,7 +9,7 @@
 //     lease-revoked      No, it was deleted because its lease ended.
 //     entry-applied      No client proposed this log entry, so the lease expired.
 //
-// READ NEXT  MemberIntervals.swift
+// READ NEXT  InheritedKeys.swift
 
 package import Bytes
 package import Identifiers
@@ -27,7 +27,7 @@ package struct KeyspaceHistory {
 
     /// A read, with the revision at which it was served or rejected.
     package struct Lookup {
-        package enum Result {
+        package enum Result: Equatable {
             /// The read matched this many keys.
             case found(Int)
             /// The requested revision had been compacted, or didn't exist yet.
@@ -41,6 +41,9 @@ package struct KeyspaceHistory {
 
     package let member: MemberID
     package private(set) var keyspace = Keyspace()
+    /// What the member began with, if its cluster was made from an earlier one's data.
+    package private(set) var inheritance: InheritedKeys?
+    /// Empty if the keys were read from a file or a running cluster, since neither records causes.
     package private(set) var origins: [Revision: Origin] = [:]
     /// The log entry that wrote each revision.
     package private(set) var entries: [Revision: EntryApplied] = [:]
@@ -60,6 +63,7 @@ package struct KeyspaceHistory {
     /// Replays the history up to a consistent cut, which says where to stop in each trace.
     package init(of member: MemberID, in history: CausalHistory, at cut: Cut) {
         self.member = member
+        inheritance = InheritedKeys(of: member, in: history)
         let events = history.displayOrder().map(\.event).filter { $0 < cut.ends[history.lane(of: $0)] }
         for event in events {
             watchers.apply(event, of: history)
@@ -77,12 +81,22 @@ package struct KeyspaceHistory {
                 if history.member(at: event) == member { apply(content, at: event, in: history) }
             }
         }
+        if let inheritance { keyspace.inherit(inheritance.unknownValues(in: keyspace)) }
+    }
+
+    /// A history with nothing but the keys themselves.
+    package init(_ keyspace: Keyspace) {
+        member = .none
+        self.keyspace = keyspace
     }
 
     /// Replays one of the member's events, and refines the origin of the revision that it concerns.
     private mutating func apply(_ content: Event, at event: Int, in history: CausalHistory) {
+        let wasLoaded = keyspace.revision > .zero
         keyspace.apply(content)
         switch content {
+        case .storeRestored where !wasLoaded:
+            keyspace.inherit(inheritance?.records ?? [])
         case .revisionWritten(let written):
             if origins[written.main] == nil { origins[written.main] = .request }
         case .leaseRevoked(let revoked):

@@ -37,6 +37,10 @@ package struct Filter: Hashable, Sendable {
     package var window: ClosedRange<Int>?
     /// Only this range on a timeline's axis, in nanoseconds.
     package var time: ClosedRange<Int64>?
+    /// Only the changes in these revisions, for the MVCC diagram.
+    package var revisions: ClosedRange<Revision>?
+    /// Whether the MVCC diagram leaves out all values.
+    package var hidesValues = false
     /// Whether repeated events and early steps are drawn, too.
     package var showsAll = false
 

@@ -109,9 +109,13 @@ package struct HistoryLoader: ~Copyable {
 
         records.problems = readingProblems
         var chosen = history(of: chosenCluster, in: combined)
-        guard cluster == .latest else { return chosen }
         for other in clusters where other.number != chosenCluster.number {
-            chosen.otherHistories.append(history(of: other, in: combined))
+            let mayBeSource = other.number <= chosenCluster.source ?? 0
+            guard mayBeSource || cluster == .latest else { continue }
+
+            let otherHistory = history(of: other, in: combined)
+            if mayBeSource { chosen.earlierHistories.append(otherHistory) }
+            if cluster == .latest { chosen.otherHistories.append(otherHistory) }
         }
         return chosen
     }

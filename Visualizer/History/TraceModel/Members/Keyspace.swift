@@ -30,10 +30,23 @@ package struct Keyspace: Hashable, Sendable {
         package let written: RevisionWritten
         /// Whether a compaction has removed the record from the file.
         package internal(set) var isRemoved = false
+        /// Whether an earlier cluster wrote it, and this one began with it (InheritedKeys.swift).
+        package internal(set) var isInherited = false
+        package internal(set) var value = Value.recorded
 
         /// The record's position in the store: `main` numbers the transaction, and `sub` the change within it.
         package var revision: TraceRevision { TraceRevision(main: written.main, sub: written.sub) }
         package var key: ByteSlice { written.key.slice }
+    }
+
+    /// What we have of a record's value.
+    package enum Value: Hashable, Sendable {
+        /// `written` has its first bytes.
+        case recorded
+        /// The same, but the rest of the value suggests that it's a Kubernetes Secret.
+        case secret
+        /// We only know that the key existed.
+        case unknown
     }
 
     /// An event's effect on the records.
@@ -57,6 +70,23 @@ package struct Keyspace: Hashable, Sendable {
     package private(set) var untraced: [ClosedRange<Revision>] = []
 
     package init() {}
+
+    /// A keyspace with records that didn't come from events.
+    init(_ records: [Record], revision: Revision, compacted: Revision) {
+        self.revision = revision
+        self.compacted = compacted
+        add(records)
+    }
+
+    /// Adds records for keys that existed before the first event.
+    mutating func inherit(_ inherited: [Record]) {
+        add(inherited)
+        unknownKeys = max(0, unknownKeys - inherited.count)
+    }
+
+    private mutating func add(_ more: [Record]) {
+        records = (more + records).sorted { ($0.written.main, $0.written.sub) < ($1.written.main, $1.written.sub) }
+    }
 
     /// Applies the member's next event. Returns its effect, or nil if it doesn't concern the records.
     @discardableResult

@@ -76,6 +76,8 @@ package struct CausalHistory: Sendable {
     package internal(set) var cluster: RunCluster?
     /// The histories of the other clusters, for a timeline of the whole run. Empty if the user asked for one cluster.
     package var otherHistories: [CausalHistory] = []
+    /// The histories of the run's first clusters, up to the one that this cluster's data came from.
+    var earlierHistories: [CausalHistory] = []
 
     // MARK: - How complete the history is
 

@@ -26,6 +26,11 @@ extension DrawGrammar {
                 try command.set(.output, to: word)
             } else if needsSources, isPath(word) {
                 command.sources.append(word)
+            } else if needsSources, command.subcommand == .diagram(.mvcc), isURL(word),
+                !arguments.contains(where: isPath)
+            {
+                // A key can be a URL too, but then there has to be a file to read it from.
+                try command.set(.endpoints, to: word)
             } else {
                 try parseArgument(word, into: &command)
             }

@@ -12,6 +12,7 @@
 // READ NEXT  DrawHelp.swift
 
 package import Diagrams
+import Identifiers
 package import TraceModel
 
 package struct DrawCommand {
@@ -111,7 +112,11 @@ package struct DrawCommand {
         case .episode: episode = try value.require(Int(text), expected: "a number")
         case .seed: seed = try value.require(UInt64(text), expected: "a number")
         case .stale: staleVersion = try value.require(Int(text), expected: "a number")
-        case .revisions: revisions = try value.intRange()
+        case .revisions:
+            let range = try value.intRange()
+            revisions = range
+            filter.revisions = Revision(rawValue: Int64(range.lowerBound))...Revision(rawValue: Int64(range.upperBound))
+        case .redact: filter.hidesValues = true
         case .time:
             filter.time = try value.require(
                 Filter.timeRange(text), expected: "a range such as 10-20 or 07:51:40-07:52:00")
@@ -173,6 +178,11 @@ package struct DrawCommand {
         let common: [DrawOption] = [.output, .format, .seed, .skipEvent]
         if format == .html { return Mode(usage: "--format html", options: common + [.title, .predict]) }
         return Mode(usage: "SCENARIO", options: common + DrawOption.drawing + [.diagram, .width, .color])
+    }
+
+    /// Throws if an option was given that has no effect on this kind of source.
+    package func reject(_ options: [DrawOption], for source: String) throws(PromptError) {
+        for option in options where has(option) { throw PromptError("\(option.flag) doesn't apply to \(source)") }
     }
 
     // MARK: The request

@@ -32,8 +32,14 @@ extension DrawGrammar {
     }
 
     func help(for subcommand: DrawSubcommand) -> String {
-        // `demo` accepts all the drawing options too, but its notes cover them in one sentence.
-        let listedOptions = options(of: subcommand).filter { subcommand != .demo || !DrawOption.drawing.contains($0) }
+        // To keep these two short, a sentence covers `demo`'s drawing options and `mvcc`'s credentials.
+        let unlisted: [DrawOption] =
+            switch subcommand {
+            case .demo: DrawOption.drawing
+            case .diagram(.mvcc): DrawOption.credentials
+            default: []
+            }
+        let listedOptions = options(of: subcommand).filter { !unlisted.contains($0) }
         let rows = listedOptions.map { HelpRow(term: usage(of: $0), description: $0.helpText(in: subcommand)) }
 
         var sections = ["usage: \(usage(of: subcommand))\n    \(subcommand.helpText)", columns(rows)]
@@ -86,6 +92,7 @@ extension DrawGrammar {
     private func notes(on subcommand: DrawSubcommand) -> String {
         switch subcommand {
         case .diagram(.timeline): Self.traceSources + "\nThe ordinary logs of any etcd work too, but only show roles."
+        case .diagram(.mvcc): Self.traceSources + "\n" + Self.mvccNotes
         case .diagram, .replay: Self.traceSources
         case .kubernetes: "The SOURCE is a snapshot, a data directory or the URL of any etcd."
         case .storage:
@@ -114,6 +121,9 @@ extension DrawGrammar {
 
     private static let traceSources =
         "A SOURCE is a member's `--trace-dir`, a file in it, or a playground's directory."
+
+    private static let mvccNotes =
+        "It can also be any etcd's snapshot or stopped data directory. A KEY that ends in * is a prefix."
 
     private static let exitCodes = "Exit codes: 0 success, 1 no output (the reason is printed), 2 usage error."
 

@@ -27,7 +27,7 @@ package enum DrawSubcommand: Equatable, Sendable {
         self = found
     }
 
-    var name: String {
+    package var name: String {
         switch self {
         case .diagram(let kind): kind.rawValue
         case .kubernetes: "kubernetes"
@@ -70,10 +70,11 @@ package enum DrawSubcommand: Equatable, Sendable {
         let output: [DrawOption] = [.output, .format, .width, .color]
         switch self {
         case .diagram(let kind):
-            return input + output + [.cluster] + DrawOption.drawing.filter { $0.applies(to: kind) }
+            let options = input + output + [.cluster] + DrawOption.drawing.filter { $0.applies(to: kind) }
+            return kind == .mvcc ? options + [.revisions, .redact, .endpoints] + DrawOption.credentials : options
         case .kubernetes:
             let selection: [DrawOption] = [.last, .revisions, .name, .namespace, .keys, .all, .stale, .title]
-            return output + selection + [.from, .traces, .endpoints, .cacert, .cert, .key, .user]
+            return output + selection + [.from, .traces, .endpoints] + DrawOption.credentials
         case .replay: return input + [.output, .cluster, .title, .predict, .keys]
         case .storage: return input + output
         case .explain: return input + [.endpoints, .key, .list, .output, .format, .width]
@@ -102,7 +103,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
     // Which part of a trace to draw, and in how much detail.
     case cluster, episode, lecture, details, time, members, keys, request, terms, indexes, window, all
 
-    // Which Kubernetes changes to draw.
+    // Which changes to keys or Kubernetes objects to draw.
     case last, revisions, name, namespace, stale
 
     // Which simulation `demo` runs.
@@ -119,12 +120,15 @@ package enum DrawOption: String, CaseIterable, Sendable {
         .members, .keys, .request, .terms, .indexes, .window, .all,
     ]
 
+    /// The options that go with `--endpoints`.
+    package static let credentials: [Self] = [.cacert, .cert, .key, .user]
+
     init?(flag word: String) {
         guard let found = Self.allCases.first(where: { $0.flag == word || $0.shortFlag == word }) else { return nil }
         self = found
     }
 
-    var flag: String { "--" + rawValue }
+    package var flag: String { "--" + rawValue }
 
     var shortFlag: String? {
         switch self {
@@ -136,7 +140,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
 
     /// A prompt only draws its own cluster. This also keeps the live page from reading other files or servers.
     var isAvailableAtPrompt: Bool {
-        ![.from, .traces, .endpoints, .cacert, .cert, .key, .user].contains(self)
+        ![.from, .traces, .endpoints].contains(self) && !Self.credentials.contains(self)
     }
 
     /// Whether this drawing option makes sense for the given kind of diagram.
@@ -207,6 +211,9 @@ package enum DrawOption: String, CaseIterable, Sendable {
         case (.lecture, .diagram(.timeline)): "with an episode: a space-time diagram with Raft's message names"
         case (.lecture, .diagram(.replication)): "also show each rejected AppendEntries, in the Raft paper's terms"
         case (.lecture, .diagram(.mvcc)): "more detail, still on one slide"
+        case (.details, .diagram(.mvcc)): "more keys and revisions"
+        case (.redact, .diagram(.mvcc)): "hide all values, and not just Kubernetes Secrets"
+        case (.endpoints, .diagram(.mvcc)): "ask a running etcd; takes etcdctl's --cacert, --cert, --key and --user"
         case (.format, .diagram(.timeline)): "txt (the default), svg, png, pdf, dot or, with --details, ndjson"
         case (.format, .export): "ndjson (the default) or tla"
         case (.format, .demo): "txt (the default), svg, png, pdf, dot, mermaid, html, ndjson or tla"
