@@ -110,7 +110,9 @@ package struct ExaminedDirectory {
     /// The path of its database, if that's corrupt but can be rebuilt because the WAL still has every entry.
     package private(set) var rebuildableDatabase: String?
     /// Whether the WAL ends in an incomplete write, which startup would discard.
-    let hasTornWrite: Bool
+    package let hasTornWrite: Bool
+    /// The WAL segments and snapshot files, which `evidence` points into.
+    private let files: [(name: String, mapping: MappedFile)]
 
     /// Throws if the directory is in use, or unusable for another reason than corruption.
     package init(_ path: String, log: String? = nil, maxLearners: Int? = nil) throws(CommandFailure) {
@@ -158,26 +160,27 @@ package struct ExaminedDirectory {
                 hint: "Run this command again with the servers' --max-learners. If they didn't set it, use 1.")
         }
         hasTornWrite = dryRun?.hasTornWrite ?? false
-        evidence = Self.readEvidence(in: path, log: logPath, database ?? CheckedDatabase(), dryRun?.member)
+
+        // Scan all the WAL segments that can be read, including those that a startup would skip or reject.
+        files = Self.mapFiles(in: path, log: logPath)
+        var source = SalvageSource(path)
+        source.files = files.map { ($0.name, $0.mapping[0..<$0.mapping.count]) }
+        evidence = SurvivingDirectory(
+            source, database: database?.applied ?? AppliedState(), revision: database?.revision ?? .zero,
+            member: dryRun?.member)
     }
 
-    /// Scans all the WAL segments that can be read, including those that a startup would skip or reject.
-    private static func readEvidence(
-        in path: String, log: String, _ database: CheckedDatabase, _ member: IntactMember?
-    ) -> SurvivingDirectory {
+    private static func mapFiles(in path: String, log: String) -> [(name: String, mapping: MappedFile)] {
         let disk = FileSystem()
-        var source = SalvageSource(path)
-        var mappings: [MappedFile] = []
-        defer { withExtendedLifetime(mappings) {} }
+        var files: [(name: String, mapping: MappedFile)] = []
         for (directory, suffix) in [(log, ".wal"), (joinPath(path, "member/snap"), ".snap")] {
             for name in (try? disk.list(directory)) ?? [] where name.hasSuffix(suffix) {
                 let file = try? disk.open(joinPath(directory, name), .reading)
                 guard let file, let size = try? file.size(), size > 0 else { continue }
                 guard let mapping = try? file.map(reserving: size) else { continue }
-                mappings.append(mapping)
-                source.files.append((name, mapping[0..<size]))
+                files.append((name, mapping))
             }
         }
-        return SurvivingDirectory(source, database: database.applied, revision: database.revision, member: member)
+        return files
     }
 }

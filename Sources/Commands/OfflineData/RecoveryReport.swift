@@ -126,21 +126,9 @@ struct RecoveryReport {
 
     private func writeSplits(_ splits: [HistorySplit], to output: inout OutputBuffer) {
         output.line("A restore or a forced cluster may lie between these directories, so their logs can't be ranked:")
-        for split in splits { output.line("     \(split.one) and \(split.other): \(describe(split.sign))") }
+        for split in splits { output.line("     \(split.one) and \(split.other): \(split.sign)") }
         output.line("Find out which ones your clients used last, and run this command again with only those.")
         output.line("Keep the others, which may have writes of their own, but don't start them.")
-    }
-
-    private func describe(_ sign: HistorySplit.Sign) -> String {
-        switch sign {
-        case .differentClusters(let one, let other): "they belong to the clusters \(one) and \(other)"
-        case .forced(let directory, let index):
-            "only \(directory) continues from --force-new-cluster, at entry \(index)"
-        case .conflictingEntry(let index): "they disagree about entry \(index)"
-        case .forgottenRemoval(let member): "they disagree about the removal of member \(member)"
-        case .conflictingRevisions: "no single log can have produced both of their revisions"
-        case .restored(let directory): "\(directory) comes from a restore, and their logs have no write in common"
-        }
     }
 
     // MARK: What to do

@@ -14,7 +14,7 @@
 // So we first look for signs of such a split, and leave the choice to the operator if we find one. We can miss a split
 // once the entries around it have been purged from the WAL.
 //
-// This is the last file of the module.
+// READ NEXT  ReadableLog.swift
 
 package import Identifiers
 internal import Membership
@@ -69,6 +69,20 @@ package struct HistorySplit {
     package let one: String
     package let other: String
     package let sign: Sign
+}
+
+extension HistorySplit.Sign: CustomStringConvertible {
+    package var description: String {
+        switch self {
+        case .differentClusters(let one, let other): "they belong to the clusters \(one) and \(other)"
+        case .forced(let directory, let index):
+            "only \(directory) continues from --force-new-cluster, at entry \(index)"
+        case .conflictingEntry(let index): "they disagree about entry \(index)"
+        case .forgottenRemoval(let member): "they disagree about the removal of member \(member)"
+        case .conflictingRevisions: "no single log can have produced both of their revisions"
+        case .restored(let directory): "\(directory) comes from a restore, and their logs have no write in common"
+        }
+    }
 }
 
 extension SurvivingDirectory {

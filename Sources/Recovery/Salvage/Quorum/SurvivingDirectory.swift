@@ -12,7 +12,7 @@ package import Identifiers
 package import Membership
 internal import Protobuf
 package import Raft
-internal import RaftMessages
+package import RaftMessages
 package import WriteAheadLog
 
 /// A new cluster's initial entries are in this term. Its first leader has a later one.
@@ -31,7 +31,7 @@ package struct IntactMember {
     package let latestMembers: Membership
     /// The members that the entries up to `committed` have removed.
     let removedByCommit: [MemberID]
-    private let log: Raft.PersistentState
+    let log: Raft.PersistentState
 
     /// `members` is the membership at the start of `log`, and `applied` is the database's applied index.
     package init(_ directory: String, log: Raft.PersistentState, members: Membership, applied: LogIndex) {
@@ -99,13 +99,15 @@ package struct SurvivingDirectory {
     package let applied: LogIndex
     package let revision: Revision
     /// The member and cluster IDs, unless the WAL has lost them.
-    let owner: Metadata?
+    package let owner: Metadata?
     /// The WAL's intact entries, except for the bootstrap entries.
     private(set) var entries: [LogIndex: EntrySummary] = [:]
     /// The members that `--force-new-cluster` has removed, and the entries that did it.
     private(set) var forcedRemovals: [(member: MemberID, index: LogIndex)] = []
     /// Whether the files still have the snapshot that a restore writes right after the bootstrap entries.
     private let beginsWithRestore: Bool
+    /// What could be read of the WAL. It points into the source's files.
+    let wal: MemberLog?
 
     /// `files` has the WAL segments and snapshot files. `database` and `revision` describe the database.
     package init(_ files: SalvageSource, database: AppliedState, revision: Revision, member: IntactMember?) {
@@ -114,6 +116,7 @@ package struct SurvivingDirectory {
         self.member = member
         applied = database.index
         self.revision = revision
+        wal = log
         owner = log?.owner
         beginsWithRestore = log?.snapshots.contains { $0.term == bootstrapTerm } ?? false
 
