@@ -426,7 +426,8 @@ let visualizer: [Target] = [
         dependencies: [
             "Backend", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText",
             "GzipCoding", "HTTP", "Identifiers", "JSON", "KnownMessages", "MVCC", "MemberStorage", "Membership",
-            "OfflineData", "Protobuf", "RaftMessages", "StateMachine", "TLS", "ToolConnection", "Trace", "TraceModel",
+            "OfflineData", "Protobuf", "RaftMessages", "Salvage", "StateMachine", "TLS", "ToolConnection", "Trace",
+            "TraceModel",
             "WriteAheadLog",
         ]),
     module(

@@ -10,7 +10,9 @@
 //     diagram                 drawn from        default          --lecture         --details
 //     election, write, read   StepList          SequenceLayout   SpaceTimeSlide    SequenceLayout and Waterfall.swift
 //     replication             RepairEpisode     LogFigure        LogFigure         LogFigure
-//     mvcc                    KeyspaceHistory   RevisionTable    RevisionTable     RevisionTable
+//     ...from files           SavedLogs         SavedLogFigure                     SavedLogFigure
+//     mvcc                    KeyspaceHistory   MVCCFigure       MVCCFigure        MVCCFigure
+//     ...from files           StoredKeyspace    MVCCFigure       MVCCFigure        MVCCFigure
 //     timeline                RunSummary        Timeline                           EventList
 //
 // The directories, in reading order:

@@ -5,7 +5,7 @@
 //
 // The diagram only has room for the start of each value, so we follow it with the commands that print one in full.
 //
-// READ NEXT  ProgressMeter.swift
+// READ NEXT  StoredLogsCommand.swift
 
 import Bytes
 import CommandTree

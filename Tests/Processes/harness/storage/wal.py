@@ -12,6 +12,7 @@ from harness.storage.boltfile import crc32c
 ENTRY = 2
 HARD_STATE = 3
 CHECKSUM = 4
+SNAPSHOT = 5
 
 
 class Record(NamedTuple):
@@ -34,9 +35,19 @@ class Record(NamedTuple):
         return _fields(self.data).get(3, 0)
 
 
-def hard_state(term):
-    """A hard state with no vote and no committed entries."""
-    return Record(HARD_STATE, b"\x08" + _varint(term))
+def hard_state(term, commit=0):
+    """A hard state with no vote, and by default no committed entries."""
+    return Record(HARD_STATE, b"\x08" + _varint(term) + (b"\x18" + _varint(commit) if commit else b""))
+
+
+def snapshot(term, index):
+    """The record of a snapshot that ends with this entry."""
+    return Record(SNAPSHOT, b"\x08" + _varint(index) + b"\x10" + _varint(term))
+
+
+def no_op(term, index):
+    """An entry without data."""
+    return Record(ENTRY, b"\x08\x00\x10" + _varint(term) + b"\x18" + _varint(index))
 
 
 def read(member):
@@ -60,7 +71,7 @@ def contains(member, text):
 
 def write(member, records):
     """Replaces a stopped member's only segment with these records."""
-    data = _frame(bytes([0x08, CHECKSUM, 0x10, 0]))
+    data = bytearray(_frame(bytes([0x08, CHECKSUM, 0x10, 0])))
     checksum = 0
     for record in records:
         checksum = crc32c(record.data, checksum)
@@ -68,7 +79,7 @@ def write(member, records):
         data += _frame(header + record.data)
     with open(_segment(member), "wb") as file:
         file.write(data)
-        file.truncate(1 << 20)
+        file.truncate(max(1 << 20, 2 * len(data)))
 
 
 def _segment(member):

@@ -144,6 +144,8 @@ package enum Palette {
     /// The same red as in the browser's cluster view. The orange of `failure` could be mistaken for a term's color.
     static let fault = Color("#C4332B", .failure)
     static let faulty = BoxStyle.rounded(fill: Color("#FDECEA"), line: fault)
+    /// The part of a Raft log that's torn or corrupt on disk.
+    static let damagedLog = BoxStyle(fill: Color("#FDECEA"), line: fault, stroke: .dashed, lineWidth: 0.8)
     static let partitionLine = BoxStyle(fill: fault)
 
     // MARK: - The table of revisions

@@ -1,16 +1,8 @@
-// LogFigure.swift: the content of a diagram that compares members' Raft logs, like the Raft paper's Figures 6 and 7.
+// LogFigure.swift: fills in a `LogTable` from traces.
 //
-// Each row is one member's log and each column is a log index. A cell shows an entry's command and the term of the
-// leader that created it. Here n1 lacks entry 7, and its entry 6 conflicts with the leader's:
-//
-//                  5         6         7
-//     n3, leader  │term 2   │term 3   │term 3   ┃        the thick line is the member's commit index
-//                 │put x 1  │no-op    │put x 2  ┃
-//     n1          │term 2   ┃term 2 ! │
-//                 │put x 1  ┃put y    │
-//
-// A figure has panels, usually "Before" and "After", and each panel has a row per log. All rows share their columns.
-// RepairFigure.swift chooses what to show, and LogLayout.swift lays it out.
+// Traces show what each member's Raft log held at any moment, who the leader was, and which entries had been fsynced.
+// So a figure can have several panels, usually "Before" and "After", with numbered steps that lead from one to the
+// other. This file turns one log at one moment into a row, and RepairFigure.swift chooses which ones to show.
 //
 // READ NEXT  RepairFigure.swift
 
@@ -18,67 +10,15 @@ import Identifiers
 import Trace
 import TraceModel
 
-/// A table of log entries, with a headline and the steps that explain how the logs changed.
+/// The members' logs at some points in a run, with a headline and the steps that explain how the logs changed.
 struct LogFigure {
-    /// One member's copy of a log entry.
-    struct Entry: Equatable {
-        let term: Term
-        let command: String
-        /// Whether this member knows that the entry is committed.
-        let isCommitted: Bool
-        /// False while the member is still waiting for the entry to be fsynced.
-        let isDurable: Bool
-        /// Whether the leader has a different entry at this index, or none.
-        let conflicts: Bool
-    }
+    typealias Entry = LogTable.Entry
+    typealias Cell = LogTable.Cell
+    typealias Row = LogTable.Row
+    typealias Panel = LogTable.Panel
 
-    enum Cell: Equatable {
-        case entry(Entry)
-        /// The log ends before this column.
-        case empty
-        /// The column's entries have been compacted into a snapshot.
-        case snapshot
-        /// The traces don't show what the log has here.
-        case unknown
-        /// The member lacks an entry that the leader has.
-        case missing
-        /// The column stands for skipped indexes, and the log has entries among them.
-        case more
-    }
-
-    /// One log at one point in time.
-    struct Row {
-        /// Usually one member, but members with identical rows may share one.
-        var members: [MemberID]
-        /// A role or fault, such as "leader" or "down". Empty for a healthy follower.
-        let role: String
-        let cells: [Cell]
-        /// The commit index, as in "commit 7". For a member without a trace, we only know a lower bound.
-        let commitLabel: String
-        /// The number of columns to the left of the commit marker. Nil if the commit index isn't among the columns.
-        let commitColumn: Int?
-
-        /// The columns that each cell covers, from left to right. A snapshot is one block, however many entries it has
-        /// replaced, and any other cell has its own column.
-        var blocks: [Range<Int>] {
-            var blocks: [Range<Int>] = []
-            for column in cells.indices {
-                if cells[column] == .snapshot, let last = blocks.last, cells[last.lowerBound] == .snapshot {
-                    blocks[blocks.count - 1] = last.lowerBound..<(column + 1)
-                } else {
-                    blocks.append(column..<(column + 1))
-                }
-            }
-            return blocks
-        }
-    }
-
-    struct Panel {
-        let heading: String
-        let rows: [Row]
-        /// Whether the steps are about the last row, and should point at its cells.
-        var hasPointers = false
-    }
+    /// With `--details` there can be any number of panels, and each one's heading is a whole sentence.
+    private var isDetailed: Bool { formatter.level == .details }
 
     let formatter: CaptionFormatter
     let logs: LogHistory
@@ -103,14 +43,7 @@ struct LogFigure {
 
     /// Makes a column for each of the ascending `indexes`, with a gap wherever indexes from 1 to `last` are skipped.
     mutating func setColumns(_ indexes: [LogIndex], last: LogIndex) {
-        columns = []
-        var previous = LogIndex.zero
-        for index in indexes {
-            if index != previous.after { columns.append(nil) }
-            columns.append(index)
-            previous = index
-        }
-        if previous < last { columns.append(nil) }
+        columns = LogTable.columns(for: indexes, last: last)
     }
 
     /// Builds the row for a member's log, marking where it differs from the leader's. Call `setColumns` first.
@@ -134,13 +67,7 @@ struct LogFigure {
         let commitLabel = history.isInferred(log.member) ? "commit ≥ \(log.commit)" : "commit \(log.commit)"
         return Row(
             members: [log.member], role: roleLabel(of: log, in: phases.phase(at: moment), leader: leader), cells: cells,
-            commitLabel: commitLabel, commitColumn: commitColumn(for: log.commit))
-    }
-
-    /// The marker goes between the last committed entry and the next, so we can place it if either has a column.
-    private func commitColumn(for commit: LogIndex) -> Int? {
-        if let column = columns.firstIndex(of: commit) { return column + 1 }
-        return columns.firstIndex(of: commit.after)
+            commitLabel: commitLabel, commitColumn: LogTable.commitColumn(for: log.commit, among: columns))
     }
 
     private func roleLabel(of log: Replica, in phase: Phase, leader: Replica) -> String {
@@ -208,7 +135,7 @@ struct LogFigure {
     }
 
     /// The column of the entry that a repair step is about. Nil if there's no such entry or it isn't shown.
-    func column(of step: EpisodeStep) -> Int? {
+    private func column(of step: EpisodeStep) -> Int? {
         switch step.kind {
         case .appendRejected(let append, _), .appendAccepted(let append): columns.firstIndex(of: append.index)
         case .truncate(let first, _): columns.firstIndex(of: first)
@@ -224,5 +151,57 @@ struct LogFigure {
                 return .knownCommitted(index, entry.term, by: row.members[0])
             }
         }
+    }
+
+    // MARK: The finished diagram
+
+    /// Lays out the figure. `width` is the terminal's width in columns.
+    func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
+        let table = table(request)
+        let text = table.textPage(width: isDetailed ? width : min(width, LogTable.standardTerminalWidth))
+        if request.isFigureOnly { return Diagram(canvas: table.freeformPage.canvas, text: text) }
+        guard isDetailed else {
+            return Diagram(canvas: table.slide.canvas, text: text, claims: claims, hints: request.traceHints)
+        }
+
+        let page = table.freeformPage
+        var footnotes = Footnotes(history, formatter.names)
+        footnotes.hints += hints
+        return Diagram(page.canvas, text, footnotes, below: page.bottom, stating: claims)
+    }
+
+    private func table(_ request: DiagramRequest) -> LogTable {
+        let heading = request.heading(headline, summary)
+        return LogTable(
+            names: formatter.names, headline: heading.headline, summary: heading.summary, columns: columns,
+            panels: panels, steps: steps,
+            textNotes: legendAndNotes(request, conflictMarker: "!") + request.traceHints + request.level.hints,
+            imageNotes: ["Solid color: committed."] + legendAndNotes(request, conflictMarker: "Red outline"),
+            hasLongHeadings: isDetailed, isFigureOnly: request.isFigureOnly)
+    }
+
+    private var steps: [LogTable.Step] {
+        zip(stepList.steps, formatter.sentences(of: stepList.steps)).map { step, sentence in
+            LogTable.Step(
+                time: formatter.timestamp(step.moment - stepList.origin), sentence: sentence, color: step.color,
+                pointer: column(of: step).map { ($0, formatter.caption(of: step).shortLabel) })
+        }
+    }
+
+    /// Returns a legend for the symbols that the figure uses, followed by its notes. `conflictMarker` names the way the
+    /// caller marks a conflicting entry.
+    private func legendAndNotes(_ request: DiagramRequest, conflictMarker: String) -> [String] {
+        var legend = [
+            formatter.wording(
+                "Thick line: the member knows that entries up to here are committed (final). "
+                    + "Term: which election's leader wrote it.",
+                or: "Thick line: commit index.")
+        ]
+        let entries = entries
+        if entries.contains(where: \.conflicts) { legend.append("\(conflictMarker): conflicts with the newer log.") }
+        if entries.contains(where: { !$0.isDurable }) { legend.append("*: not yet known to be on this disk.") }
+        let hasUnknownCell = panels.flatMap(\.rows).contains { $0.cells.contains(.unknown) }
+        if hasUnknownCell { legend.append("?: not in the loaded traces.") }
+        return legend + notes + request.traceNotes
     }
 }

@@ -1,21 +1,13 @@
-// LogLayout.swift: turns a `LogFigure`, a table of the members' Raft logs, into a finished diagram.
+// LogLayout.swift: picks the size at which a `LogTable`, a table of the members' Raft logs, is drawn.
 //
-// Every diagram has two forms: text for a terminal (LogText.swift) and an image (LogSlide.swift). This file produces
-// both, picks the image's font size, and provides the captions and the legend that they share.
+// Every diagram has two forms: text for a terminal (LogText.swift) and an image (LogSlide.swift). Text can be as long
+// as it needs to be, but an image should fit a slide, whether it has three rows or ten. So we try ever smaller fonts.
 //
 // READ NEXT  LogText.swift
 
-import TraceModel
-
-extension LogFigure {
-    /// The text for one numbered step below the table.
-    struct TimedCaption {
-        let time: String
-        let sentence: String
-    }
-
+extension LogTable {
     /// Without `--details`, the text is at most this many columns wide.
-    private static let standardTerminalWidth = 80
+    static let standardTerminalWidth = 80
     /// The font size for an image that doesn't have to fit a slide.
     private static let defaultFontSize = 9.5
     /// The font sizes to try for one that does.
@@ -23,55 +15,22 @@ extension LogFigure {
     private static let smallestFontSize = 8.0
     private static let fontSizeStep = 0.5
 
-    /// With `--details` there can be any number of panels, and each one's heading is a whole sentence.
-    var isDetailed: Bool { formatter.level == .details }
+    /// The image at whatever height it needs.
+    var freeformPage: SlidePage { LogSlide(self, fontSize: Self.defaultFontSize).page }
 
-    /// Lays out the figure. `width` is the terminal's width in columns.
-    func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
-        let text = textPage(request, width: isDetailed ? width : min(width, Self.standardTerminalWidth))
-        if isDetailed || request.isFigureOnly {
-            let page = LogSlide(self, request, fontSize: Self.defaultFontSize).page
-            if request.isFigureOnly { return Diagram(canvas: page.canvas, text: text) }
-
-            var footnotes = Footnotes(history, formatter.names)
-            footnotes.hints += hints
-            return Diagram(page.canvas, text, footnotes, below: page.bottom, stating: claims)
-        }
-
-        var page = pageFittingSlide(request)
+    /// The image at the size of a slide.
+    var slide: SlidePage {
+        var page = pageFittingSlide
         page.fillSlide()
-        return Diagram(canvas: page.canvas, text: text, claims: claims, hints: request.traceHints)
+        return page
     }
 
-    /// Uses the largest font with which the figure fits a slide. As a last resort, it also squeezes rows to one line.
-    private func pageFittingSlide(_ request: DiagramRequest) -> SlidePage {
+    /// Uses the largest font with which the table fits a slide. As a last resort, it also squeezes rows to one line.
+    private var pageFittingSlide: SlidePage {
         for fontSize in stride(from: Self.largestFontSize, to: Self.smallestFontSize, by: -Self.fontSizeStep) {
-            let page = LogSlide(self, request, fontSize: fontSize).page
+            let page = LogSlide(self, fontSize: fontSize).page
             if page.bottom <= SlidePage.height { return page }
         }
-        return LogSlide(self, request, fontSize: Self.smallestFontSize, hasSingleLineRows: true).page
-    }
-
-    var captions: [TimedCaption] {
-        zip(stepList.steps, formatter.sentences(of: stepList.steps)).map { step, sentence in
-            TimedCaption(time: formatter.timestamp(step.moment - stepList.origin), sentence: sentence)
-        }
-    }
-
-    /// Returns a legend for the symbols that the figure uses, followed by its notes. `conflictMarker` names the way the
-    /// caller marks a conflicting entry.
-    func legendAndNotes(_ request: DiagramRequest, conflictMarker: String) -> [String] {
-        var legend = [
-            formatter.wording(
-                "Thick line: the member knows that entries up to here are committed (final). "
-                    + "Term: which election's leader wrote it.",
-                or: "Thick line: commit index.")
-        ]
-        let entries = entries
-        if entries.contains(where: \.conflicts) { legend.append("\(conflictMarker): conflicts with the newer log.") }
-        if entries.contains(where: { !$0.isDurable }) { legend.append("*: not yet known to be on this disk.") }
-        let hasUnknownCell = panels.flatMap(\.rows).contains { $0.cells.contains(.unknown) }
-        if hasUnknownCell { legend.append("?: not in the loaded traces.") }
-        return legend + notes + request.traceNotes
+        return LogSlide(self, fontSize: Self.smallestFontSize, hasSingleLineRows: true).page
     }
 }

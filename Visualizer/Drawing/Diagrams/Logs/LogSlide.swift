@@ -1,4 +1,4 @@
-// LogSlide.swift: draws a `LogFigure`, a table of the members' Raft logs, as an image.
+// LogSlide.swift: draws a `LogTable`, a table of the members' Raft logs, as an image.
 //
 //               log index      5          6
 //     Before      n1       [term 2 ] ┃ [term 2 ]   commit 5     a row, with a marker at its commit index
@@ -7,7 +7,7 @@
 //
 // Every entry gets a cell of the same size in its term's color. The color is solid once the member has the entry on
 // disk and knows that it's committed, and pale until then. A conflicting entry has a red outline. A snapshot is one
-// gray block across all the entries that it has replaced.
+// gray block across all the entries that it has replaced, or a gray bar below those that the member still has.
 //
 // We draw from top to bottom, and `page.bottom` tracks how far down we are. Lengths are in points. Most heights scale
 // with the font size, so LogLayout.swift can make a figure fit by trying smaller fonts.
@@ -17,7 +17,7 @@
 import Identifiers
 import TraceModel
 
-/// A log figure drawn at one font size. The initializer does the drawing, and leaves the result in `page`.
+/// A log table drawn at one font size. The initializer does the drawing, and leaves the result in `page`.
 struct LogSlide {
     /// The lengths that don't depend on the font size.
     private enum Length {
@@ -26,6 +26,8 @@ struct LogSlide {
         static let tableLeft = 112.0
         static let detailedTableLeft = 70.0
         static let tableRightMargin = 62.0
+        /// Without any heading, the members' names can use some of its space.
+        static let bareTableLeft = 88.0
 
         static let maxEntryColumn = 100.0
         /// The width of a column that stands for skipped entries.
@@ -38,13 +40,17 @@ struct LogSlide {
 
         /// The labels on either side of the table. An offset is the distance from the table's edge.
         static let indexTitleOffset = 6.0
-        static let memberLabelCenterOffset = 34.0
+        static let memberLabelOffset = 3.0
         static let memberLabelWidth = 62.0
+        static let bareMemberLabelWidth = 80.0
         static let commitLabelOffset = 5.0
         static let commitLabelWidth = 56.0
+        static let commitLabelRightMargin = 12.0
 
         static let commitMarkerWidth = 2.6
         static let commitMarkerExtraHeight = 2.5
+        static let snapshotBarHeight = 2.0
+        static let snapshotBarTopMargin = 0.7
 
         /// A pointer's position relative to its column's left edge and the row above, and its label's relative to that.
         static let pointerIndent = 9.0
@@ -64,6 +70,7 @@ struct LogSlide {
         static let twoLineRow = 2.4
         static let textLine = 1.08
         static let rowSpacing = 0.4
+        static let rowSpacingWithBars = 0.75
         static let panelSpacing = 0.6
     }
 
@@ -75,11 +82,32 @@ struct LogSlide {
         static let minCellText = 7.0
     }
 
+    /// The space on either side of the table, and the widths of the labels that go there.
+    private struct Margins {
+        var left = Length.tableLeft
+        var right = Length.tableRightMargin
+        var memberLabel = Length.memberLabelWidth
+        var commitLabel = Length.commitLabelWidth
+
+        init(of table: LogTable, hasSingleLineRows: Bool) {
+            if table.hasLongHeadings { left = Length.detailedTableLeft }
+            if table.hasHeadings { return }
+
+            // Without headings, there's room for longer names, and for log indexes of any size.
+            left = Length.bareTableLeft
+            memberLabel = Length.bareMemberLabelWidth
+            let labels = table.panels.flatMap(\.rows).flatMap { $0.indexLines(isSingleLine: hasSingleLineRows) }
+            commitLabel = labels.map { Typography.width($0, size: FontSize.note) }.max() ?? 0
+            right = Length.commitLabelOffset + commitLabel + Length.commitLabelRightMargin
+        }
+    }
+
     private(set) var page: SlidePage
-    private let figure: LogFigure
+    private let table: LogTable
     private let fontSize: Double
     /// Whether a cell's term and command share one line, to make space for many rows.
     private let hasSingleLineRows: Bool
+    private let margins: Margins
     /// The x coordinate of each column's left edge, followed by the last column's right edge.
     private let columnEdges: [Double]
     /// The y coordinate at which the log indexes were last drawn.
@@ -92,35 +120,34 @@ struct LogSlide {
     private var secondaryFontSize: Double { fontSize - 2 }
     private var captionFontSize: Double { max(FontSize.minCaption, min(fontSize - 1.5, FontSize.maxCaption)) }
 
-    init(_ figure: LogFigure, _ request: DiagramRequest, fontSize: Double, hasSingleLineRows: Bool = false) {
-        self.figure = figure
+    init(_ table: LogTable, fontSize: Double, hasSingleLineRows: Bool = false) {
+        self.table = table
         self.fontSize = fontSize
         self.hasSingleLineRows = hasSingleLineRows
-        columnEdges = Self.columnEdges(of: figure)
+        margins = Margins(of: table, hasSingleLineRows: hasSingleLineRows)
+        columnEdges = Self.columnEdges(of: table, margins)
 
-        let heading = request.heading(figure.headline, figure.summary)
-        let altText = figure.isDetailed ? figure.panels.map(\.heading) : figure.captions.map(\.sentence)
+        let altText = table.hasLongHeadings ? table.panels.map(\.heading) : table.steps.map(\.sentence) + table.remarks
         page = SlidePage(
-            headline: heading.headline, summary: heading.summary, altText: altText,
+            headline: table.headline, summary: table.summary, altText: altText,
             size: min(fontSize, FontSize.maxBodyText))
         page.bottom += fontSize / 2
 
         drawIndexLine()
-        for panel in figure.panels { drawPanel(panel) }
-        if !request.isFigureOnly { drawCaptionsAndNotes(request) }
+        for panel in table.panels { drawPanel(panel) }
+        if !table.isFigureOnly { drawCaptionsAndNotes() }
     }
 
     /// Gives each gap a fixed width, and divides the rest of the table equally among the entries.
-    private static func columnEdges(of figure: LogFigure) -> [Double] {
-        let left = figure.isDetailed ? Length.detailedTableLeft : Length.tableLeft
-        let gapCount = figure.columns.count { $0 == nil }
-        let entryCount = max(1, figure.columns.count - gapCount)
-        let spaceForEntries = SlidePage.width - Length.tableRightMargin - left - Length.gapColumn * Double(gapCount)
+    private static func columnEdges(of table: LogTable, _ margins: Margins) -> [Double] {
+        let gapCount = table.columns.count { $0 == nil }
+        let entryCount = max(1, table.columns.count - gapCount)
+        let spaceForEntries = SlidePage.width - margins.right - margins.left - Length.gapColumn * Double(gapCount)
         let entryWidth = min(Length.maxEntryColumn, spaceForEntries / Double(entryCount))
 
-        var edge = left
+        var edge = margins.left
         var edges = [edge]
-        for index in figure.columns {
+        for index in table.columns {
             edge += index == nil ? Length.gapColumn : entryWidth
             edges.append(edge)
         }
@@ -136,7 +163,7 @@ struct LogSlide {
         let y = page.bottom + fontSize * RelativeHeight.indexLineCenter
         let title = RichText("log index", size: labelFontSize, color: Palette.muted)
         page.canvas.write(title, at: Point(columnEdges[0] - Length.indexTitleOffset, y), .right)
-        for (column, index) in figure.columns.enumerated() {
+        for (column, index) in table.columns.enumerated() {
             guard let index else { continue }
             let label = RichText("\(index)", size: labelFontSize, color: Palette.muted, isBold: true)
             page.canvas.write(label, at: Point(centerX(ofColumn: column), y), .center)
@@ -146,14 +173,14 @@ struct LogSlide {
     }
 
     /// Draws a panel's heading and rows, with a dividing line below them.
-    private mutating func drawPanel(_ panel: LogFigure.Panel) {
-        if figure.isDetailed {
+    private mutating func drawPanel(_ panel: LogTable.Panel) {
+        if table.hasLongHeadings {
             page.paragraph(panel.heading, size: fontSize, Palette.text)
             if panel.rows.isEmpty { return }
 
             // Repeat the indexes once the previous ones would have scrolled out of sight.
             if page.bottom - lastIndexLineY > SlidePage.height { drawIndexLine() }
-        } else {
+        } else if !panel.heading.isEmpty {
             let heading = RichText(panel.heading, size: fontSize, isBold: true)
             page.canvas.write(heading, at: Point(Length.pageMargin, page.bottom + rowHeight / 2))
         }
@@ -171,36 +198,35 @@ struct LogSlide {
     /// Puts each step's number and short label below the cell that it's about, stacking those that share a cell.
     private mutating func drawPointers() {
         var stackHeights: [Int: Double] = [:]
-        for (index, step) in figure.stepList.steps.enumerated() {
-            guard let column = figure.column(of: step) else { continue }
+        for (index, step) in table.steps.enumerated() {
+            guard let (column, shortLabel) = step.pointer else { continue }
             let x = columnEdges[column] + Length.pointerIndent
             let y = page.bottom + Length.pointerTopMargin + stackHeights[column, default: 0]
             page.badge(index + 1, at: Point(x, y), step.color)
-            let label = RichText(figure.formatter.caption(of: step).shortLabel, color: step.color)
+            let label = RichText(shortLabel, color: step.color)
             page.canvas.write(label, at: Point(x + Length.pointerLabelOffset, y))
             stackHeights[column, default: 0] += Length.pointerHeight
         }
         page.bottom += stackHeights.values.max() ?? 0
     }
 
-    private mutating func drawCaptionsAndNotes(_ request: DiagramRequest) {
-        for (index, caption) in figure.captions.enumerated() {
-            let color = figure.stepList.steps[index].color
-            page.caption(index + 1, at: caption.time, caption.sentence, size: captionFontSize, color)
+    private mutating func drawCaptionsAndNotes() {
+        for (index, step) in table.steps.enumerated() {
+            page.caption(index + 1, at: step.time, step.sentence, size: captionFontSize, step.color)
         }
+        for remark in table.remarks { page.paragraph(remark, size: captionFontSize, Palette.text) }
         page.bottom += Length.notesTopMargin
-        let notes = ["Solid color: committed."] + figure.legendAndNotes(request, conflictMarker: "Red outline")
-        page.paragraph(notes.joined(separator: " "), size: FontSize.note, Palette.muted)
+        page.paragraph(table.imageNotes.joined(separator: " "), size: FontSize.note, Palette.muted)
     }
 
     // MARK: Rows and cells
 
     /// Draws one log: the member's name and role, the cells, and the commit index.
-    private mutating func drawRow(_ row: LogFigure.Row) {
+    private mutating func drawRow(_ row: LogTable.Row) {
         let y = page.bottom + rowHeight / 2
-        let names = figure.formatter.names.withoutDomains.list(row.members)
-        let labelCenter = Point(columnEdges[0] - Length.memberLabelCenterOffset, y)
-        drawLabel(names, above: row.role, at: labelCenter, width: Length.memberLabelWidth, Palette.text, boldLine: 0)
+        let names = table.names.withoutDomains.list(row.members)
+        let labelCenter = Point(columnEdges[0] - Length.memberLabelOffset - margins.memberLabel / 2, y)
+        drawLabel(names, above: row.role, at: labelCenter, width: margins.memberLabel, Palette.text, boldLine: 0)
 
         for block in row.blocks {
             let left = columnEdges[block.lowerBound]
@@ -209,19 +235,40 @@ struct LogSlide {
             drawCell(row.cells[block.lowerBound], at: Point((left + right) / 2, y), width: width)
         }
 
+        if row.snapshotColumns > 0 { drawSnapshotBar(below: row) }
+
         if let column = row.commitColumn {
             page.canvas.box(
                 at: Point(columnEdges[column], y), width: Length.commitMarkerWidth,
                 height: rowHeight + Length.commitMarkerExtraHeight, BoxStyle(fill: Palette.headline))
         }
-        let commitText = Typography.fitted(row.commitLabel, width: Length.commitLabelWidth, size: FontSize.note)
-        let commitX = columnEdges[columnEdges.count - 1] + Length.commitLabelOffset
-        page.canvas.write(RichText(commitText, size: FontSize.note, color: Palette.muted), at: Point(commitX, y))
+        drawIndexLabels(of: row, at: y)
 
-        page.bottom += rowHeight + fontSize * RelativeHeight.rowSpacing
+        let hasBars = table.panels.flatMap(\.rows).contains { $0.snapshotColumns > 0 }
+        page.bottom += rowHeight + fontSize * (hasBars ? RelativeHeight.rowSpacingWithBars : RelativeHeight.rowSpacing)
     }
 
-    private mutating func drawCell(_ cell: LogFigure.Cell, at center: Point, width: Double) {
+    private mutating func drawSnapshotBar(below row: LogTable.Row) {
+        let left = columnEdges[0]
+        let right = columnEdges[row.snapshotColumns]
+        let y = page.bottom + rowHeight + Length.snapshotBarTopMargin + Length.snapshotBarHeight / 2
+        page.canvas.box(
+            at: Point((left + right) / 2, y), width: right - left - Length.cellSpacing,
+            height: Length.snapshotBarHeight, BoxStyle(fill: Palette.faint))
+    }
+
+    private mutating func drawIndexLabels(of row: LogTable.Row, at centerY: Double) {
+        let x = columnEdges[columnEdges.count - 1] + Length.commitLabelOffset
+        let lines = row.indexLines(isSingleLine: hasSingleLineRows)
+        for (index, line) in lines.enumerated() {
+            let linesFromCenter = Double(index) - Double(lines.count - 1) / 2
+            let y = centerY + linesFromCenter * FontSize.note * RichText.lineHeightFactor
+            let text = Typography.fitted(line, width: margins.commitLabel, size: FontSize.note)
+            page.canvas.write(RichText(text, size: FontSize.note, color: Palette.muted), at: Point(x, y))
+        }
+    }
+
+    private mutating func drawCell(_ cell: LogTable.Cell, at center: Point, width: Double) {
         let textWidth = width - Length.cellPadding
         switch cell {
         case .empty: break
@@ -236,6 +283,9 @@ struct LogSlide {
                 fill: Palette.headerBackground, line: Palette.gridLine, lineWidth: Length.placeholderOutline)
             page.canvas.box(at: center, width: width, height: rowHeight, style)
             drawLabel(cell == .snapshot ? "in snapshot" : "?", at: center, width: textWidth, Palette.muted)
+        case .torn, .corrupt:
+            page.canvas.box(at: center, width: width, height: rowHeight, Palette.damagedLog)
+            drawLabel(cell == .torn ? "torn write" : "corrupt", at: center, width: textWidth, Palette.fault)
         case .entry(let entry):
             // Start from the term's pale style. A solid cell is filled with that style's outline color.
             let isSolid = entry.isCommitted && entry.isDurable
@@ -275,5 +325,11 @@ struct LogSlide {
         let size = max(FontSize.minCellText, min(preferredSize, sizeThatFits))
         let shortened = Typography.fitted(text, width: width, size: size, isBold: isBold)
         return RichText(shortened, size: size, color: color, isBold: isBold)
+    }
+}
+
+extension LogTable.Row {
+    fileprivate func indexLines(isSingleLine: Bool) -> [String] {
+        isSingleLine ? [indexLabels.joined(separator: ", ")] : indexLabels
     }
 }

@@ -1,4 +1,4 @@
-// LogText.swift: renders a `LogFigure`, a table of the members' Raft logs, as text for a terminal.
+// LogText.swift: renders a `LogTable`, a table of the members' Raft logs, as text for a terminal.
 //
 //     Before         5         6         7
 //     n3, leader  ⋯│term 2   │term 3   │term 3   ┃
@@ -15,7 +15,7 @@
 import Identifiers
 import TraceModel
 
-extension LogFigure {
+extension LogTable {
     private static let borderWidth = 1
     private static let gapCellWidth = 1
     private static let maxEntryCellWidth = 17
@@ -25,31 +25,40 @@ extension LogFigure {
     private static let maxRowsWithTallCells = 6
 
     /// Renders the headline, the panels, the numbered steps and the notes.
-    func textPage(_ request: DiagramRequest, width: Int) -> TextPage {
-        let heading = request.heading(headline, summary)
-        var page = TextPage(headline: heading.headline, summary: heading.summary, width: width)
+    func textPage(width: Int) -> TextPage {
+        var page = TextPage(headline: headline, summary: summary, width: width)
         addPanels(to: &page)
-        if request.isFigureOnly { return page }
+        if isFigureOnly { return page }
 
         addCaptions(to: &page)
-        let footer = legendAndNotes(request, conflictMarker: "!") + request.traceHints + request.level.hints
-        page.paragraph(footer.joined(separator: " "), .muted)
+        for remark in remarks { page.paragraph(remark, indent: 2) }
+        if !remarks.isEmpty { page.line() }
+        page.paragraph(textNotes.joined(separator: " "), .muted)
         return page
     }
+
+    /// Whether every column's cells would be at least `cellWidth` wide on a page of this width, whatever the labels.
+    static func fits(_ columns: [LogIndex?], cellWidth: Int, pageWidth: Int) -> Bool {
+        let cellWidths = columns.map { $0 == nil ? gapCellWidth : cellWidth }
+        let tableWidth = cellWidths.reduce(0, +) + (columns.count + 1) * borderWidth
+        return maxLabelWidth(pageWidth: pageWidth) + tableWidth <= pageWidth
+    }
+
+    private static func maxLabelWidth(pageWidth: Int) -> Int { pageWidth / 4 }
 
     private func addPanels(to page: inout TextPage) {
         // The row labels get the width they need plus a space, but no more than a quarter of the page.
         let allRows = panels.flatMap(\.rows)
         let widestLabel = allRows.flatMap(labelLines).map { TextPage.displayWidth($0) }.max() ?? 0
-        let labelWidth = min(page.width / 4, widestLabel + 1)
+        let labelWidth = min(Self.maxLabelWidth(pageWidth: page.width), widestLabel + 1)
         let cellWidths = cellWidths(tableWidth: page.width - labelWidth)
         let maxCommandLines = allRows.count > Self.maxRowsWithTallCells ? 2 : 3
 
         for panel in panels {
             // A long heading gets its own paragraph. A short one shares a line with the log indexes.
-            if isDetailed { page.paragraph(panel.heading) }
+            if hasLongHeadings { page.paragraph(panel.heading) }
             if panel.rows.isEmpty { continue }
-            var header = TextPage.fitted(isDetailed ? "" : panel.heading, labelWidth)
+            var header = TextPage.fitted(hasLongHeadings ? "" : panel.heading, labelWidth)
             for (index, width) in zip(columns, cellWidths) {
                 let label = index.map { "\($0)" } ?? ""
                 header += " " + TextPage.fitted(label, width)
@@ -76,21 +85,25 @@ extension LogFigure {
     }
 
     private func addCaptions(to page: inout TextPage) {
-        let captions = captions
-        guard let timeWidth = captions.map(\.time.count).max() else { return }
+        guard let timeWidth = steps.map(\.time.count).max() else { return }
         let indent = Self.captionNumberWidth + timeWidth
-        for (index, caption) in captions.enumerated() {
-            let numberAndTime = TextPage.fitted("\(index + 1)  \(caption.time)", indent)
-            page.paragraph(caption.sentence, indent: indent, start: numberAndTime)
+        for (index, step) in steps.enumerated() {
+            let numberAndTime = TextPage.fitted("\(index + 1)  \(step.time)", indent)
+            page.paragraph(step.sentence, indent: indent, start: numberAndTime)
         }
         page.line()
     }
 
-    /// The two lines to the left of a row.
+    /// The lines to the left of a row.
     private func labelLines(of row: Row) -> [String] {
-        var title = formatter.names.list(row.members)
-        if !row.role.isEmpty { title += ", " + row.role }
-        return [title, "  " + row.commitLabel]
+        let members = names.list(row.members)
+        let title = row.role.isEmpty ? members : "\(members), \(row.role)"
+        let indexLines = row.indexLabels.map { "  " + $0 }
+
+        // A table with a single panel can spare another line, so that a long name doesn't crowd out the role.
+        let isTooWide = TextPage.displayWidth(title) >= Self.maxLabelWidth(pageWidth: Self.standardTerminalWidth)
+        if isTooWide, !hasHeadings, !row.role.isEmpty { return [members, "  " + row.role] + indexLines }
+        return [title] + indexLines
     }
 
     /// Renders a row in as many lines as its label or its tallest cell needs.
@@ -127,17 +140,20 @@ extension LogFigure {
     }
 }
 
-extension LogFigure.Cell {
+extension LogTable.Cell {
     fileprivate var isBoxed: Bool {
         switch self {
-        case .entry, .snapshot, .unknown: true
+        case .entry, .snapshot, .unknown, .torn, .corrupt: true
         case .empty, .more, .missing: false
         }
     }
 
     fileprivate var textColor: TextColor {
-        guard case .entry(let entry) = self else { return .muted }
-        return entry.conflicts ? .failure : .plain
+        switch self {
+        case .entry(let entry): entry.conflicts ? .failure : .plain
+        case .torn, .corrupt: .failure
+        case .empty, .snapshot, .unknown, .missing, .more: .muted
+        }
     }
 
     fileprivate func lines(width: Int, maxCommandLines: Int) -> [String] {
@@ -147,13 +163,15 @@ extension LogFigure.Cell {
         case .more: ["⋯"]
         case .snapshot: TextPage.wrapped("in snapshot", width: width)
         case .unknown: ["?"]
+        case .torn: TextPage.wrapped("torn write", width: width)
+        case .corrupt: ["corrupt"]
         case .entry(let entry):
             [entry.termLine(width: width)] + entry.commandLines(width: width, limit: maxCommandLines)
         }
     }
 }
 
-extension LogFigure.Entry {
+extension LogTable.Entry {
     /// "term 2", or "t2" in a narrow cell, followed by the markers that the legend explains.
     fileprivate func termLine(width: Int) -> String {
         var markedTerm = "\(term)"

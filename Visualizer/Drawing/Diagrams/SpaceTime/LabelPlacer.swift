@@ -4,7 +4,7 @@
 // positions for each label, starting with the most important label. A label takes the first position where it covers
 // nothing, and becomes an obstacle for later ones. A slide has few enough shapes that we can simply test them all.
 //
-// READ NEXT  LogFigure.swift
+// READ NEXT  LogTable.swift
 
 struct LabelPlacer {
     /// A line segment, such as a message's arrow.

@@ -10,7 +10,7 @@
 //
 // An event (`Int`) is an index into the history.
 //
-// READ NEXT  EpisodeStep.swift
+// READ NEXT  SavedLogs.swift
 
 package import Identifiers
 package import Trace

@@ -93,6 +93,8 @@ extension DrawGrammar {
         switch subcommand {
         case .diagram(.timeline): Self.traceSources + "\nThe ordinary logs of any etcd work too, but only show roles."
         case .diagram(.mvcc): Self.traceSources + "\n" + Self.mvccNotes
+        case .diagram(.replication):
+            Self.traceSources + "\nGive the data directories of any etcd's stopped members to compare their logs."
         case .diagram, .replay: Self.traceSources
         case .kubernetes: "The SOURCE is a snapshot, a data directory or the URL of any etcd."
         case .storage:
