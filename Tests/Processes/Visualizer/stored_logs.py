@@ -10,7 +10,7 @@ import subprocess
 from dataclasses import dataclass, field
 
 from label_collisions import collisions
-from plain_pictures import MIN_FONT_POINTS, SCREEN_COLUMNS, SCREEN_LINES, SLIDE_PIXELS, hints_in, svg_texts
+from plain_pictures import MIN_FONT_POINTS, SCREEN_COLUMNS, SCREEN_LINES, SLIDE_PIXELS, hints_in, svg_texts, words_in
 
 from harness.storage.snapshots import must, run
 from harness.ui.visualizer import VISUALIZER, printed
@@ -216,9 +216,8 @@ def check_layout(*words):
     lines = printed("replication", *words).splitlines()
     assert len(lines) <= SCREEN_LINES and max(map(len, lines)) <= SCREEN_COLUMNS, "\n".join(lines)
     svg = printed("replication", *words, "--format=svg")
-    assert (
-        not collisions(svg) and not hints_in(svg) and not FORBIDDEN.search(" ".join(re.findall(">([^<]*)</text", svg)))
-    )
+    assert not collisions(svg), collisions(svg)
+    assert not hints_in(svg) and not FORBIDDEN.search(words_in(svg)), words_in(svg)
     assert min(size for _, size, _ in svg_texts(svg)) >= MIN_FONT_POINTS and VALUE.decode() not in svg
     png = subprocess.run([VISUALIZER, "replication", *words, "--format=png"], capture_output=True, check=True).stdout
     assert struct.unpack(">II", png[16:24]) == SLIDE_PIXELS

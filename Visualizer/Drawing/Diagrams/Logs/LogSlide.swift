@@ -35,6 +35,8 @@ struct LogSlide {
         static let cellSpacing = 4.0
         /// How much narrower a cell's text is than the cell.
         static let cellPadding = 4.0
+        /// A table without headings has more columns, so more of its text is shortened and reaches the cell's edges.
+        static let bareCellPadding = 8.0
         static let placeholderOutline = 0.8
         static let conflictOutline = 1.6
 
@@ -269,7 +271,7 @@ struct LogSlide {
     }
 
     private mutating func drawCell(_ cell: LogTable.Cell, at center: Point, width: Double) {
-        let textWidth = width - Length.cellPadding
+        let textWidth = width - (table.hasHeadings ? Length.cellPadding : Length.bareCellPadding)
         switch cell {
         case .empty: break
         case .missing:
