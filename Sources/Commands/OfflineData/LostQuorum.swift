@@ -128,6 +128,7 @@ package struct ExaminedDirectory {
             _ = try StoppedMember.log(of: path, elsewhere: log)
         }
         if FileSystem().contains(databasePath) { try attempt { _ = try SavedDatabase.lock(databasePath) } }
+        files = try Self.mapFiles(in: path, log: logPath)
 
         // Check the database, and then dry-run a startup. If the first step throws, `database` stays nil.
         var database: CheckedDatabase?
@@ -162,7 +163,6 @@ package struct ExaminedDirectory {
         hasTornWrite = dryRun?.hasTornWrite ?? false
 
         // Scan all the WAL segments that can be read, including those that a startup would skip or reject.
-        files = Self.mapFiles(in: path, log: logPath)
         var source = SalvageSource(path)
         source.files = files.map { ($0.name, $0.mapping[0..<$0.mapping.count]) }
         evidence = SurvivingDirectory(
@@ -170,17 +170,37 @@ package struct ExaminedDirectory {
             member: dryRun?.member)
     }
 
-    private static func mapFiles(in path: String, log: String) -> [(name: String, mapping: MappedFile)] {
+    /// Maps the WAL segments and snapshot files, skipping any that are missing or unreadable.
+    private static func mapFiles(
+        in path: String, log: String
+    ) throws(CommandFailure) -> [(name: String, mapping: MappedFile)] {
         let disk = FileSystem()
         var files: [(name: String, mapping: MappedFile)] = []
         for (directory, suffix) in [(log, ".wal"), (joinPath(path, "member/snap"), ".snap")] {
-            for name in (try? disk.list(directory)) ?? [] where name.hasSuffix(suffix) {
-                let file = try? disk.open(joinPath(directory, name), .reading)
-                guard let file, let size = try? file.size(), size > 0 else { continue }
-                guard let mapping = try? file.map(reserving: size) else { continue }
-                files.append((name, mapping))
+            do throws(DiskError) {
+                for name in try disk.list(directory) where name.hasSuffix(suffix) {
+                    if let mapping = try map(joinPath(directory, name)) { files.append((name, mapping)) }
+                }
+            } catch {
+                // A healthy member mustn't pass for corrupt just because its files belong to another user. We'd advise
+                // continuing without its writes.
+                guard error.kind == .notPermitted else { continue }
+                throw CommandFailure(
+                    "\(error)", hint: "Run this as the user who owns the files.", underlyingError: error)
             }
         }
         return files
+    }
+
+    /// Returns nil for a file that's empty or broken, and only throws if we aren't allowed to read it.
+    private static func map(_ path: String) throws(DiskError) -> MappedFile? {
+        do throws(DiskError) {
+            let file = try FileSystem().open(path, .reading)
+            let size = try file.size()
+            return size > 0 ? try file.map(reserving: size) : nil
+        } catch {
+            if error.kind == .notPermitted { throw error }
+            return nil
+        }
     }
 }
