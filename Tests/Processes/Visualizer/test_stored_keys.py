@@ -298,6 +298,20 @@ def test_a_deleted_value_is_shown_however_long_ago_it_was_written(shop):
         assert set(cells(text)[26].values()) == {"x"} and "get --rev=26 --prefix other/" in text, text
 
 
+def test_a_revision_with_more_changes_than_the_readers_keep():
+    server = Server("ours", flags=["--max-txn-ops=1000"]).start()
+    puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"k%03d" % number, value=b"old")) for number in range(600)]
+    ask(server, "Txn", success=puts)
+    delete(server, "k", range_end=b"l")
+    put(server, "k005", "back")
+
+    for source in live(server), snapshots.save(server).path:
+        # The first row must not be blank at revision 2, just because its deletion was among those that were cut off.
+        text = draw(source)
+        assert cells(text) == {4: {"k005": "back"}} and "--revisions 1-3." in text, text
+        assert draw(source, "--revisions=1-3").startswith("At least 600 keys were deleted at revision 3.")
+
+
 @pytest.mark.parametrize("kind", ["ours", GO_SERVERS[0]])
 def test_a_cluster_that_has_lost_quorum_can_still_be_drawn(kind):
     server = Server(kind, flags=["--election-timeout=100", "--heartbeat-interval=10"]).start()

@@ -17,7 +17,7 @@ from stored_logs import VALUE, Figure, check_against_dumps, check_against_recove
 from harness.api import pb
 from harness.faults.network import Network
 from harness.members import Cluster, wait_for
-from harness.servers import CHECKOUT, PROGRAMS, Server, wanted_seeds
+from harness.servers import CHECKOUT, PROGRAMS, Server, program, wanted_seeds
 from harness.storage import wal
 from harness.storage.snapshots import ask, folder, must, save
 from harness.ui.visualizer import VISUALIZER, diagram_directory, printed, visualizer
@@ -224,6 +224,30 @@ def test_a_missing_or_empty_wal_and_a_corrupt_database(diverged):
     assert "This directory is corrupt" in check(broken).heading
     shutil.rmtree(f"{broken}/member/wal")
     assert "there is no WAL" in visualizer("replication", broken, lagging, status=1).stderr
+
+
+def test_a_corrupt_directory_with_a_newer_log_is_not_blamed_for_diverging(diverged):
+    deposed, _, newest = diverged
+    broken = copy_of(newest)
+    os.truncate(f"{broken}/member/snap/db", 9000)
+    figure = Figure(deposed, broken)
+    assert "is newer" in figure.heading and "diverges from it" in figure.row(broken).remark, figure.text
+    assert "!" not in figure.text
+
+
+@pytest.mark.namespaces
+@pytest.mark.parametrize("part", ["wal/*.wal", "wal"])
+def test_files_that_we_may_not_read_are_not_called_corrupt(diverged, part):
+    deposed, _, newest = diverged
+    private = copy_of(newest)
+    (path,) = Path(private, "member").glob(part)
+    path.chmod(0)
+
+    # Even root has no privileges in a user namespace that maps nobody.
+    for command in [VISUALIZER, "replication"], [program("etcdutl"), "recover"]:
+        result = subprocess.run(["unshare", "--user", *command, deposed, private], capture_output=True, text=True)
+        assert result.returncode == 1 and not result.stdout and "errno 13" in result.stderr, result
+    path.chmod(0o700)
 
 
 def test_a_restore_and_a_force_start_other_histories(diverged):

@@ -130,12 +130,13 @@ package struct KeyReader: KeySource {
     private func fill(_ stored: inout StoredKeyspace, with keys: KeyChoice, from backend: borrowing Backend) throws {
         // Find the last matching changes.
         let start = KeyRevision(main: stored.searched.lowerBound, sub: 0)
-        var latest = LastElements<KeyRevision>(limit: StoredKeyspace.maxChanges)
+        var latest = LastChanges<KeyRevision>()
         try scan(backend, from: start, while: { $0.main <= stored.searched.upperBound }) { position, key in
-            if keys.includes(key) { latest.append(position) }
+            if keys.includes(key) { latest.append(position, at: position.main) }
         }
-        for position in latest.elements { stored.changes.append(try record(at: position, in: backend)) }
+        for position in latest.changes { stored.changes.append(try record(at: position, in: backend)) }
         stored.earlierChangeCount = latest.droppedCount
+        stored.lastRevisionCount = latest.lastRevisionCount
 
         // Find what those keys held before. If the user named a key, we want its value even if it didn't change.
         var wanted = stored.changes.map(\.key)
@@ -144,7 +145,7 @@ package struct KeyReader: KeySource {
         if wanted.isEmpty || isFromStart { return }
 
         let wantedKeys = Set(wanted.map(\.view))
-        let end = latest.elements.first ?? start
+        let end = latest.changes.first ?? start
         var previous: [ByteView: KeyRevision] = [:]
         try scan(backend, from: KeyRevision(main: .zero, sub: 0), while: { $0 < end }) { position, key in
             if keys.includes(key), wantedKeys.contains(key) { previous[key] = position }
@@ -227,21 +228,32 @@ package struct KeyReader: KeySource {
     }
 }
 
-/// Keeps the last elements of a long sequence, and counts the others.
-struct LastElements<Element> {
-    private let limit: Int
-    private var buffer: [Element] = []
+/// Keeps the last of a long series of changes, and counts the others.
+struct LastChanges<Change> {
+    private let limit = StoredKeyspace.maxChanges
+    private var buffer: [(change: Change, revision: Revision)] = []
     private var count = 0
+    /// How many changes the newest revision has, even if we couldn't keep them all.
+    private(set) var lastRevisionCount = 0
 
-    init(limit: Int) { self.limit = limit }
+    /// If the limit falls in the middle of an older revision, we leave that one out. A key whose change was cut off
+    /// would otherwise look as if it hadn't changed then.
+    var changes: [Change] {
+        let kept = buffer.suffix(limit)
+        guard let cut = buffer.dropLast(limit).last?.revision, cut != kept.last?.revision else {
+            return kept.map(\.change)
+        }
+        return kept.drop { $0.revision == cut }.map(\.change)
+    }
 
-    var elements: ArraySlice<Element> { buffer.suffix(limit) }
-    var droppedCount: Int { max(0, count - limit) }
+    var droppedCount: Int { count - changes.count }
 
-    mutating func append(_ element: Element) {
-        // Drop many at once, so that we don't have to shift the array for every new element.
-        if buffer.count == 2 * limit { buffer.removeFirst(limit) }
-        buffer.append(element)
+    mutating func append(_ change: Change, at revision: Revision) {
+        lastRevisionCount = revision == buffer.last?.revision ? lastRevisionCount + 1 : 1
         count += 1
+
+        // Drop many at once, so that we don't have to shift the array for every new change.
+        if buffer.count == 2 * limit { buffer.removeFirst(limit) }
+        buffer.append((change, revision))
     }
 }

@@ -95,20 +95,21 @@ package struct KeyWatcher: KeySource {
         let revisionCount = Double(searched.upperBound.rawValue - searched.lowerBound.rawValue + 1)
         progress(step, nil)
 
-        var latest = LastElements<Change>(limit: StoredKeyspace.maxChanges)
+        var latest = LastChanges<Change>()
         let compacted = try client.replay(request, through: .revision(searched.upperBound)) { event in
             guard let keyValue = event.kv else { return }
             let previous = event.prevKV.map { Self.record($0, .put) }
-            latest.append(
-                Change(record: Self.record(keyValue, event.type == .delete ? .delete : .put), previous: previous))
+            let record = Self.record(keyValue, event.type == .delete ? .delete : .put)
+            latest.append(Change(record: record, previous: previous), at: keyValue.modRevision)
             progress(step, Double(keyValue.modRevision.rawValue - searched.lowerBound.rawValue) / revisionCount)
         }
         if let compacted { return compacted }
 
-        stored.changes = latest.elements.map(\.record)
+        stored.changes = latest.changes.map(\.record)
         stored.earlierChangeCount = latest.droppedCount
+        stored.lastRevisionCount = latest.lastRevisionCount
         var seenKeys: Set<ByteSlice> = []
-        stored.earlierValues = latest.elements.filter { seenKeys.insert($0.record.key).inserted }.compactMap(\.previous)
+        stored.earlierValues = latest.changes.filter { seenKeys.insert($0.record.key).inserted }.compactMap(\.previous)
 
         // If the user named a key, we want its value even if it didn't change.
         if stored.changes.isEmpty, request.rangeEnd.isEmpty {

@@ -81,6 +81,8 @@ extension SavedLogs {
 
     /// Accepts a data directory, or the `member` directory inside one.
     private static func dataDirectory(at path: String) throws(ReadError) -> String {
+        // Without its trailing slash, a path that's given twice is recognized as the same.
+        let path = path.count > 1 && path.hasSuffix("/") ? String(path.dropLast()) : path
         guard SourceKind(of: path) == .dataDirectory(member: path) else { return path }
         if path.split(separator: "/").last == "member" { return parentPath(of: path) }
         throw ReadError(

@@ -1,7 +1,7 @@
 // ProgressMeter.swift: tells the user what's taking so long, once a command has run for a second.
 //
-// A step such as checking a large file can block for a while, so a separate thread does the printing. On a terminal,
-// it keeps rewriting one line. Otherwise, it prints a line every second.
+// A step such as checking a large file can block for a while, so a separate thread does the printing, at most once a
+// second. On a terminal, it keeps rewriting one line.
 //
 // READ NEXT  OutputWriting.swift
 
@@ -12,7 +12,7 @@ final class ProgressMeter: Sendable {
     private struct State {
         var step = ""
         var fraction: Double?
-        var hasPrinted = false
+        var lastLine: String?
         var isFinished = false
     }
 
@@ -41,7 +41,7 @@ final class ProgressMeter: Sendable {
     func finish() {
         state.withLock { state in
             state.isFinished = true
-            if state.hasPrinted, StandardStream.error.isTerminal { StandardStream.error.write(Self.clearLine) }
+            if state.lastLine != nil, StandardStream.error.isTerminal { StandardStream.error.write(Self.clearLine) }
         }
     }
 
@@ -50,8 +50,9 @@ final class ProgressMeter: Sendable {
             if state.isFinished { return false }
             let percentage = state.fraction.map { ": \(Int(max(0, min(1, $0)) * 100))%" } ?? "..."
             let line = "visualizer: \(state.step)\(percentage)"
+            if line == state.lastLine { return true }
             StandardStream.error.write(StandardStream.error.isTerminal ? Self.clearLine + line : line + "\n")
-            state.hasPrinted = true
+            state.lastLine = line
             return true
         }
     }

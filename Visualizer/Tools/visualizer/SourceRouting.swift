@@ -38,7 +38,10 @@ extension Visualizer {
         guard !etcdFiles.isEmpty, kind == .mvcc || kind == .replication else { return try draw(kind, command) }
 
         if kind == .replication {
-            for path in command.sources where !isDataDirectory(path) { throw wrongSourceFailure(path, command) }
+            for path in command.sources where !isDataDirectory(path) {
+                if describe(path) != nil { throw wrongSourceFailure(path, command) }
+                throw Failure(reason: "`\(path)` is not a data directory, so it can't be drawn with one", code: .usage)
+            }
             return try drawStoredLogs(command)
         }
         guard command.sources.count == 1 else {
@@ -96,7 +99,9 @@ extension Visualizer {
         let disk = FileSystem()
         guard let status = try? disk.status(of: path) else { return "`\(path)`: no such file or directory." }
         if status.isDirectory {
-            let children = ((try? disk.list(path)) ?? []).sorted().map { joinPath(path, $0) }
+            guard let names = try? disk.list(path) else { return "`\(path)` is a directory that can't be read." }
+            if names.contains("member") { return "`\(path)` has a `member` directory that's empty or can't be read." }
+            let children = names.sorted().map { joinPath(path, $0) }
             if let child = children.first(where: isEtcdData) {
                 return "`\(path)` only contains etcd's data, such as `\(child)`."
             }

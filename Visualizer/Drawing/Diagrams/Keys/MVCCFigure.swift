@@ -49,6 +49,9 @@ struct MVCCFigure {
     /// The key that the headline is about. Nil only if there are no rows.
     let focus: ByteSlice?
 
+    /// How many changes the last revision is known to have, if `store` doesn't have them all.
+    var lastRevisionCount: Int?
+
     var keyspace: Keyspace { store.keyspace }
 
     /// Chooses the latest of `changes`, which are sorted by revision. Without any, there must be a starting point.

@@ -105,7 +105,7 @@ extension MVCCFigure {
             return keys.isEmpty ? "This cluster began with the data of \(origin)." : "These keys came from \(origin)."
         }
         if let (revision, count) = lastMassDeletion {
-            // From a database, we may have read only some of a revision's changes.
+            // In a database, we only count the keys that the user asked about.
             let keys = store.origins[revision] == nil ? "At least \(count) keys" : "\(count) keys"
             return "\(keys) were deleted at revision \(revision)."
         }
@@ -137,7 +137,7 @@ extension MVCCFigure {
         guard let revision = shownChanges.last?.written.main, [.delete, .deleted].contains(operation(at: revision)),
             shownChanges.count(where: { $0.written.main == revision }) > Self.maxListedKeys
         else { return nil }
-        return (revision, changes(at: revision).count)
+        return (revision, lastRevisionCount ?? changes(at: revision).count)
     }
 
     /// A key's most recent records, back to the first one that the table leaves out.

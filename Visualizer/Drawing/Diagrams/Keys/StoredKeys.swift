@@ -17,7 +17,7 @@ package struct StoredKeys {
     private static let maxPathLength = 40
 
     private let stored: StoredKeyspace
-    private let figure: MVCCFigure
+    private var figure: MVCCFigure
 
     /// `stored` must not be empty.
     package init(_ stored: StoredKeyspace, level: DiagramLevel, hidesValues: Bool) {
@@ -28,6 +28,7 @@ package struct StoredKeys {
         figure = MVCCFigure(
             KeyspaceHistory(stored.keyspace), changes: stored.changes, from: stored.changes.isEmpty ? unchanged : nil,
             level: level, hidesValues: hidesValues, isCurrent: false)
+        figure.lastRevisionCount = stored.lastRevisionCount
     }
 
     /// A read that gets what the diagram only shows the start of.
@@ -63,7 +64,9 @@ package struct StoredKeys {
     /// Says how to see the changes before the ones in the table, if there can be any.
     private var previousPageHint: String? {
         let first = stored.searched.lowerBound
-        if let lastOmitted = stored.changes.dropLast(figure.shownChanges.count).last?.written.main {
+        let lastKept = stored.changes.dropLast(figure.shownChanges.count).last?.written.main
+        let lastDropped = stored.earlierChangeCount > 0 ? stored.changes.first?.written.main.previous : nil
+        if let lastOmitted = lastKept ?? lastDropped {
             guard lastOmitted == figure.shownChanges.last?.written.main else {
                 return "Go further back with --revisions \(first)-\(lastOmitted)."
             }

@@ -32,8 +32,11 @@ extension SavedLogFigure {
         }
     }
 
-    /// The headline's second sentence, if any log has diverged.
+    /// The headline's second sentence, if any log is ahead or has diverged.
     private var firstDivergence: String {
+        let ahead = logs.filter(\.isAhead).map(\.name).sorted()
+        if !ahead.isEmpty { return " What's left of \(CaptionFormatter.list(ahead)) is newer." }
+
         let names = logs.filter { $0.firstConflict != nil }.map(\.name).sorted()
         guard !names.isEmpty else { return "" }
         return " \(CaptionFormatter.list(names)) \(names.count == 1 ? "has" : "have") diverged from it."
@@ -80,6 +83,8 @@ extension SavedLogFigure {
 
     private func difference(of named: NamedLog, from newest: NamedLog) -> [String] {
         switch named.comparison {
+        case .diverges(let index, let isExact)? where named.isAhead:
+            return ["\(newest.name) diverges from it at entry \(index)\(isExact ? "" : " or earlier")."]
         case .diverges(let index, let isExact)?:
             return ["It diverges from \(newest.name) at entry \(index)\(isExact ? "" : " or earlier")."]
         case .unknown?:

@@ -27,6 +27,8 @@ package struct SavedLogFigure {
         let isNewest: Bool
         /// How it compares with the first of the newest logs. Nil if the logs couldn't be ranked.
         let comparison: SavedLog.Comparison?
+        /// Whether the directory is corrupt, but what's left of its log is newer than any intact one.
+        let isAhead: Bool
 
         var firstConflict: LogIndex? {
             if case .diverges(let index, _)? = comparison { index } else { nil }
@@ -60,9 +62,11 @@ package struct SavedLogFigure {
         let newestCount = if case .ranked(let count) = saved.ranking { count } else { 0 }
         logs = zip(saved.logs, Self.names(of: saved.logs)).enumerated().map { position, pair in
             let (log, name) = pair
+            let newestEnd = saved.logs[0].last
             return NamedLog(
                 log: log, name: name, isNewest: position < newestCount,
-                comparison: newestCount > 0 ? log.compared(with: saved.logs[0]) : nil)
+                comparison: newestCount > 0 ? log.compared(with: saved.logs[0]) : nil,
+                isAhead: newestCount > 0 && (log.last.term, log.last.index) > (newestEnd.term, newestEnd.index))
         }
         columns = chosenColumns()
     }
@@ -193,7 +197,8 @@ package struct SavedLogFigure {
         switch named.log.status {
         case .voter: named.isNewest && logs.count > 1 ? "newest" : ""
         case .learner: "learner"
-        case .removed: "removed"
+        // If the histories differ, a removal may only have happened in one of them.
+        case .removed: newest == nil ? "" : "removed"
         case .corrupt: "corrupt"
         }
     }
@@ -213,8 +218,9 @@ package struct SavedLogFigure {
         }
         guard let entry = log.entry(index) else { return index <= log.snapshot.index ? .snapshot : .corrupt }
 
-        // Once two logs have diverged, none of their later entries can match.
-        let conflicts = named.firstConflict.map { index >= $0 } ?? false
+        // Once two logs have diverged, none of their later entries can match. The mark would suggest that an entry is
+        // outdated, so a log that's ahead doesn't get it.
+        let conflicts = !named.isAhead && (named.firstConflict.map { index >= $0 } ?? false)
         return .entry(
             LogTable.Entry(
                 term: entry.term, command: Self.describe(entry.command), isCommitted: index <= log.commit,

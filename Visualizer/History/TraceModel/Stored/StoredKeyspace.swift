@@ -41,6 +41,8 @@ package struct StoredKeyspace {
     package var changes: [Keyspace.Record] = []
     /// How many more there were.
     package var earlierChangeCount = 0
+    /// How many changes, kept or not, are in the same revision as the last one.
+    package var lastRevisionCount = 0
     /// For each key, its last record before `changes`.
     package var earlierValues: [Keyspace.Record] = []
 
