@@ -124,7 +124,8 @@ extension Visualizer {
     private static func noChangesFailure(_ stored: StoredKeyspace, _ command: DrawCommand) -> Failure {
         let names = (command.subject.map { [$0] } ?? command.filter.keys).map { "`\(Typography.printable($0))`" }
         let keys = names.isEmpty ? "any key" : names.joined(separator: " or ")
-        let (first, last) = (stored.searched.lowerBound, stored.searched.upperBound)
+        let first = stored.searched.lowerBound
+        let last = stored.searched.upperBound
 
         // Some versions of etcd also discard a deletion in the very revision that they compact.
         var lines: [String]
