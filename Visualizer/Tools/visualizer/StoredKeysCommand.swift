@@ -127,7 +127,7 @@ extension Visualizer {
         let first = stored.searched.lowerBound
         let last = stored.searched.upperBound
 
-        // Some versions of etcd also discard a deletion in the very revision that they compact.
+        // We say "between", because some versions of etcd discard a deletion in the very revision that they compact.
         var lines: [String]
         if first <= stored.compacted {
             lines = [

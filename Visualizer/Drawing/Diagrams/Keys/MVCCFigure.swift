@@ -84,8 +84,8 @@ struct MVCCFigure {
             for value in start.values.reversed() where keys.count < limits.keys { keys.insert(value.key) }
         }
 
-        // If the first column replaced or deleted a value, show that value in a column of its own. After a mistake, it's
-        // the one that the user is looking for.
+        // If the first column replaced or deleted a value, show that value in a column of its own. After a mistake,
+        // it's the one that the user is looking for.
         if let first = revisions.min(), first > store.keyspace.compacted, revisions.count < limits.revisions {
             let firstChanges = changes.suffix(shownCount).filter { $0.written.main == first }
             let replaced = firstChanges.compactMap { store.record(of: $0.key, at: first.previous) }

@@ -1,7 +1,7 @@
 // MVCCSentences.swift: the MVCC diagram's headline and numbered notes.
 //
-// The headline tells the story of the key that changed last. The notes explain each kind of thing in the table once, and
-// each note's number also appears on the cell, line or column that it's about.
+// The headline tells the story of the key that changed last. The notes explain each kind of thing in the table once,
+// and each note's number also appears on the cell, line or column that it's about.
 //
 // A trace says which request made each revision. A database doesn't, so there we only say "written" or "deleted".
 //

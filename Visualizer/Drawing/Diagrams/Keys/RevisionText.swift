@@ -2,9 +2,9 @@
 //
 //     revision  2         3        ║4         5
 //               put       put      ║put       delete
-//     color     (red) ────blue ──────────────  × deleted         a bar, which can cross the compaction line
+//     color     (red) ─── blue ────────────── × deleted          a bar, which can cross the compaction line
 //                                  ║          [2]                its version, if shown, and the numbers of its notes
-//                        compacted ║ [1] readable
+//                        compacted ║ readable from 4 [1]
 //
 // A long key gets a line to itself above its bars. That leaves room for the columns, and the key can be copied in full.
 //
