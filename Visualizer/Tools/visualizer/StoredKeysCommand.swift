@@ -172,7 +172,8 @@ extension Visualizer {
             }
             return ["\(purpose):", "  \(commandLine(words)) \(get)"]
         case .snapshot(let path), .dataDirectory(let path, _):
-            // The copy gets its own ports, in case this is the machine that runs the real member.
+            // This may be the machine that runs the real member, so the copy gets its own ports. It also gets an empty
+            // environment, since a variable such as ETCD_WAL_DIR would point it at the real member's files.
             let url = "http://127.0.0.1:24379"
             let database = memberDirectory(of: path).map { joinPath($0, "snap/db") } ?? path
             let size = (try? FileSystem().status(of: database))?.size ?? 0
@@ -181,10 +182,12 @@ extension Visualizer {
                 "\(purpose), start a temporary copy:",
                 "  copy=$(mktemp -d)",
                 "  etcdutl snapshot restore \(commandLine([database])) --data-dir $copy/data\(skipCheck)",
-                "  etcd --data-dir $copy/data --listen-peer-urls http://127.0.0.1:24380 \\",
+                "  env -i PATH=\"$PATH\" etcd --data-dir $copy/data \\",
+                "    --listen-peer-urls http://127.0.0.1:24380 \\",
                 "    --listen-client-urls \(url) \\",
                 "    --advertise-client-urls \(url) &> $copy/log &",
-                "  etcdctl --endpoints \(url)\(stored.hasAuth ? " --user root" : "") \(get)",
+                "  env -i PATH=\"$PATH\" etcdctl --endpoints \(url) \\",
+                "    \(stored.hasAuth ? "--user root " : "")\(get)",
                 "Then stop and remove it:",
                 "  kill $!; wait $!; rm -r $copy",
             ]
