@@ -250,7 +250,10 @@ def test_the_printed_commands_read_a_deleted_value_in_full(shop, source):
 
     commands = "\n".join(line for line in text.partition("To read the")[2].splitlines() if line.startswith("  "))
     patient = commands.replace("etcdctl", "etcdctl --dial-timeout=60s --command-timeout=60s")
-    script = f"PATH={program('')}:$PATH\n{patient}"
+
+    # The shell may be set up for the real member, whose files the copy must stay away from.
+    variables = f"ETCD_WAL_DIR={shop.directory}/other-wal ETCD_DATA_DIR={shop.directory} ETCDCTL_ENDPOINTS=127.0.0.1:1"
+    script = f"export PATH={program('')}:$PATH {variables}\n{patient}"
     assert "twelve " * 20 in snapshots.run("bash", "-c", script)[1], commands
 
 
@@ -362,8 +365,9 @@ SECRETS = {
     "/registry/secrets/default/json": b'{"data":{"a":"hunter2"},"kind":"Secret"}',
     "/cluster-7/secrets/default/yaml": b"data:\n  a: hunter2\nkind: Secret\n",
     "/secrets/default/cut": b"k8s\x00\x0a\x01hunter2",
-    "/copy/json": b'{"a":"hunter2","b":"' + b"x" * 500 + b'", "kind": "Secret"}',
-    "/copy/cbor": b"\xd9\xd9\xf7\xa2\x41a\x47hunter2\x44kind\x46Secret",
+    "/copy/json": b'{"data":{"a":"hunter2","b":"' + b"x" * 500 + b'"}, "kind": "Secret"}',
+    "/copy/yaml": b"apiVersion: v1\ndata:\n  a: hunter2\nkind: Secret\n",
+    "/copy/cbor": b"\xd9\xd9\xf7\xa2\x44data\xa1\x41a\x47hunter2" + b"x" * 20 + b"\x44kind\x46Secret",
     "/copy/protobuf": b"k8s\x00\x0a\x0c\x0a\x02v1\x12\x06Secret\x12\x07hunter2",
 }
 
@@ -382,16 +386,18 @@ def test_secrets_are_hidden_and_redact_hides_everything():
     for key in SECRETS:
         delete(server, key)
     put(server, "plain", "visible")
+    put(server, "settings", '{"data":{"shown":"' + "x" * 500 + '"}}')
 
     for source in live(server), snapshots.save(server).path:
         output = everything_drawn(source)
         assert "hunt" not in output and "visible" in output and "may be a Kubernetes Secret" in flat(output), output
+        assert '{"data":{"shown"' in output, "we have the whole value, so we can tell that it isn't a Secret"
         assert "visible" not in everything_drawn(source, "--redact")
         assert "hunt" not in everything_drawn(source, "--keys=/copy/json")
 
-    # A trace only has the start of each value, so there we mostly have to go by the key.
+    # A trace only has the start of each value, which may not reach the object's kind.
     server.stop()
-    assert "hunt" not in everything_drawn(traces, "--keys=/registry,/cluster-7,/secrets,/copy/cbor,/copy/protobuf")
+    assert "hunt" not in everything_drawn(traces)
     assert "visible" in everything_drawn(traces) and "visible" not in everything_drawn(traces, "--redact")
 
 

@@ -6,6 +6,7 @@ stored_logs.py has the checks. The directories here come from real servers, ours
 import contextlib
 import os
 import random
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -110,6 +111,12 @@ def test_a_deposed_leader_diverges_and_a_follower_lags(diverged):
     assert f"It lacks entry {dump(newest).last}." in figure.row(lagging).remark
     keep_picture("diverged", *diverged)
     check_layout(*diverged)
+
+
+def test_a_narrow_terminal_still_gets_the_commit_indexes(diverged):
+    commits = re.findall(r"commit ≥ (\d+)", printed("replication", *diverged))
+    narrow = " ".join(printed("replication", *diverged, "--width=40").split())
+    assert len(commits) == 3 and re.findall(r"commit index is at least (\d+)", narrow) == commits, narrow
 
 
 def test_the_longest_log_is_not_always_the_newest(diverged):

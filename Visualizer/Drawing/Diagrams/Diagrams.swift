@@ -10,7 +10,7 @@
 //     diagram                 drawn from        default          --lecture         --details
 //     election, write, read   StepList          SequenceLayout   SpaceTimeSlide    SequenceLayout and Waterfall.swift
 //     replication             RepairEpisode     LogFigure        LogFigure         LogFigure
-//     ...from files           SavedLogs         SavedLogFigure                     SavedLogFigure
+//     ...from files           StoredLogs        StoredLogFigure                    StoredLogFigure
 //     mvcc                    KeyspaceHistory   MVCCFigure       MVCCFigure        MVCCFigure
 //     ...from files           StoredKeyspace    MVCCFigure       MVCCFigure        MVCCFigure
 //     timeline                RunSummary        Timeline                           EventList

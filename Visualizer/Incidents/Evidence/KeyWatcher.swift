@@ -7,7 +7,7 @@
 // RULES      The cluster only gets a login, serializable reads and watches, and only for the chosen keys. That works
 //            without quorum, and for a user who can't read anything else.
 // SHOWN BY   test_stored_keys.py
-// READ NEXT  SavedLogReader.swift
+// READ NEXT  StoredLogReader.swift
 
 package import Bytes
 package import CommandTree

@@ -7,7 +7,7 @@
 // A key's values are kept as hashes (fingerprints). That's enough to compare them without revealing secrets.
 //
 // COST     The keys of all revisions and log entries are in memory.
-// READ NEXT  KeyReader.swift
+// READ NEXT  KeySource.swift
 
 import Backend
 import BoltFile

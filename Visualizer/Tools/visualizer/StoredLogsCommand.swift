@@ -18,15 +18,15 @@ extension Visualizer {
     /// Draws the logs in the command's sources, which must all be data directories.
     static func drawStoredLogs(_ command: DrawCommand) throws(Failure) {
         try checkStoredLogArguments(of: command)
-        let logs: SavedLogs
+        let logs: StoredLogs
         do {
             let meter = ProgressMeter()
             defer { meter.finish() }
-            logs = try SavedLogs(reading: command.sources, progress: meter.update)
+            logs = try StoredLogs(reading: command.sources, progress: meter.update)
         } catch {
             throw Failure(reason: error.reason)
         }
-        let figure = SavedLogFigure(logs, isDetailed: command.level == .details, width: textWidth(command))
+        let figure = StoredLogFigure(logs, isDetailed: command.level == .details, width: textWidth(command))
         try write(figure.diagram(title: command.title, isFigureOnly: command.has(.figure)), command)
     }
 

@@ -3,7 +3,8 @@
 // The headline tells the story of the key that changed last. The notes explain each kind of thing in the table once,
 // and each note's number also appears on the cell, line or column that it's about.
 //
-// A trace says which request made each revision. A database doesn't, so there we only say "written" or "deleted".
+// A trace says which request made each revision. A database doesn't, so there we say "written" or "deleted", unless
+// only a transaction can have done it.
 //
 // READ NEXT  ShownValue.swift
 
@@ -114,20 +115,19 @@ extension MVCCFigure {
         guard let focus, let last = records.last else { return "The traces don't show what became of these keys." }
 
         // Go back through the earlier values while we can quote them. A long one is only worth it if it's the last.
-        var phrases: [String] = []
+        var quotable: [Record] = []
         for record in records.dropLast().suffix(Self.maxHeadlineValues - 1).reversed() {
             let value = value(of: record)
-            let isLastValue = phrases.isEmpty && last.written.change == .delete
-            if record.written.change == .delete {
-                phrases.insert("deleted", at: 0)
-            } else if let phrase = value.phrase, value.isComplete || isLastValue {
-                phrases.insert(phrase, at: 0)
-            } else {
-                break
-            }
+            let isLastValue = quotable.isEmpty && last.written.change == .delete
+            let canQuote = value.phrase != nil && (value.isComplete || isLastValue)
+            guard record.written.change == .delete || canQuote else { break }
+            quotable.insert(record, at: 0)
         }
 
-        let earlier = phrases.drop { $0 == "deleted" }
+        // A story that begins with a deletion wouldn't say what was deleted.
+        let earlier = quotable.drop { $0.written.change == .delete }.compactMap {
+            $0.written.change == .delete ? "deleted" : value(of: $0).phrase
+        }
         let opening = earlier.isEmpty ? "" : "was \(earlier.joined(separator: ", then ")), and "
         return "\(quoted(focus)) \(opening)\(outcome(of: last))."
     }
@@ -229,9 +229,11 @@ extension MVCCFigure {
         case .deleted: return "\(keys) \(changes.count == 1 ? "was" : "were") deleted. \(tombstone)"
         case .written: return "\(keys) \(isNew ? "was created" : "got a new version")\(withLease)"
         default:
-            let command = value(of: change).isComplete ? "`\(CaptionFormatter.command(change.written))`" : "a put"
-            let key = value(of: change).isComplete ? "the key" : keys
-            return "\(command) \(isNew ? "created" : "added a new version of") \(key)\(withLease)"
+            let effect = isNew ? "created" : "added a new version of"
+            guard case .text(_, isComplete: true) = value(of: change) else {
+                return "a put \(effect) \(keys)\(withLease)"
+            }
+            return "`\(CaptionFormatter.command(change.written))` \(effect) the key\(withLease)"
         }
     }
 

@@ -4,7 +4,7 @@
 // for each time a member gained or lost one of the entries or a leader committed one, and for the elections and faults
 // in between. Each panel's heading says what happened, and a final panel shows where the members ended up.
 //
-// READ NEXT  SavedLogFigure.swift
+// READ NEXT  StoredLogFigure.swift
 
 import Identifiers
 import Trace

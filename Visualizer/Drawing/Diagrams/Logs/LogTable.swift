@@ -12,9 +12,9 @@
 // A table has one or more panels, such as "Before" and "After", and each panel has a row per log. All rows share their
 // columns. The table doesn't know where its logs came from, so both kinds of source look the same:
 //
-//     traces             --> LogFigure ------+
-//                                            +--> LogTable --> LogLayout.swift --> text and image
-//     data directories   --> SavedLogFigure -+
+//     traces             --> LogFigure -------+
+//                                             +--> LogTable --> LogLayout.swift --> text and image
+//     data directories   --> StoredLogFigure -+
 //
 // READ NEXT  LogFigure.swift
 

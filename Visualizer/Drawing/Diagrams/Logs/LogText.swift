@@ -44,6 +44,11 @@ extension LogTable {
         return maxLabelWidth(pageWidth: pageWidth) + tableWidth <= pageWidth
     }
 
+    /// Whether a row's label can show this commit or snapshot index in full.
+    static func hasRoom(forIndex index: LogIndex, pageWidth: Int) -> Bool {
+        "  snapshot \(index)".count < maxLabelWidth(pageWidth: pageWidth)
+    }
+
     private static func maxLabelWidth(pageWidth: Int) -> Int { pageWidth / 4 }
 
     private func addPanels(to page: inout TextPage) {

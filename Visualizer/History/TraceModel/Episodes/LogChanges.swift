@@ -10,7 +10,7 @@
 //
 // An event (`Int`) is an index into the history.
 //
-// READ NEXT  SavedLogs.swift
+// READ NEXT  StoredLogs.swift
 
 package import Identifiers
 package import Trace

@@ -32,7 +32,7 @@ package struct Keyspace: Hashable, Sendable {
         package internal(set) var isRemoved = false
         /// Whether an earlier cluster wrote it, and this one began with it (InheritedKeys.swift).
         package internal(set) var isInherited = false
-        package internal(set) var value = Value.recorded
+        package internal(set) var value = Value.traced
 
         /// The record's position in the store: `main` numbers the transaction, and `sub` the change within it.
         package var revision: TraceRevision { TraceRevision(main: written.main, sub: written.sub) }
@@ -41,10 +41,10 @@ package struct Keyspace: Hashable, Sendable {
 
     /// What we have of a record's value.
     package enum Value: Hashable, Sendable {
-        /// `written` has its first bytes.
-        case recorded
-        /// The same, but the rest of the value suggests that it's a Kubernetes Secret.
-        case secret
+        /// `written` has its first bytes, which are all that a trace records.
+        case traced
+        /// `written` has its first bytes, but we've seen all of it (RecordValues.swift).
+        case stored(hasSecretKind: Bool)
         /// We only know that the key existed.
         case unknown
     }

@@ -1,6 +1,6 @@
 // StoredKeyspace.swift: the latest changes to some keys, as read from a database file or a running cluster.
 //
-// This is what the MVCC diagram draws when there are no traces (KeyReader.swift fills it in). A store can have millions
+// This is what the MVCC diagram draws when there are no traces (KeySource.swift fills it in). A store can have millions
 // of revisions and a diagram only shows a few, so we keep the last changes and just count the rest. To show what a
 // key held before it changed, we also need the one record that came before them:
 //
@@ -10,11 +10,9 @@
 // A store knows less than a trace does. It can't tell a delete from a lease's expiry, or a put from a transaction with
 // one key, and it doesn't remember reads.
 //
-// READ NEXT  MemberIntervals.swift
+// READ NEXT  RecordValues.swift
 
-package import Bytes
 package import Identifiers
-package import Trace
 
 package struct StoredKeyspace {
     package enum Source {
@@ -56,47 +54,5 @@ package struct StoredKeyspace {
 
     package var keyspace: Keyspace {
         Keyspace(earlierValues + changes, revision: searched.upperBound, compacted: compacted)
-    }
-}
-
-extension Keyspace.Record {
-    /// How much of a stored value we keep. It's enough for the longest Kubernetes type.
-    private static let keptValueBytes = 128
-
-    /// Creates a record from the store's own data. `written` must have everything but the value.
-    package init(_ written: RevisionWritten, storedValue value: ByteView) {
-        // Don't cut a UTF-8 character in two, or the text would be taken for binary data. A character has up to three
-        // continuation bytes, which all start with the bits 10.
-        var length = min(value.count, Self.keptValueBytes)
-        while length < value.count, length > Self.keptValueBytes - 3, value[length] & 0xC0 == 0x80 { length -= 1 }
-
-        var written = written
-        written.value = TraceBytes(value, upTo: length)
-        written.valueBytes = value.count
-        self.init(written: written, value: Self.hasSecretKind(value) ? .secret : .recorded)
-    }
-
-    /// Whether the value may be a Kubernetes Secret. The API server stores those under PREFIX/secrets/, where the
-    /// prefix is only /registry by default. We go by the value too, in case it was copied to another key.
-    package var mayBeSecret: Bool {
-        let recorded = written.value.slice
-        let key = key
-        defer { withExtendedLifetime((recorded, key)) {} }
-        return value == .secret || key.view.find("/secrets/") != nil || Self.hasSecretKind(recorded.view)
-    }
-
-    /// Looks for "kind" followed closely by "Secret", which matches an object in JSON, YAML or CBOR.
-    private static func hasSecretKind(_ value: ByteView) -> Bool {
-        let field: ByteView = "kind"
-        let maxSeparatorBytes = 32
-        let kind: ByteView = "Secret"
-
-        var start = 0
-        while let found = value.find(field, from: start) {
-            start = found + field.count
-            let end = min(value.count, start + maxSeparatorBytes + kind.count)
-            if value[start..<end].find(kind) != nil { return true }
-        }
-        return false
     }
 }

@@ -1,4 +1,4 @@
-// SavedLogFigure.swift: fills in a `LogTable` from the data directories of stopped members.
+// StoredLogFigure.swift: fills in a `LogTable` from the data directories of stopped members.
 //
 // There's a single panel, with the newest log at the top and every other log compared with it:
 //
@@ -12,21 +12,21 @@
 // the interesting indexes, such as the first difference and each log's end, and take as many as fit.
 //
 // RULES    The figure only claims what the files show. They don't say who leads, or that an entry wasn't committed.
-// READ NEXT  SavedLogCaptions.swift
+// READ NEXT  StoredLogCaptions.swift
 
 import Identifiers
 package import TraceModel
 
 /// The replication diagram of a set of data directories.
-package struct SavedLogFigure {
+package struct StoredLogFigure {
     /// A log that gets a row.
     struct NamedLog {
-        let log: SavedLog
+        let log: StoredRaftLog
         /// Unlike the member's own name, this is unique in the figure.
         let name: String
         let isNewest: Bool
         /// How it compares with the first of the newest logs. Nil if the logs couldn't be ranked.
-        let comparison: SavedLog.Comparison?
+        let comparison: StoredRaftLog.Comparison?
         /// Whether the directory is corrupt, but what's left of its log is newer than any intact one.
         let isAhead: Bool
 
@@ -44,17 +44,17 @@ package struct SavedLogFigure {
     private static let maxKeyLength = 12
     private static let maxNameLength = 17
 
-    let ranking: SavedLogs.Ranking
+    let ranking: StoredLogs.Ranking
     let logs: [NamedLog]
     let isDetailed: Bool
     /// The width of the text in terminal columns.
-    private let width: Int
+    let width: Int
     private(set) var columns: [LogIndex?] = []
 
     /// The log that the others are compared with.
     var newest: NamedLog? { logs.first(where: \.isNewest) }
 
-    package init(_ saved: SavedLogs, isDetailed: Bool, width: Int) {
+    package init(_ saved: StoredLogs, isDetailed: Bool, width: Int) {
         ranking = saved.ranking
         self.isDetailed = isDetailed
         self.width = isDetailed ? width : min(width, LogTable.standardTerminalWidth)
@@ -101,7 +101,7 @@ package struct SavedLogFigure {
     }
 
     /// Gives each log a short and unique name.
-    private static func names(of logs: [SavedLog]) -> [String] {
+    private static func names(of logs: [StoredRaftLog]) -> [String] {
         let members = memberNames(logs.map { $0.name ?? "unknown" }).withoutDomains
         let names = rowIDs(count: logs.count).map { Typography.shortened(members[$0], limit: maxNameLength) }
 
@@ -203,7 +203,7 @@ package struct SavedLogFigure {
         }
     }
 
-    private func gapCell(from index: LogIndex, in log: SavedLog) -> LogTable.Cell {
+    private func gapCell(from index: LogIndex, in log: StoredRaftLog) -> LogTable.Cell {
         index <= log.last.index ? .more : .empty
     }
 
@@ -228,7 +228,7 @@ package struct SavedLogFigure {
     }
 
     /// Uses the same words as the traced figure, but without values.
-    private static func describe(_ command: SavedLog.Command) -> String {
+    private static func describe(_ command: StoredRaftLog.Command) -> String {
         switch command {
         case .put(let key): "put " + KeyNames().name(key, limit: maxKeyLength)
         case .delete(let key, let end): "delete " + RequestFormatter.keys(key, end, limit: maxKeyLength)
@@ -244,7 +244,7 @@ package struct SavedLogFigure {
     }
 }
 
-extension SavedLog {
+extension StoredRaftLog {
     /// The last index that needs a column. A damaged end is drawn after the last entry.
     fileprivate var extent: LogIndex { ending == .clean ? last.index : last.index.after }
 }

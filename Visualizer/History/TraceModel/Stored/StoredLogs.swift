@@ -1,4 +1,4 @@
-// SavedLogs.swift: the Raft logs in stopped members' data directories, and where they differ.
+// StoredLogs.swift: the Raft logs in stopped members' data directories, and where they differ.
 //
 // Unlike a trace, a data directory shows a single moment, and leaves a lot unsaid. It doesn't say who leads the
 // cluster, so we compare every log with the newest one instead. And a member doesn't fsync its commit index, so the
@@ -11,7 +11,7 @@
 //     n3    ... 10@2  11@2  12@2                the terms differ at 12 and 11, so n3 diverges at entry 11
 //
 // That only works within one history, since a restored cluster reuses terms and indexes for other entries. Whether the
-// logs share a history, and which is the newest, is decided by `etcdutl recover`'s code (SavedLogReader.swift).
+// logs share a history, and which is the newest, is decided by `etcdutl recover`'s code (StoredLogReader.swift).
 //
 // READ NEXT  EpisodeStep.swift
 
@@ -19,7 +19,7 @@ package import Bytes
 package import Identifiers
 
 /// The Raft log in one data directory.
-package struct SavedLog {
+package struct StoredRaftLog {
     /// What an entry asks for. It never includes a key's value.
     package enum Command {
         case put(ByteSlice)
@@ -67,7 +67,7 @@ package struct SavedLog {
     }
 }
 
-extension SavedLog {
+extension StoredRaftLog {
     /// How two logs from the same history compare, up to the end of the shorter one.
     package enum Comparison {
         case matches
@@ -77,7 +77,7 @@ extension SavedLog {
         case unknown
     }
 
-    package func compared(with other: SavedLog) -> Comparison {
+    package func compared(with other: StoredRaftLog) -> Comparison {
         var index = min(last.index, other.last.index)
         var firstDifference: LogIndex?
         while let ours = term(at: index), let theirs = other.term(at: index) {
@@ -96,7 +96,7 @@ extension SavedLog {
 }
 
 /// The logs in a set of data directories.
-package struct SavedLogs {
+package struct StoredLogs {
     package enum Ranking {
         /// The first `newestCount` logs are equally new, and no intact one is newer. Zero if all are corrupt.
         case ranked(newestCount: Int)
@@ -120,10 +120,10 @@ package struct SavedLogs {
     }
 
     /// If the logs can be ranked, the newest comes first and the corrupt ones come last.
-    package let logs: [SavedLog]
+    package let logs: [StoredRaftLog]
     package let ranking: Ranking
 
-    package init(_ logs: [SavedLog], _ ranking: Ranking) {
+    package init(_ logs: [StoredRaftLog], _ ranking: Ranking) {
         self.logs = logs
         self.ranking = ranking
     }

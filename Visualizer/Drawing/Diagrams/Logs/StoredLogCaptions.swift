@@ -1,4 +1,4 @@
-// SavedLogCaptions.swift: the words around a replication diagram that's drawn from data directories.
+// StoredLogCaptions.swift: the words around a replication diagram that's drawn from data directories.
 //
 // The headline names the newest log, and the summary says why it's the newest. Below the table, each log gets a remark
 // with its directory, its last entry and how it differs from the newest. The table only has room for a few indexes, so
@@ -9,7 +9,7 @@
 import Identifiers
 import TraceModel
 
-extension SavedLogFigure {
+extension StoredLogFigure {
     /// A longer path wouldn't fit on one line of a slide.
     private static let maxPathLength = 72
 
@@ -65,17 +65,21 @@ extension SavedLogFigure {
             if let newest, !named.isNewest { sentences += difference(of: named, from: newest) }
             if let gap = log.firstGap { sentences.append("Its first gap is at \(Self.entries(gap)).") }
             if log.ending == .torn { sentences.append("Its WAL ends in a torn write.") }
+            if !LogTable.hasRoom(forIndex: max(log.commit, log.snapshot.index), pageWidth: width) {
+                sentences.append("Its commit index is at least \(log.commit).")
+                if log.snapshot.index > .zero { sentences.append("Its snapshot ends at entry \(log.snapshot.index).") }
+            }
             return sentences.joined(separator: " ")
         }
     }
 
     /// Paths usually differ at the end, so we shorten them at the start.
-    private static func path(of log: SavedLog) -> String {
+    private static func path(of log: StoredRaftLog) -> String {
         let path = Typography.printable(log.directory)
         return path.count > maxPathLength ? "…" + path.suffix(maxPathLength - 1) : path
     }
 
-    private static func end(of log: SavedLog) -> String {
+    private static func end(of log: StoredRaftLog) -> String {
         let isCorrupt = log.ending == .corrupt
         guard log.last.index > .zero else { return isCorrupt ? "has no readable entries" : "has no entries" }
         return "\(isCorrupt ? "is corrupt after" : "ends at") entry \(log.last.index) in term \(log.last.term)"

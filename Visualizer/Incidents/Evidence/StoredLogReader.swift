@@ -1,10 +1,10 @@
-// SavedLogReader.swift: reads the Raft logs in stopped members' data directories, for the replication diagram.
+// StoredLogReader.swift: reads the Raft logs in stopped members' data directories, for the replication diagram.
 //
 // The diagram is the picture behind the choice that `etcdutl recover` makes, so the two must never disagree. That's why
 // we decide nothing here. We examine and rank the directories with that command's own code, and translate the result:
 //
 //     data directories --> ExaminedDirectory --> LogRanking --+--> RecoveryAdvice     `etcdutl recover`
-//                                                             '--> SavedLogs          `visualizer replication`
+//                                                             '--> StoredLogs         `visualizer replication`
 //
 // COST     That of `etcdutl recover`: each log's entries since its snapshot are in memory, plus a few dozen bytes for
 //          every older entry in its WAL.
@@ -24,7 +24,7 @@ import Salvage
 package import TraceModel
 import WriteAheadLog
 
-extension SavedLogs {
+extension StoredLogs {
     /// Why a directory can't be read, and what to do about it.
     package struct ReadError: Error {
         package let reason: String
@@ -46,12 +46,13 @@ extension SavedLogs {
 
         switch LogRanking(evidence) {
         case .unranked(let splits):
-            self.init(directories.map { SavedLog($0, among: evidence) }, .differentHistories(splits.map(Split.init)))
+            self.init(
+                directories.map { StoredRaftLog($0, among: evidence) }, .differentHistories(splits.map(Split.init)))
 
         case .ranked(let newestFirst):
             let intact = newestFirst.flatMap { member in directories.filter { $0.evidence.name == member.directory } }
             let corrupt = directories.filter { $0.evidence.member == nil }
-            let logs = (intact + corrupt).map { SavedLog($0, among: evidence) }
+            let logs = (intact + corrupt).map { StoredRaftLog($0, among: evidence) }
             let newestCount = newestFirst.count { !newestFirst[0].hasNewerLog(than: $0) }
             let isUnused = newestFirst.first?.hasKnownLeader == false
             self.init(logs, isUnused ? .unused : .ranked(newestCount: newestCount))
@@ -91,7 +92,7 @@ extension SavedLogs {
     }
 }
 
-extension SavedLogs.Split {
+extension StoredLogs.Split {
     fileprivate init(_ split: HistorySplit) {
         let index: LogIndex? =
             switch split.sign {
@@ -102,7 +103,7 @@ extension SavedLogs.Split {
     }
 }
 
-extension SavedLog {
+extension StoredRaftLog {
     fileprivate init(_ directory: ExaminedDirectory, among all: [SurvivingDirectory]) {
         let evidence = directory.evidence
 
@@ -135,7 +136,7 @@ extension SavedLog {
     }
 }
 
-extension SavedLog.Command {
+extension StoredRaftLog.Command {
     fileprivate init(_ entry: Entry) {
         if entry.type != .normal {
             self = .membership
