@@ -99,7 +99,8 @@ def test_the_table_of_revisions_explains_itself():
         "tombstone",
         "compacted away",
         "readable from revision 4",
-        "read failed",
+        "get alice fails",
+        "get alice → 70",
     ):
         assert label in words
 

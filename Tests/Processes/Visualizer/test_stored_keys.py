@@ -298,6 +298,7 @@ def test_a_deleted_value_is_shown_however_long_ago_it_was_written(shop):
 
         text = printed("mvcc", source, "other/")
         assert text.startswith("At least 20 keys were deleted at revision 27."), text
+        assert "Not shown: 16 more keys at revision 27" in flat(text), text
         assert set(cells(text)[26].values()) == {"x"} and "get --rev=26 --prefix other/" in text, text
 
 

@@ -102,13 +102,18 @@ struct MVCCFigure {
     var table: RevisionTable {
         var table = RevisionTable()
         table.headline = headline
-        table.summary = ["Writes never overwrite. Each change gets a revision number, and the old values are kept."]
+        table.summary = [
+            "Writes never overwrite. Each change gets a revision number, and old values stay until a compaction."
+        ]
         table.columns = revisions.map { RevisionTable.Column(revision: $0, operation: operation(at: $0).label) }
         for index in revisions.indices.dropFirst() {
             table.columns[index].followsGap = revisions[index].previous != revisions[index - 1]
         }
-        table.latestValueLabel = isCurrent ? "current value" : "value at revision \(keyspace.revision)"
-        table.rows = zip(keys, rowLabels).map { RevisionTable.Row(label: $1, bars: bars(of: $0)) }
+        table.columns[0].followsGap = keyspace.compacted > .zero && revisions[0] > keyspace.compacted
+        table.latestValueLabel = isCurrent ? "current value" : "latest value, as of revision \(keyspace.revision)"
+        table.rows = zip(keys, rowLabels).map { key, label in
+            RevisionTable.Row(label: label, bars: bars(of: key), isFocus: key == focus || !hasHeadlineKey)
+        }
         if keyspace.compacted > .zero {
             let column = revisions.count { $0 < keyspace.compacted }
             table.compaction = RevisionTable.Compaction(revision: keyspace.compacted, column: column)

@@ -50,6 +50,7 @@ extension MVCCFigure {
     private static let maxHeadlineValues = 3
     private static let maxListedKeys = 2
     private static let maxKeyLengthInCommand = 24
+    private static let maxKeyLengthInLabel = 8
     static let maxKeyLength = 48
 
     /// Where any inherited keys came from.
@@ -100,9 +101,14 @@ extension MVCCFigure {
 
     // MARK: - The headline
 
+    private var showsOnlyInheritance: Bool { shownChanges.isEmpty && store.inheritance != nil && keys.count != 1 }
+
+    /// Whether the headline is about one key in particular.
+    var hasHeadlineKey: Bool { !showsOnlyInheritance && lastMassDeletion == nil }
+
     /// Summarizes a key's last few values, as in "color was red, then blue, and is green now."
     var headline: String {
-        if shownChanges.isEmpty, store.inheritance != nil, keys.count != 1 {
+        if showsOnlyInheritance {
             return keys.isEmpty ? "This cluster began with the data of \(origin)." : "These keys came from \(origin)."
         }
         if let (revision, count) = lastMassDeletion {
@@ -171,7 +177,7 @@ extension MVCCFigure {
 
     // MARK: - The notes
 
-    /// Adds the notes from left to right, and then the one about reading an old value.
+    /// Adds the notes about the changes from left to right, and then those about what can still be read.
     func explain(in table: inout RevisionTable) {
         // Use the newest revision of each kind as its example. "Written" explains itself, so it only gets a note if
         // it's the last change.
@@ -179,10 +185,8 @@ extension MVCCFigure {
         if revisions.last.map(operation) != .written { explained.insert(.written) }
         let examples = revisions.indices.reversed().filter { explained.insert(operation(at: revisions[$0])).inserted }
 
-        for column in 0...revisions.count {
-            if table.compaction?.column == column { explainCompaction(in: &table) }
-            if examples.contains(column) { explainRevision(inColumn: column, of: &table) }
-        }
+        for column in examples.reversed() { explainRevision(inColumn: column, of: &table) }
+        if table.compaction != nil { explainCompaction(in: &table) }
         explainOldRead(in: &table)
         explainPlaceholders(in: &table)
     }
@@ -238,7 +242,7 @@ extension MVCCFigure {
     }
 
     private func explainCompaction(in table: inout RevisionTable) {
-        var sentence = "After a compaction, revisions before \(keyspace.compacted) can no longer be read"
+        var sentence = "A compaction discarded the revisions before \(keyspace.compacted)"
         let failedRead = lastRead { $0 == .compacted }
         if let failedRead { sentence += ", so \(quoted(failedRead)) failed" }
         sentence += "."
@@ -247,12 +251,13 @@ extension MVCCFigure {
         let crossesLine = table.rows.contains {
             $0.bars.contains { $0.state != .compacted && $0.columns.lowerBound < line }
         }
-        if crossesLine { sentence += " Each key keeps the value that it had at \(keyspace.compacted)." }
+        if crossesLine { sentence += " Values still in use at \(keyspace.compacted) are kept." }
 
         let note = table.addNote(sentence)
         table.compaction?.note = note
         if let failedRead, let column = revisions.firstIndex(of: failedRead.request.revision) {
-            table.columns[column].read = .failed(note: note)
+            let label = "\(shortCommand(failedRead)) fails"
+            table.columns[column].read = RevisionTable.Column.Read(label: label, hasFailed: true, note: note)
         }
     }
 
@@ -262,11 +267,14 @@ extension MVCCFigure {
             if case .found = $0 { true } else { false }
         }
         if let read, let column = revisions.firstIndex(of: read.request.revision) {
-            let note = table.addNote("\(quoted(read)) read from the marked column\(finding(of: read)).")
-            table.columns[column].read = .succeeded(note: note)
+            let found = finding(of: read)
+            let sentenceEnd = found?.phrase.map { ", where the value is \($0)" } ?? ""
+            let note = table.addNote("\(quoted(read)) read from the marked column\(sentenceEnd).")
+            let label = shortCommand(read) + (found.map { " → \($0.label)" } ?? "")
+            table.columns[column].read = RevisionTable.Column.Read(label: label, hasFailed: false, note: note)
         } else if let example = oldValueRead {
             let shown = value(of: example.record)
-            let result = shown == .empty ? "an empty value" : shown.phrase ?? "this one"
+            let result = shown == .empty ? "an empty value" : shown.phrase ?? "the marked value"
             let note = table.addNote("Old values can still be read: \(describe(example)) would return \(result).")
             mark(example.record, with: note, in: &table)
         }
@@ -280,13 +288,17 @@ extension MVCCFigure {
         return "`get \(key) --rev=\(read.revision)`"
     }
 
-    /// Says what a read of a single key found, if we can quote it.
-    private func finding(of read: KeyspaceHistory.Lookup) -> String {
-        let key = read.request.key.slice
-        guard read.request.rangeEnd.isEmpty, let record = store.record(of: key, at: read.revision),
-            record.written.change == .put, let phrase = value(of: record).phrase
-        else { return "" }
-        return ", where the value is \(phrase)"
+    /// The value that a read of a single key found, if there was one.
+    private func finding(of read: KeyspaceHistory.Lookup) -> ShownValue? {
+        guard read.request.rangeEnd.isEmpty, let record = store.record(of: read.request.key.slice, at: read.revision),
+            record.written.change == .put
+        else { return nil }
+        return value(of: record)
+    }
+
+    /// A read without its revision, for a label in that revision's column.
+    private func shortCommand(_ read: KeyspaceHistory.Lookup) -> String {
+        read.request.rangeEnd.isEmpty ? "get \(name(read.request.key.slice, limit: Self.maxKeyLengthInLabel))" : "get"
     }
 
     /// Finds the last time that a client read one of the table's keys at one of its revisions, with a certain result.

@@ -3,7 +3,7 @@
 //                  compacted (2) readable from revision 4        the compaction line and its label
 //     revision   ░░2░░░░░░3░░░┃    4        5                    the headers. Compacted revisions are shaded
 //     color      ░[red]░[blue ┃        ] [× deleted (1)]         a row of bars, with the numbers of their notes
-//                             ┃  ▲ read
+//                             ┃ get color → blue
 //     █ current value   ░ older value   ...                      the legend
 //     (1) Revision 5: ...                                        the notes
 //
@@ -17,7 +17,7 @@ import Bytes
 struct RevisionSlide {
     /// The sizes to try, largest first.
     private static let fontSizes = [11.0, 10, 9, 8]
-    private static let rowHeights = [34.0, 30]
+    private static let rowHeights = [42.0, 34, 30]
     /// Rows can be lower still if no bar has a second line.
     private static let singleLineRowHeights = [27.0, 23]
     private static let smallFontSize = 8.0
@@ -26,9 +26,11 @@ struct RevisionSlide {
     private static let pageMargin = 4.0
     private static let maxLabelWidth = 190.0
     private static let labelGap = 8.0
-    private static let maxColumnWidth = 150.0
+    private static let maxColumnWidth = 240.0
     /// The width of the shading or blank space beyond a compaction line that's at the edge of the table.
     private static let edgeWidth = 12.0
+    /// The extra space between such a line and the first column, if revisions are left out there.
+    private static let skipWidth = 16.0
     private static let headerLineHeight = 13.0
     private static let markerRowHeight = 15.0
     /// The gap between neighboring bars, and between a bar's edge and its contents.
@@ -47,6 +49,7 @@ struct RevisionSlide {
     /// The left edge of the first column.
     private let left: Double
     private let columnWidth: Double
+    private let skip: Double
 
     /// Lays out the diagram as large as it can be on one slide.
     init(fitting table: RevisionTable) {
@@ -72,7 +75,8 @@ struct RevisionSlide {
         keyNames = names
         let labels = ["in the file"] + table.rows.map { Self.label(of: $0, names) }
         let labelWidth = labels.map { Typography.width($0, size: Self.labelFontSize, isBold: true) }.max() ?? 0
-        let leftEdge = table.compaction?.column == 0 ? Self.edgeWidth : 0
+        skip = table.columns[0].followsGap ? Self.skipWidth : 0
+        let leftEdge = table.compaction?.column == 0 ? Self.edgeWidth + skip : 0
         left = Self.pageMargin + labelWidth * SlideFont.widthFactor + Self.labelGap + leftEdge
 
         let columnCount = min(RevisionTable.columnsPerBlock, table.columns.count)
@@ -99,6 +103,10 @@ struct RevisionSlide {
     }
 
     private func x(ofColumn column: Int) -> Double { left + Double(column) * columnWidth }
+
+    private func x(of compaction: RevisionTable.Compaction) -> Double {
+        x(ofColumn: compaction.column) - (compaction.column == 0 ? skip : 0)
+    }
 
     private func center(ofColumn column: Int) -> Double { x(ofColumn: column) + columnWidth / 2 }
 
@@ -140,6 +148,9 @@ struct RevisionSlide {
                     at: Point(x(ofColumn: index), numberY), width: 4, height: Self.headerLineHeight, Palette.blank)
                 write("…", at: Point(x(ofColumn: index), numberY - 2), size: 9, Palette.muted, .center)
             }
+            if index == 0, block.compaction != nil, skip > 0 {
+                write("…", at: Point(left - skip / 2, numberY - 2), size: 9, Palette.muted, .center)
+            }
             if let note = column.note {
                 write(column.operation, withNote: note, inColumn: index, y: operationY, Palette.muted)
             } else {
@@ -150,7 +161,7 @@ struct RevisionSlide {
 
     private mutating func draw(_ row: RevisionTable.Row) {
         let y = advance(by: rowHeight)
-        let label = RichText(Self.label(of: row, keyNames), size: Self.labelFontSize, isBold: true)
+        let label = RichText(Self.label(of: row, keyNames), size: Self.labelFontSize, isBold: row.isFocus)
         page.canvas.write(label, at: Point(Self.pageMargin, y))
         for bar in row.bars { draw(bar, y: y) }
     }
@@ -174,7 +185,10 @@ struct RevisionSlide {
         let textEnd = x + max(value.reservedWidth, detail.reservedWidth) + Self.barGap / 2
         let badgesStart = max(textEnd, start + columnWidth - Self.barGap - 2 - badgesWidth)
         for (index, note) in bar.notes.enumerated() {
-            page.badge(note, at: Point(badgesStart + (Double(index) + 0.5) * Self.badgeWidth, y))
+            // On a dark bar, a white ring keeps the number visible.
+            let center = Point(badgesStart + (Double(index) + 0.5) * Self.badgeWidth, y)
+            if bar.state == .latest { page.canvas.mark(.dot, at: center, Palette.white, scale: 1.9) }
+            page.badge(note, at: center)
         }
     }
 
@@ -190,11 +204,8 @@ struct RevisionSlide {
     private mutating func drawReads(of block: RevisionTable.Block) {
         let y = advance(by: Self.markerRowHeight)
         for (index, column) in block.columns.enumerated() {
-            switch column.read {
-            case .succeeded(let note): write("read", withNote: note, inColumn: index, y: y, Palette.voteText)
-            case .failed(let note): write("read failed", withNote: note, inColumn: index, y: y, Palette.fault)
-            case nil: break
-            }
+            guard let read = column.read else { continue }
+            write(read.label, withNote: read.note, inColumn: index, y: y, read.hasFailed ? Palette.fault : Palette.text)
         }
     }
 
@@ -207,26 +218,26 @@ struct RevisionSlide {
 
         if block.compactedCount > 0 {
             fill(from: left, to: x(ofColumn: block.compactedCount), Palette.compactedRevisions)
-        } else if block.compaction != nil {
-            fill(from: left - Self.edgeWidth / 2, to: left, Palette.compactedRevisions)
+        } else if let compaction = block.compaction {
+            fill(from: x(of: compaction) - Self.edgeWidth / 2, to: x(of: compaction), Palette.compactedRevisions)
         }
         for (index, column) in block.columns.enumerated() {
-            if case .succeeded = column.read {
+            if column.read?.hasFailed == false {
                 fill(from: x(ofColumn: index), to: x(ofColumn: index + 1), Palette.highlighted)
             }
         }
         for column in 0...block.columns.count {
-            let isCompaction = column == block.compaction?.column
-            let halfWidth = isCompaction ? 0.9 : 0.25
-            let x = x(ofColumn: column)
-            fill(from: x - halfWidth, to: x + halfWidth, isCompaction ? Palette.compactionLine : Palette.columnLine)
+            fill(from: x(ofColumn: column) - 0.25, to: x(ofColumn: column) + 0.25, Palette.columnLine)
+        }
+        if let compaction = block.compaction {
+            fill(from: x(of: compaction) - 0.9, to: x(of: compaction) + 0.9, Palette.compactionLine)
         }
     }
 
     /// Puts the note's number on top of the compaction line, and names the sides of it.
     private mutating func drawLabel(of compaction: RevisionTable.Compaction, in block: RevisionTable.Block) {
         let y = advance(by: Self.badgeWidth - 2)
-        let x = x(ofColumn: compaction.column)
+        let x = x(of: compaction)
         let gap = Self.badgeWidth / 2 + 2
         page.badge(compaction.note, at: Point(x, y))
         write("compacted", at: Point(x - gap, y), size: 9, Palette.muted, .right)
@@ -308,10 +319,11 @@ struct RevisionSlide {
         page.canvas.write(label, at: Point(center(ofColumn: column), y), .center)
     }
 
-    /// Centers a note's number and a short word in a column.
-    private mutating func write(_ word: String, withNote note: Int, inColumn column: Int, y: Double, _ color: Color) {
-        let start = center(ofColumn: column) - (Self.badgeWidth + Typography.width(word, size: 9)) / 2
+    /// Centers a note's number and a few words in a column.
+    private mutating func write(_ words: String, withNote note: Int, inColumn column: Int, y: Double, _ color: Color) {
+        let label = Self.fitted(words, width: columnWidth - Self.badgeWidth - Self.barGap, size: 9, color)
+        let start = center(ofColumn: column) - (Self.badgeWidth + label.width) / 2
         page.badge(note, at: Point(start + Self.badgeWidth / 2 - 2, y))
-        write(word, at: Point(start + Self.badgeWidth, y), size: 9, color, .left)
+        page.canvas.write(label, at: Point(start + Self.badgeWidth, y))
     }
 }

@@ -12,9 +12,11 @@ import Identifiers
 struct RevisionTable {
     /// A revision. Here and below, a `note` is the number of the sentence that explains it.
     struct Column {
-        enum Read: Equatable {
-            case succeeded(note: Int)
-            case failed(note: Int)
+        struct Read {
+            /// What was read, and what came of it: "get x → 1".
+            let label: String
+            let hasFailed: Bool
+            let note: Int
         }
 
         let revision: Revision
@@ -24,7 +26,7 @@ struct RevisionTable {
         var read: Read?
         /// The revision's records in the database file, if we show those.
         var storedRecords: String?
-        /// Whether revisions are left out between this column and the previous one.
+        /// Whether revisions are left out between this column and the previous one, or the compaction.
         var followsGap = false
     }
 
@@ -32,6 +34,8 @@ struct RevisionTable {
     struct Row {
         let label: String
         var bars: [Bar]
+        /// Whether the headline is about this key, alone or with the others.
+        var isFocus = false
     }
 
     /// A value, across the columns in which a read would find it, or a deletion.
@@ -100,7 +104,9 @@ struct RevisionTable {
     }
 
     private func block(of range: Range<Int>) -> Block {
-        let clippedRows = rows.map { row in Row(label: row.label, bars: row.bars.compactMap { clip($0, to: range) }) }
+        let clippedRows = rows.map { row in
+            Row(label: row.label, bars: row.bars.compactMap { clip($0, to: range) }, isFocus: row.isFocus)
+        }
 
         // A line between two blocks goes at the start of the second.
         let line = compaction?.column ?? 0

@@ -159,10 +159,7 @@ struct RevisionText {
     }
 
     private func label(_ read: RevisionTable.Column.Read) -> String {
-        switch read {
-        case .succeeded(let note): withNotes("^ read", [note])
-        case .failed(let note): withNotes("^ failed", [note])
-        }
+        withNotes(read.hasFailed ? "^ failed" : "^ read", [read.note])
     }
 
     /// Names both sides of the compaction line, as far as there's room.

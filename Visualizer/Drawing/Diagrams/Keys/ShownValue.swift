@@ -44,7 +44,7 @@ enum ShownValue: Equatable {
     var label: String {
         switch self {
         case .text(let text, _), .description(let text): text
-        case .empty: "\"\""
+        case .empty: "0 bytes"
         case .hidden: "•••"
         case .unknown: "?"
         }

@@ -52,13 +52,26 @@ package struct StoredKeys {
     /// `remarks` are sentences from the caller about how the keys were chosen.
     package func diagram(title: String?, isFigureOnly: Bool, width: Int, remarks: [String]) -> Diagram {
         var table = figure.table
-        table.summary = remarks + sourceSentences + ["Each bar is one value, until the key changes again."]
+        table.summary = remarks + sourceSentences + ["Every change gets a revision number, and each bar is one value."]
 
-        let omitted = stored.earlierChangeCount + stored.changes.count - figure.shownChanges.count
-        if omitted > 0 { table.footnotes.append("Not shown: \(Typography.pluralized(omitted, "other change")).") }
-
+        table.footnotes += [omissionNote].compactMap(\.self)
         table.hints += [previousPageHint].compactMap(\.self)
         return table.diagram(level: figure.level, title: title, isFigureOnly: isFigureOnly, width: width)
+    }
+
+    /// Counts the changes that didn't fit. The headline may be about the last revision's, so those come first.
+    private var omissionNote: String? {
+        let shown = figure.shownChanges
+        let omitted = stored.earlierChangeCount + stored.changes.count - shown.count
+        guard omitted > 0, let last = shown.last?.written.main else { return nil }
+
+        let inLastRevision = stored.lastRevisionCount - shown.count { $0.written.main == last }
+        var counts: [String] = []
+        if inLastRevision > 0 {
+            counts.append("\(Typography.pluralized(inLastRevision, "more key")) at revision \(last)")
+        }
+        if omitted > inLastRevision { counts.append(Typography.pluralized(omitted - inLastRevision, "other change")) }
+        return "Not shown: \(CaptionFormatter.list(counts))."
     }
 
     /// Says how to see the changes before the ones in the table, if there can be any.
