@@ -1,6 +1,6 @@
 // RevisionSlide.swift: lays out the MVCC diagram on a slide, for SVG, PNG and PDF output.
 //
-//                  compacted (2) readable from revision 4        the compaction line and its label
+//               (2) compacted ┃ readable from revision 4         the compaction line and its label
 //     revision   ░░2░░░░░░3░░░┃    4        5                    the headers. Compacted revisions are shaded
 //     color      ░[red]░[blue ┃        ] [× deleted (1)]         a row of bars, with the numbers of their notes
 //                             ┃ get color → blue
@@ -234,12 +234,14 @@ struct RevisionSlide {
         }
     }
 
-    /// Puts the note's number on top of the compaction line, and names the sides of it.
+    /// Names the sides of the compaction line. On the line itself, the note's number would look like a revision.
     private mutating func drawLabel(of compaction: RevisionTable.Compaction, in block: RevisionTable.Block) {
         let y = advance(by: Self.badgeWidth - 2)
         let x = x(of: compaction)
-        let gap = Self.badgeWidth / 2 + 2
-        page.badge(compaction.note, at: Point(x, y))
+        let gap = Self.barGap
+        let wordWidth = Typography.width("compacted", size: 9) * SlideFont.widthFactor
+        page.canvas.box(at: Point(x, y), width: 1.8, height: Self.badgeWidth - 2, Palette.compactionLine)
+        page.badge(compaction.note, at: Point(x - 2 * gap - wordWidth - Self.badgeWidth / 2, y))
         write("compacted", at: Point(x - gap, y), size: 9, Palette.muted, .right)
 
         let readable = "readable from revision \(compaction.revision)"
