@@ -255,6 +255,7 @@ extension Raft {
 
     /// Starts a real election in the next term.
     private mutating func startElection(isTransfer: Bool = false, into output: inout Output) {
+        // The member enters the next term and votes for itself. Then it asks the other voters (paper, 5.2).
         becomeCandidate()
 
         // These requests are deferred until the candidate's state has been fsynced (Durability.swift). Suppose one

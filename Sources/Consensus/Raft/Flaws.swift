@@ -101,11 +101,6 @@ extension Raft {
         return voters
     }
 
-    /// Like `grantsVote`, but without checking that the candidate's log is up to date.
-    func flawedGrantsVote(to request: Message) -> Bool {
-        vote == request.from || (vote == .none && leader == .none) || (request.type == .preVote && request.term > term)
-    }
-
     func flawedVoteCounted(of member: MemberID) -> Bool? { member == id ? true : candidateState.votes[member] }
 
     // MARK: - The disk

@@ -119,11 +119,7 @@ extension Raft {
     mutating func beginRound(into output: inout Output) {
         let requests = exchange(&leaderState.reads.waiting, with: [])
 
-        // A leader that's the only voter has nobody to ask, so it answers right away.
-        //
-        // So does one that uses lease-based reads (thesis 6.4.1; unrelated to leases on keys) as an optimization. It
-        // assumes that once a quorum has heard from it, nobody else can be elected for an election timeout. Clock
-        // drift, a long pause or a restart can break that and cause stale reads, so it's off by default.
+        // A leader that's the only voter has nobody to ask, so it answers right away (Safety.swift).
         if answersReadsAlone { return deliverReadIndex(requests, at: log.committed, into: &output) }
 
         // The commit index covers every write acknowledged so far, unless there's a newer leader. To rule that out,

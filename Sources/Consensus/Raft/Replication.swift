@@ -129,11 +129,9 @@ extension Raft {
     /// Appends the leader's entries and acknowledges them, or rejects the append if the follower lacks the entry that
     /// precedes them. The caller has already checked that the message comes from the current term's leader.
     mutating func receiveAppend(_ message: Message, into output: inout Output) {
-        // `end` is the index the follower will acknowledge. If the append starts among its committed entries, typically
-        // because it was delayed or duplicated, the follower ignores the contents and acknowledges its commit index.
-        // The leader can continue from there, since it has every committed entry unless it's been deposed.
-        var end = log.committed
-        if message.index >= end {
+        // The index that the follower will acknowledge.
+        let end: LogIndex
+        if message.index >= log.committed {
             // This is the consistency check (paper, 5.3). If the follower has the preceding entry, the logs match up to
             // that point: a term's only leader creates one entry per index, and every earlier append passed this same
             // check. If it doesn't, appending would leave a gap or build on entries the leader doesn't have.
@@ -152,11 +150,16 @@ extension Raft {
 
             // A membership change proves that the previous one is committed, even if the leader has forgotten that.
             if message.entries.contains(where: \.isChange), let index = impliedCommit { commit(through: index) }
+        } else {
+            // The append starts among the follower's committed entries, typically because it was delayed or duplicated.
+            // The follower ignores the contents and acknowledges its commit index. The leader can continue from there,
+            // since it has every committed entry unless it's been deposed.
+            end = log.committed
         }
 
         // The leader will count this acknowledgment toward a quorum, so the entries must survive a crash. `send` defers
         // the reply until they've been fsynced to the write-ahead log (Durability.swift).
-        send(.appResp, to: message.from, into: &output) { [end] in $0.index = end }
+        send(.appResp, to: message.from, into: &output) { $0.index = end }
     }
 
     /// Whether the entries follow `message.index` without gaps, with terms that never decrease or exceed the leader's.
@@ -204,17 +207,10 @@ extension Raft {
         }
     }
 
-    /// Adopts the commit index in the leader's heartbeat and replies. Raises an alarm instead if the heartbeat shows
-    /// that this follower has lost entries.
+    /// Adopts the commit index in the leader's heartbeat and replies.
     mutating func receiveHeartbeat(_ message: Message, into output: inout Output) {
-        // A heartbeat's commit index never exceeds what the follower has acknowledged. If it's past the end of the log,
-        // either fsynced entries are gone, or a second server with the same ID has acknowledged them. Raft's safety
-        // depends on neither happening, so an operator has to step in.
-        if message.commit > log.last.index {
-            output.effects.append(
-                .alarm(.logLost(committedElsewhere: message.commit, last: log.last.index, leader: message.from)))
-            return
-        }
+        // The leader caps this commit index at what the follower has acknowledged, so it's safe to adopt as it is.
+        guard message.commit <= log.last.index else { return reportLostEntries(message, into: &output) }
         commit(through: message.commit)
 
         // Echo the context so the leader can count this reply toward its ReadIndex round. Unlike in etcd, the follower
@@ -225,6 +221,14 @@ extension Raft {
             $0.context = context
             $0.commit = committed
         }
+    }
+
+    /// Raises an alarm about a heartbeat whose commit index is past the end of this follower's log. Either fsynced
+    /// entries are gone, or a second server with the same ID has acknowledged them. Raft's safety depends on neither
+    /// happening, so an operator has to step in.
+    private func reportLostEntries(_ heartbeat: Message, into output: inout Output) {
+        output.effects.append(
+            .alarm(.logLost(committedElsewhere: heartbeat.commit, last: log.last.index, leader: heartbeat.from)))
     }
 
     /// Advances the commit index to `index`, and never moves it backward. The only other thing that advances it is a

@@ -42,8 +42,6 @@ extension Raft {
     /// A member votes for at most one candidate per term, and only for one whose log is at least as up to date as its
     /// own. A pre-vote for a later term doesn't use up the vote, so a member may grant any number of those.
     func grantsVote(to request: Message) -> Bool {
-        if has(.votesWithoutComparingLogs) { return flawedGrantsVote(to: request) }
-
         // First, is the vote still available? Backing two candidates could give a term two leaders (paper, 5.2), but
         // repeating a vote is harmless. A voter that already knows this term's leader refuses new candidates, since the
         // election is over. None of that applies to a pre-vote for a later term, in which it hasn't voted yet.
@@ -51,12 +49,16 @@ extension Raft {
             vote == request.from  // The same candidate again: the reply was lost.
             || (vote == .none && leader == .none)
             || (request.type == .preVote && request.term > term)
+        guard isFree else { return false }
+        if has(.votesWithoutComparingLogs) { return true }  // Only in tests (Flaws.swift).
 
         // Second, is the candidate's log at least as up to date as the voter's (paper, 5.4.1)? Compare their last
         // entries: the higher term wins, and the index only breaks ties. Length alone won't do, because a deposed
         // leader can pile up entries that were never committed. Every majority includes a voter that has any given
         // committed entry, so this check stops a candidate that lacks the entry from winning and overwriting it.
-        return isFree && Position(index: request.index, term: request.logTerm).isAtLeastAsRecent(as: log.last)
+        let candidatesLast = Position(index: request.index, term: request.logTerm)
+        guard candidatesLast.isAtLeastAsRecent(as: log.last) else { return false }
+        return true
     }
 
     /// How `member` voted in this candidate's election, or nil if it hasn't. The candidate's own vote only shows up
@@ -108,7 +110,7 @@ extension Raft {
     /// Entries from earlier terms are committed indirectly, along with such an entry (paper, 5.4.2).
     @inline(__always)
     func committableIndex() -> LogIndex? {
-        if has(.ofCommits) { return flawedCommittableIndex() }
+        if has(.ofCommits) { return flawedCommittableIndex() }  // Only in tests (Flaws.swift).
 
         // Find the highest index that a quorum has on disk. If three voters have acknowledged 4, 7 and 9, that's 7.
         let index = configuration.voters.committed { tracker.match(of: $0) }
@@ -117,9 +119,12 @@ extension Raft {
         // Counting copies isn't enough for an entry from an earlier term (Figure 8 in the paper). Here are three logs,
         // with each entry shown as its term:
         //
-        //     n1   1 2      In term 2, leader n1 appended entry 2 but didn't get to replicate it.
-        //     n2   1 2      In term 3, n3 won with n2's vote and appended a different entry 2.
-        //     n3   1 3      In term 4, n1 is the leader again, and has just copied its old entry to n2.
+        //     n1   1 2
+        //     n2   1 2
+        //     n3   1 3
+        //
+        // In term 2, leader n1 appended entry 2 but didn't get to replicate it. In term 3, n3 won with n2's vote and
+        // appended a different entry 2. In term 4, n1 is the leader again, and has just copied its old entry to n2.
         //
         // A majority now has n1's entry. But n3's log ends in a higher term, so n3 could still win an election and
         // overwrite it. Once a majority also has an entry from term 4, n3 can't win, and both entries are safe.
@@ -133,7 +138,11 @@ extension Raft {
         if has(.readsWithoutQuorum) { return flawedAnswersReadsAlone }
 
         // Normally it can't, because it may have been replaced by a leader that has since committed more writes. But a
-        // sole voter can't be replaced, and lease-based reads assume there hasn't been time to elect anyone else.
+        // sole voter can't be replaced.
+        //
+        // Lease-based reads (thesis 6.4.1; unrelated to leases on keys) skip the check as an optimization. They assume
+        // that once a quorum has heard from the leader, nobody else can be elected for an election timeout. Clock
+        // drift, a long pause or a restart can break that and cause stale reads, so they're off by default.
         return configuration.isOnlyVoter(id) || options.readMode == .leaseBased
     }
 

@@ -80,7 +80,9 @@ extension Raft {
 
     /// Installs the leader's snapshot if this follower needs it, and tells the leader where to continue.
     mutating func receiveSnapshot(_ message: Message, into output: inout Output) {
-        let isRestored = restore(message.snapshot ?? Snapshot(), of: message, into: &output)
+        let snapshot = message.snapshot ?? Snapshot()
+        let isNeeded = needs(snapshot.metadata, of: message, into: &output)
+        let isRestored = isNeeded && restore(snapshot, of: message, into: &output)
 
         // If the follower kept its log, it acknowledges only its committed entries, which are sure to match the
         // leader's. Either way, `send` defers the reply until what it acknowledges is durable (Durability.swift).
@@ -88,9 +90,9 @@ extension Raft {
         send(.appResp, to: message.from, into: &output) { $0.index = acknowledged }
     }
 
-    /// Replaces the log and the configuration with a snapshot. Returns false if the snapshot is unnecessary or invalid.
-    private mutating func restore(_ snapshot: Snapshot, of message: Message, into output: inout Output) -> Bool {
-        let metadata = snapshot.metadata
+    /// Returns whether this follower has to replace its log with a snapshot. If its log already has the snapshot's
+    /// entries, it commits them instead.
+    private mutating func needs(_ metadata: SnapshotMetadata, of message: Message, into output: inout Output) -> Bool {
         if has(.installsOldSnapshots) { forgetLog(containing: metadata) }
 
         // Ignore a snapshot that doesn't go past the follower's commit index, such as a delayed or duplicated one.
@@ -112,9 +114,17 @@ extension Raft {
             commit(through: metadata.index)
             return false
         }
+        return true
+    }
 
-        // The follower's log is too short or has diverged, so it does need the snapshot. Adopt the membership first,
-        // since that's the last step that can fail.
+    /// Replaces a follower's log, which is too short or has diverged, with the leader's snapshot (paper, section 7).
+    /// Returns false if the snapshot's membership is invalid.
+    private mutating func restore(_ snapshot: Snapshot, of message: Message, into output: inout Output) -> Bool {
+        let metadata = snapshot.metadata
+        let position = Position(index: metadata.index, term: metadata.term)
+
+        // The follower will never see the entries that changed the membership, so it takes that from the snapshot too.
+        // This goes first, since it's the only step that can fail.
         do {
             tracker = try ProgressTracker(
                 metadata.confState, next: metadata.index.next, emptyInflights: options.emptyInflights)

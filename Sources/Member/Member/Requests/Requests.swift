@@ -133,16 +133,12 @@ extension ServingHalf {
         shared.traceArrival(
             of: &call, RequestReceivedOf(method: .put, call: id, key: request.key, sizeBytes: message.count))
 
-        // A put that exceeds the quota raises the NOSPACE alarm, which blocks puts across the whole cluster. A user who
-        // isn't allowed to write the key mustn't be able to trigger that, so they get a permission error instead.
+        // Turn the put away now if the database is full, the request is invalid or this member can't take it. Anything
+        // else, such as whether the put's lease exists, has to wait until the entry is applied, because the entries
+        // ahead of it can change the answer.
         guard Quota.hasSpace(for: Quota.cost(request), shared) else {
-            let denied =
-                shared.isAuthEnabled ? shared.state.auth.rejection(of: call.identity.caller, .write, request.key) : nil
-            return Quota.reject(call, unless: denied, &proposals, &shared, into: &output)
+            return rejectForLackOfSpace(request, call, into: &output)
         }
-
-        // Make checks 1, 2, 4 and 5 above, which don't read the store. Anything else, such as whether the put's lease
-        // exists, has to wait until the entry is applied, because the entries ahead of it can change the answer.
         if let error = shared.versionOrLearnerError() ?? RequestCheck.check(request)
             ?? proposals.backlogRejection(of: .put, call, shared)
         {
@@ -156,6 +152,14 @@ extension ServingHalf {
         proposals.queueEntry(Command.put(request, number: number), number, of: call, &shared, into: &output)
     }
 
+    /// Rejects a put that exceeds the quota. That raises the NOSPACE alarm, which blocks puts across the whole cluster.
+    /// A user who isn't allowed to write the key mustn't be able to trigger it, so they get a permission error instead.
+    private mutating func rejectForLackOfSpace(_ put: PutRequest.View, _ call: Call, into output: inout Output) {
+        let denied = shared.isAuthEnabled ? shared.state.auth.rejection(of: call.identity.caller, .write, put.key) : nil
+        Quota.reject(call, unless: denied, &proposals, &shared, into: &output)
+    }
+
+    /// Validates a delete and queues it to be proposed. It has no quota check, since deleting is how users free space.
     private mutating func deleteRange(_ message: ByteView, _ call: inout Call, into output: inout Output)
         throws(WireError)
     {
@@ -212,9 +216,16 @@ extension ServingHalf {
             return try read(.txn, message, call, isSerializable: isSerializable, into: &output)
         }
 
-        // A write gets proposed, unless the etcd members in a mixed cluster might disagree on its outcome, which would
-        // make their data diverge. There are three such cases.
-        //
+        // A write is queued to be proposed. Its comparisons are only evaluated once the entry is applied, because the
+        // entries ahead of it can change their outcome.
+        try queueUnlessDisputed(request, message, call, into: &output)
+    }
+
+    /// Queues a transaction that writes, unless the etcd members in a mixed cluster might disagree on its outcome,
+    /// which would make their data diverge. There are three such cases, which you can skip on a first read.
+    private mutating func queueUnlessDisputed(
+        _ request: TxnRequest.View, _ message: ByteView, _ call: Call, into output: inout Output
+    ) throws(WireError) {
         // First, every member should reject puts during a NOSPACE alarm, but etcd before 3.5.33 misses nested ones.
         let lacksSpace = shared.state.alarms.contains(.nospace) && request.hasOnlyNestedPuts
 
@@ -246,6 +257,7 @@ extension ServingHalf {
         return shared.state.auth.rejection(of: caller, txn) ?? DisputedWrites.denial(of: txn, by: caller, shared)
     }
 
+    /// Queues a compaction to be proposed, so that every member discards the same history at the same point in the log.
     private mutating func compact(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError)
     {
         let request = try CompactionRequest(decoding: message)
@@ -340,8 +352,9 @@ extension ServingHalf {
             let txn = try TxnRequest.View(decoding: message)
             let denied = permissionError(of: txn, call)
 
-            // A transaction that writes only gets here if it seemed to read a missing revision (see `txn`). Now that
-            // this member has caught up, we can reject it if it really would fail, and propose it otherwise.
+            // A transaction that writes only gets here if it seemed to read a missing revision
+            // (`queueUnlessDisputed`). Now that this member has caught up, we can reject it if it really would fail,
+            // and propose it otherwise.
             guard RequestCheck.isReadOnly(txn) else {
                 let error = denied ?? DisputedWrites.rejection(of: txn, &shared)
                 return try proposals.queueRequest(.txn, message, of: call, unless: error, &shared, into: &output)

@@ -192,24 +192,15 @@ extension ServingHalf {
             return publishing.noteApplied(command.number)
         }
 
-        // The entry is committed, so it's on a quorum's disks and we can acknowledge it (Member-M2). There's usually no
-        // need to wait for the database file: after a crash, the entry would be applied again from the Raft log.
         switch entry.purpose {
-        case .client where error == nil && command.kind == .memberChange:
-            // A membership change does wait, because the commit index isn't fsynced. If we removed the only other
-            // voter and then crashed, we'd need that voter to commit the entry again, and it would be gone. Startup
-            // knows that everything in the database is committed.
+        case .client where error == nil && command.kind != .memberChange:
+            acknowledge(command, result, to: call, since: start, or: long, because: event, into: &output)
+        case .client where error == nil:
+            // A membership change waits for the database file, because the commit index isn't fsynced. If we removed
+            // the only other voter and then crashed, we'd need that voter to commit the entry again, and it would be
+            // gone. Startup knows that everything in the database is committed.
             let held = HeldReply(to: call.id, since: start, because: event, in: &output)
             pages.wait(to: .membershipChange(held), for: call, &shared)
-        case .client where error == nil:
-            // A short response becomes a `.reply` effect, which MainLoop/Turn.swift sends. One that's large or still
-            // has keys to read goes out in pieces, so it doesn't hold up the next entry (SlicedReads.swift).
-            if let long { return slicedReads.begin(long, for: call, because: event, &shared, into: &output) }
-            switch response(to: command, result, into: &output) {
-            case .appended: shared.reply(to: call, since: start, because: event, into: &output)
-            case .incremental(let response):
-                slicedReads.begin(response, for: call, because: event, &shared, into: &output)
-            }
         case .login(let login) where error == nil:
             passwords.finishLogin(login, since: start, because: event, &shared, into: &output)
         case .physicalCompaction where error == nil:
@@ -218,6 +209,23 @@ extension ServingHalf {
             // Either the entry was rejected, or it raised the NOSPACE alarm in place of a write that didn't fit.
             output.bytes.truncate(to: start)
             shared.reject(call, error ?? .noSpace, into: &output)
+        }
+    }
+
+    /// Tells a client that its write has succeeded, once this member has applied the write's entry.
+    ///
+    /// The entry is committed, so it's on a quorum's disks and can't be lost (Member-M2). There's no need to wait for
+    /// the database file: after a crash, the entry would be applied again from the Raft log.
+    private mutating func acknowledge(
+        _ command: Command, _ result: OperationResult?, to call: Call, since start: Int, or long: ReplyParts?,
+        because event: EventSequence, into output: inout Output
+    ) {
+        // A short response becomes a `.reply` effect, which MainLoop/Turn.swift sends. One that's large or still has
+        // keys to read goes out in pieces, so it doesn't hold up the next entry (SlicedReads.swift).
+        if let long { return slicedReads.begin(long, for: call, because: event, &shared, into: &output) }
+        switch response(to: command, result, into: &output) {
+        case .appended: shared.reply(to: call, since: start, because: event, into: &output)
+        case .incremental(let response): slicedReads.begin(response, for: call, because: event, &shared, into: &output)
         }
     }
 

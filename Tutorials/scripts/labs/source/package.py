@@ -38,9 +38,9 @@ extension %s {
 #: Patterns for the code and comments that refer to a flaw.
 USES_OF_FLAWS = [
     # A one-line `if` at the top of a body, with the blank line after it.
-    r"(?<=\{\n) *if (has\(|[\w.]*flaws\.contains\().*\}\n\n",
+    r"(?<=\{\n) *if (has\(|[\w.]*flaws\.contains\().*\}(  //.*)?\n\n",
     # Any other one-line `if`.
-    r"(?m)^ *if (has\(|[\w.]*flaws\.contains\().*\}\n",
+    r"(?m)^ *if (has\(|[\w.]*flaws\.contains\().*\}(  //.*)?\n",
     # A longer `if`, up to the closing brace with the same indentation.
     r"(?ms)^( *)if [\w.]*flaws\.contains\([^\n]*\{\n.*?^\1\}\n",
     # A fallback value: `?? (flaws.contains(.flaw) ? wrong : nil)`.
