@@ -387,7 +387,7 @@ let compatibility: [Target] = [
 ]
 
 let visualizer: [Target] = [
-    module("Visualizer/History/TraceModel", dependencies: ["Bytes", "Disk", "Identifiers", "Trace"]),
+    module("Visualizer/History/TraceModel", dependencies: ["Bytes", "Disk", "EtcdAPI", "Identifiers", "Trace"]),
     module(
         "Visualizer/History/TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"],
         settings: [neverOptimized]),
@@ -395,15 +395,19 @@ let visualizer: [Target] = [
         "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc",
         providers: [.apt(["libgraphviz-dev"]), .yum(["graphviz-devel"]), .brew(["graphviz"])]),
     module("Visualizer/Drawing/Graphviz", dependencies: ["Bytes", "CGraphviz"], settings: [neverOptimized]),
-    module("Visualizer/Drawing/Diagrams", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"]),
+    cModule("Visualizer/Drawing/CEmbeddedFiles"),
+    module("Visualizer/Drawing/EmbeddedFiles", dependencies: ["CEmbeddedFiles"], settings: [neverOptimized]),
+    module(
+        "Visualizer/Drawing/Diagrams",
+        dependencies: [
+            "Bytes", "EmbeddedFiles", "Identifiers", "JSON", "ProjectVersion", "Trace", "TraceModel",
+        ], exclude: ["Code/ServerCode.md"]),
     module(
         "Visualizer/Drawing/StorageMap",
         dependencies: [
             "BoltFile", "Bytes", "Diagrams", "Disk", "EtcdAPI", "GoText", "Identifiers", "MVCC", "Protobuf",
             "RaftMessages", "WriteAheadLog",
         ]),
-    cModule("Visualizer/Page/CEmbeddedFiles"),
-    module("Visualizer/Page/EmbeddedFiles", dependencies: ["CEmbeddedFiles"], settings: [neverOptimized]),
     module(
         "Visualizer/Page/Replay",
         dependencies: ["Bytes", "Diagrams", "EmbeddedFiles", "Identifiers", "JSON", "Trace", "TraceModel"]),

@@ -151,6 +151,9 @@ case $tier in
         build debug --product MessageGenerator
         run_tests generated -n 0 Tests/Processes/Project/test_generated.py -k swift_code
 
+        # The visualizer embeds excerpts of the server, so they have to be up to date before we build it.
+        Tutorials/scripts/book/excerpts.py
+
         # Some pages have several generated sections, so the tests that write them must take turns.
         build debug --build-tests
         run_tests generated -n 0 "$@"

@@ -116,6 +116,7 @@ package struct LineReader {
     /// Traces from earlier versions lack these fields, which then keep their default.
     private static let newerFields = [
         "keys_only", "delay", "symptom_threshold", "start", "bumped_from", "values", "inode", "tick_milliseconds",
+        "modified",
     ]
 
     /// Finds the value of a field and converts it. Returns nil and records an error if it is missing or `convert`

@@ -102,7 +102,8 @@ extension Member {
             MemberStarted(
                 name: options.name, cluster: cluster, version: versions.announced.text,
                 symptomThreshold: Int(options.symptomMilliseconds), start: start, inode: Int(inode & 0x7FFF_FFFF),
-                tickMilliseconds: Int(options.tickMilliseconds)))
+                tickMilliseconds: Int(options.tickMilliseconds),
+                modified: !options.flaws.isEmpty || !options.raft.flaws.isEmpty))
 
         // The Raft log has to pick up where the database left off. If it starts later, we'd miss the writes in the gap.
         // If it ends earlier, the WAL has lost entries that were committed.

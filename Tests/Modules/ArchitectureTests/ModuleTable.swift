@@ -29,7 +29,7 @@ struct ModuleTable {
     /// Prefixes of the paths where `unsafe` is allowed.
     static let unsafePaths = [
         "Sources/Base/Bytes/", "Sources/Base/Containers/", "Sources/System/", "Visualizer/Drawing/Graphviz/",
-        "Visualizer/Page/EmbeddedFiles/", "Tests/Processes/Fuzzing/",
+        "Visualizer/Drawing/EmbeddedFiles/", "Tests/Processes/Fuzzing/",
         "Tests/Processes/WholeServer/SimulatedKernel/",
     ]
 

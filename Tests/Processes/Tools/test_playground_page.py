@@ -571,3 +571,12 @@ def test_a_replay_covers_the_whole_run_and_marks_what_it_omits(fast_cluster, bro
     browser.click("#view")
     browser.click("#last")
     assert {"first", "last"} <= set(browser.texts(".keys .key td"))
+
+
+def test_the_code_is_only_fetched_once_it_is_open_and_follows_a_write(browser, cluster):
+    assert "committableIndex" not in cluster.request("/data?token=TOKEN")[1]
+    browser.begin(cluster.url)
+    browser.click("#sandbox .show-code")
+    browser.enter("put a 1")
+    browser.expect("#code ol", "receives the request: put a")
+    browser.expect("#code h3", "ServingHalf.acknowledge")

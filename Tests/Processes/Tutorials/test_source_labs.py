@@ -31,6 +31,11 @@ STRAY_EDIT = """import sys
 sys.path[0] = sys.argv[1]
 from labs.source import exercise, package
 print(exercise.Exercise(sys.argv[2]).stray_edit(package.read(".", "Sources")))"""
+#: Prints a source file as a lab hands it out.
+WITHOUT_FLAWS = """import sys
+sys.path[0] = sys.argv[1]
+from labs.source import package
+print(package.without_flaws(sys.argv[2], open(sys.argv[2]).read()))"""
 
 
 @pytest.fixture(scope="module")
@@ -77,6 +82,11 @@ def test_an_exercise_fits_the_source_and_its_chapter(name):
     chapter = re.search(r"Tutorials/(\w+/\w+\.md)", (lab / "task.md").read_text())[1]
     assert f"labs start {name}" in (TUTORIALS / chapter).read_text()
     assert f"| `{name}` |" in (TUTORIALS / "teaching/labs.md").read_text()
+
+
+def test_a_labs_traces_say_that_its_code_is_modified():
+    startup = TUTORIALS.parent / "Sources/Member/Member/MemberStartup.swift"
+    assert "modified: true" in output(sys.executable, "-c", WITHOUT_FLAWS, str(TUTORIALS / "scripts"), str(startup))
 
 
 @pytest.mark.compilers

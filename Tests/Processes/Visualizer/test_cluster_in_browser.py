@@ -955,3 +955,34 @@ def test_the_licenses_can_be_reached_from_the_list_of_stories(chromium):
     browser.evaluate("document.querySelector('footer a[href*=licenses]').click()")
     browser.wait_for("!document.getElementById('licenses').hidden")
     assert "wasi-libc" in browser.text("#licenses")
+
+
+def test_the_code_stays_closed_until_asked_for_and_then_follows_the_story(browser):
+    browser.use_size("phone")
+    browser.visit("story=who-may-lead&step=4")
+    assert browser.evaluate("document.getElementById('code').hidden")
+
+    browser.click("#story .show-code")
+    assert browser.text("#code h3") == "Raft.startElection"
+    next_button = "document.getElementById('next').getBoundingClientRect()"
+    assert browser.evaluate(f"{next_button}.bottom <= document.getElementById('code').getBoundingClientRect().top")
+
+    browser.visit("story=who-may-lead&step=5")
+    assert "isAtLeastAsRecent" in browser.text("#code mark")
+
+    # The next step asks whether a candidate will get votes, which this very function's comments would give away.
+    browser.visit("story=figure-8&step=7")
+    assert browser.text("#code h3") == "Raft.committableIndex"
+    browser.click("#next")
+    assert browser.text("#code .code-notice").startswith("Answer first")
+
+
+def test_the_code_follows_the_sandbox_and_a_step_can_be_picked_from_its_list(browser):
+    browser.visit("sandbox")
+    browser.click("#sandbox .show-code")
+    browser.use_menu("n1", "kill")
+    assert "no code for this step" in browser.text("#code") and not browser.text("#code mark")
+
+    browser.wait(3000)
+    browser.click('#code li button[title*="becomes leader in term 3"]')
+    assert browser.text("#code h3") == "Raft.countVote" and "becomeLeader" in browser.text("#code mark")

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.debug_build
 
 #: The subcommands that both tools have.
 SHARED = ["timeline", "election", "replication", "write", "read", "mvcc", "replay", "kubernetes"]
-MAX_HELP_LINES = 26
+MAX_HELP_LINES = 27
 
 
 @pytest.fixture(scope="module")

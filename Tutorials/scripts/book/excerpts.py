@@ -12,6 +12,8 @@ below it.
     python from=x.py                              lines you paste in yourself. They must appear in the file,
                                                   ignoring indentation
 
+The functions that the visualizer shows with `--code` are excerpts too, in Visualizer/Drawing/Diagrams/Code.
+
 Our Swift files are formatted with `swift format`, so we can assume a declaration ends at the first closing brace with
 the same indentation.
 """
@@ -22,6 +24,7 @@ import sys
 import textwrap
 
 TUTORIALS = pathlib.Path(__file__).resolve().parents[2]
+CHECKOUT = TUTORIALS.parent
 EXCERPT = re.compile(
     r"(?m)^(?P<words>```.* from=(?P<path>\S+)(?: name=(?P<name>.+))?)\n"  # The opening fence and its info string.
     r"(?P<code>(?:.*\n)*?)```$"
@@ -55,6 +58,8 @@ def declares(line, name):
     """Whether a line declares this name. Ignores variables indented by more than a level, which we assume are local."""
     function_or_type = rf" *{MODIFIERS}(?:func|struct|enum|class|protocol)"
     variable = rf" {{0,4}}{MODIFIERS}(?:var|let)"
+    if name == "init":
+        return bool(re.match(rf" *{MODIFIERS}init\(", line))
     return bool(re.match(rf"(?:{function_or_type}|{variable}) {re.escape(name)}\b", line))
 
 
@@ -143,16 +148,16 @@ def main():
     only_check = "--check" in sys.argv
 
     errors = []
-    for page in sorted([*TUTORIALS.glob("*.md"), *TUTORIALS.glob("*/*.md")]):
+    for page in sorted([*TUTORIALS.glob("*.md"), *TUTORIALS.glob("*/*.md"), *CHECKOUT.glob("Visualizer/**/*.md")]):
         try:
             text = refreshed(page.read_text(), page.parent)
         except NoExcerpt as reason:
-            errors.append(f"{page.relative_to(TUTORIALS)}: {reason}")
+            errors.append(f"{page.relative_to(CHECKOUT)}: {reason}")
             continue
         if text == page.read_text():
             continue
         if only_check:
-            errors.append(f"{page.relative_to(TUTORIALS)} is stale. Run `bash Tests/run.sh refresh`.")
+            errors.append(f"{page.relative_to(CHECKOUT)} is stale. Run `bash Tests/run.sh refresh`.")
         else:
             page.write_text(text)
     if errors:

@@ -33,6 +33,13 @@ package struct DiagramRequest: Sendable {
     package var isAtPrompt = false
     /// Whether to leave out the title and captions, for use in someone else's slides.
     package var isFigureOnly = false
+    /// Whether to show the server's code behind each step.
+    package var showsCode = false
+
+    /// Nil unless the user asked for the code.
+    var codeFinder: CodeFinder? { showsCode ? CodeFinder(history) : nil }
+    /// Whether to tell the user about `--code`.
+    var offersCode: Bool { !showsCode && CodeFinder(history).reasonForNoCode == nil }
 
     package init(_ history: CausalHistory, filter: Filter = Filter(), title: String? = nil) {
         self.history = history

@@ -18,12 +18,13 @@ package enum DiagramLevel: String, Sendable {
     /// The most detail, with no attempt to fit on one screen.
     case details = "--details"
 
-    /// Points the reader of a text diagram to the more detailed levels. This is the same for every diagram, so it isn't
-    /// among `Diagram.hints`, or we'd repeat it each time an image is saved.
-    var hints: [String] {
-        switch self {
-        case .plain: ["More: --lecture, --details."]
-        case .lecture: ["More: --details."]
+    /// Points the reader of a text diagram to the more detailed levels, and to the code. This is the same for every
+    /// diagram, so it isn't among `Diagram.hints`, or we'd repeat it each time an image is saved.
+    func hints(offeringCode: Bool) -> [String] {
+        let code = offeringCode ? ", --code" : ""
+        return switch self {
+        case .plain: ["More: --lecture, --details\(code)."]
+        case .lecture: ["More: --details\(code)."]
         case .details: []
         }
     }
@@ -86,7 +87,9 @@ package enum DiagramKind: String, CaseIterable, Sendable {
     /// Draws the diagram, with its text form `width` columns wide. Throws if the history has nothing to show.
     package func draw(_ request: DiagramRequest, width: Int) throws(DiagramError) -> Diagram {
         do {
-            return try drawCluster(request, width: width)
+            var diagram = try drawCluster(request, width: width)
+            if let finder = request.codeFinder { diagram.appendCode(finder, width: width) }
+            return diagram
         } catch {
             // What the user is looking for may be in another cluster.
             guard let hint = request.history.otherClusters else { throw error }

@@ -21,6 +21,7 @@
 //     SpaceTime     the same steps with time running to the right
 //     Logs          the members' logs side by side
 //     Keys          the MVCC diagram, a table of keys and revisions
+//     Code          from a step to the server's function that decided it (`--code`)
 //     Steps         the layout of a sequence diagram's numbered rows
 //     Canvas        drawing primitives: boxes, text and arrows
 //     Formatters    the sentences that describe events, messages and requests

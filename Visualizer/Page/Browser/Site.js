@@ -72,6 +72,7 @@ function route() {
   closeCurrentPart();
   applyAppearance(fields);
   showOnly(part?.sections ?? []);
+  if (!part?.sections.includes("ring")) player.codePane.isOpen = false;
   for (const tab of document.querySelectorAll("nav a")) {
     tab.ariaCurrent = String(tab.getAttribute("href") === part?.tab);
   }
@@ -93,6 +94,7 @@ function closeCurrentPart() {
   storyPlayer.close();
   sandbox.close();
   fill(byID("slides"));
+  player.codePane.showNotice("");
   player.onFrame = null;
   player.state = "loading";
 }

@@ -4,7 +4,7 @@
 // is this entry committed now? DecisionTracker.swift finds each decision and the event that prompted it, such as a vote
 // request arriving. The question appears at that event, and is answered at the step where the member decides.
 //
-// READ NEXT  ReplayPage.swift
+// READ NEXT  CodeFacts.swift
 
 import Diagrams
 import Identifiers

@@ -10,6 +10,7 @@
 //     StoreFacts.swift      keys, leases and watchers
 //     RequestFacts.swift    client requests and their latency breakdown
 //     QuestionFacts.swift   decisions for the user to predict
+//     CodeFacts.swift       the server's code behind the steps
 //
 // ReplayData.js documents the tables and their columns.
 //
@@ -31,6 +32,7 @@ struct Recording: Sendable {
     private var ring: RingFacts
     private var stores = StoreFacts()
     private var questions = QuestionFacts()
+    private var code: CodeFacts
     private let requests: RequestFacts?
     private let timeline: TimelineStrip
 
@@ -38,18 +40,20 @@ struct Recording: Sendable {
 
     /// If the request's history is an excerpt, `overview` supplies the timeline of the whole run. `isRingOnly` skips
     /// the data that only the detailed views need.
-    init(_ request: DiagramRequest, overview: CausalHistory?, isRingOnly: Bool) {
+    init(_ request: DiagramRequest, overview: CausalHistory?, isRingOnly: Bool, includesCode: Bool) {
         // Without an overview, the user can't step into another cluster, so the timeline doesn't show any.
         var wholeRun = overview.map { DiagramRequest($0) } ?? request
         if overview == nil { wholeRun.history.otherHistories = [] }
         timeline = TimelineStrip(wholeRun, omissions: request.history.omissions)
 
         let runStart = wholeRun.history.otherHistories.isEmpty ? nil : wholeRun.history.wholeRun[0].span.lowerBound
-        var cursor = isRingOnly ? HistoryCursor(ofMembers: request.history) : HistoryCursor(request.history)
+        let skipsRequests = isRingOnly && !includesCode
+        var cursor = skipsRequests ? HistoryCursor(ofMembers: request.history) : HistoryCursor(request.history)
         context = ReplayContext(request, events: cursor.remainingEvents, runStart: runStart)
         title = request.title
         members = MemberFacts(context, isRingOnly: isRingOnly)
         ring = RingFacts(context)
+        code = CodeFacts(request.history, isWanted: includesCode)
         requests = isRingOnly ? nil : RequestFacts(context)
 
         let selection = Selection(request.filter, in: request.history)
@@ -72,24 +76,28 @@ struct Recording: Sendable {
             members.add(step, cursor, context)
             ring.add(step, cursor, context)
             stores.add(step, context)
-            if isRingOnly { addBriefStep(step) } else { addDetailedStep(step) }
+            let site = code.site(of: step, cursor)
+            if isRingOnly { addBriefStep(step, site) } else { addDetailedStep(step, site) }
             addMessage(step, cursor)
         }
     }
 
-    /// Records only where and when an event happened, and its type.
-    private mutating func addBriefStep(_ step: ReplayStep) {
+    /// Records only where and when an event happened, and its type. The code pane also needs a description.
+    private mutating func addBriefStep(_ step: ReplayStep, _ site: CodeSite?) {
         steps.add(
             from: step.number, until: step.number + 1,
             [
                 "member": FactValue(step.member),
                 "time": .number(context.time(of: step.event)),
                 "event": .text(step.record.event.kind.name.description),
+                "site": .text(site?.rawValue ?? ""),
+                "text": .text(site == nil ? "" : step.narration.text),
+                "isMajor": FactValue(step.narration.isMajor),
             ])
     }
 
     /// Records an event with its description, its cause and the fields that the page can search by.
-    private mutating func addDetailedStep(_ step: ReplayStep) {
+    private mutating func addDetailedStep(_ step: ReplayStep, _ site: CodeSite?) {
         let record = step.record
         let narration = step.narration
         let reason = context.narrator.reason(for: step.event)
@@ -117,6 +125,7 @@ struct Recording: Sendable {
                 "messageKind": .text(message.map(context.narrator.group) ?? ""),
                 "event": .text(record.event.kind.name.description),
                 "peer": FactValue(peer),
+                "site": .text(site?.rawValue ?? ""),
             ])
     }
 
@@ -192,6 +201,7 @@ struct Recording: Sendable {
         json.field(
             "inferredMembers", .list(context.names.members.filter(context.history.isInferred).map(context.column)))
         json.field("footnotes", texts: context.narrator.footnotes)
+        code.write(to: &json)
 
         json.list("timeline", stepCount == 0 ? [] : timeline.items) { json, item in
             json.field("kind", item.kind.rawValue)

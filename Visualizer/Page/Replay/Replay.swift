@@ -40,16 +40,17 @@ package struct Replay: Sendable {
     /// second run, shown alongside under its own title. Only the request's key filters apply, because the page has
     /// its own controls. If the history is an excerpt, the timeline comes from `overview`, with any other clusters
     /// that it has.
-    /// `isRingOnly` skips the data that only the detailed views need, which is most of the work.
+    /// `isRingOnly` skips the data that only the detailed views need, which is most of the work. The live page
+    /// asks for a replay several times per second, so it turns off `includesCode` until the user opens the code.
     package init(
         _ request: DiagramRequest, predicts: Bool = false, alternative: DiagramRequest? = nil,
-        overview: CausalHistory? = nil, isRingOnly: Bool = false
+        overview: CausalHistory? = nil, isRingOnly: Bool = false, includesCode: Bool = true
     ) {
         let memberNames = request.names.members.map { request.names[$0] }
         title = request.title ?? "Replay of " + memberNames.joined(separator: " ")
         self.predicts = predicts
         recordings = [request, alternative].compactMap(\.self).map {
-            Recording($0, overview: overview, isRingOnly: isRingOnly)
+            Recording($0, overview: overview, isRingOnly: isRingOnly, includesCode: includesCode)
         }
     }
 

@@ -7,7 +7,7 @@
 //     Start.js         reads the data and connects the parts
 //     Model/           decodes the facts (ChapterFacts.js) and computes the scene at any time (ClusterAnimation.js)
 //     Controls/        the current step and the settings (Viewer.js), and everything that changes them
-//     Views/           the overview that a replay opens with, and the timeline below it
+//     Views/           the overview that a replay opens with, the timeline below it, and the code beside it
 //     Views/Ring/      the members in a ring, which the sandbox and the live page also use
 //     Views/Details/   the detailed views of messages, logs, keys and requests (HistoryPane.js)
 //
@@ -25,11 +25,13 @@ package enum ReplayPage {
         "Timeline.js", "Overview.js", "ClusterAnimation.js", "Packets.js", "Ring.js", "RingLayout.js", "RingMember.js",
         "Numbers.js", "RingCard.js", "RingClient.js", "RingLog.js", "RingPacket.js", "RingPaths.js", "Symbols.js",
         "TimelineLayout.js", "FrameLoop.js", "Keyboard.js", "MessageArrows.js", "StepFilter.js", "StepReader.js",
+        "CodePane.js",
     ]
 
     /// The base style sheet, which the Kubernetes page shares.
     package static let style = embeddedFile("Page.css")
-    private static let replayMarkup = markup("Page.html", styles: ["Page.css", "Ring.css", "Timeline.css"])
+    private static let replayMarkup = markup(
+        "Page.html", styles: ["Page.css", "Ring.css", "Timeline.css", "CodePane.css"])
 
     /// Returns the replay page with these JSON documents embedded. They must not contain `<`.
     package static func html(data: [String]) -> String {
@@ -45,7 +47,7 @@ package enum ReplayPage {
 
     /// The page that shows a running playground. Its Details button opens a replay, so it includes that markup too.
     package static let live =
-        markup("Cluster.html", styles: ["Ring.css", "Timeline.css", "Cluster.css"])
+        markup("Cluster.html", styles: ["Ring.css", "Timeline.css", "CodePane.css", "Cluster.css"])
         + scripts(liveModules + modules)
         + "<script type=\"text/plain\" id=\"replay-page\">\(percentEncoded(replayMarkup))</script>\n"
 

@@ -46,8 +46,29 @@
  * @property {string[]} members The members' names.
  * @property {MemberIndex[]} inferredMembers The members whose state was inferred rather than recorded.
  * @property {string[]} footnotes Caveats to show with the run.
+ * @property {Code} code
  * @property {TimelineItem[]} timeline
  * @property {number[]} chapterTimes The start time of each chapter.
+ */
+
+/**
+ * The server's code behind a recording's steps.
+ * @typedef {object} Code
+ * @property {string} version A sentence that says which version the code is from.
+ * @property {string} reasonForNone Why no step has code, or empty.
+ * @property {CodeSite[]} sites
+ * @property {{ name: string, path: string, declarationLine: number, lines: CodeLine[] }[]} functions
+ */
+
+/**
+ * A function and its deciding line, which is -1 if the traces don't say. `isWaiting` means that a request has got no
+ * further than this.
+ * @typedef {{ name: string, functionName: string, line: number, isWaiting: Flag }} CodeSite
+ */
+
+/**
+ * A line of code, or a paragraph of a comment, whose number is -1. Each of its `texts` has one of the `styles`.
+ * @typedef {{ number: number, indentation: number, styles: string[], texts: string[] }} CodeLine
  */
 
 /**
@@ -124,8 +145,17 @@
  */
 
 /**
- * A step without its description. `startStep` is its number, and `event` is the name of its trace event.
- * @typedef {MemberFact<{ time: number, event: string }>} BriefStep
+ * A step without its details. `startStep` is its number.
+ * @typedef {MemberFact<BriefStepColumns>} BriefStep
+ */
+
+/**
+ * @typedef {object} BriefStepColumns
+ * @property {number} time
+ * @property {string} event The name of its trace event.
+ * @property {string} site The name of the `CodeSite` that decided it, or empty.
+ * @property {string} text The sentence that describes it. In `RingTables`, it's empty unless the step has a site.
+ * @property {Flag} isMajor Whether it's shown by default.
  */
 
 /** @typedef {BriefStep & StepDetails} StepFact */
@@ -139,11 +169,9 @@
  * @typedef {object} StepDetails
  * @property {number} epoch Identifies the trace record, together with `member` and `sequence`.
  * @property {number} sequence
- * @property {string} text The sentence that describes the event.
  * @property {string} symbol What marks it in the sequence diagram and the caption.
  * @property {Flag} hasGenericSymbol Whether this kind of event has no symbol of its own, and just gets a dot.
  * @property {string} colorClass The CSS class for its color.
- * @property {Flag} isMajor Whether it's shown by default.
  * @property {StepNumber} cause
  * @property {string} reasonPrefix The words that introduce `reason`.
  * @property {string} reason A description of the cause, or empty.

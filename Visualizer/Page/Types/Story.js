@@ -49,6 +49,7 @@
  * @property {number} [linger] How long to continue afterward.
  * @property {Claim} [claim] Must be true at the end. The default is `until`.
  * @property {string} [inside] The label of a message, or the name of a leader, to show in the inspector.
+ * @property {string} [site] The code that the caption is about, as a case of CodeSite.swift.
  * @property {Question} [ask] Asked before the step plays.
  * @property {{ claim: Claim, say: string }[]} [outcomes] The first one that's true begins the caption.
  * @property {(scene: Scene, hasTimedOut: boolean) => string} [explain] Says why the step failed.

@@ -172,6 +172,8 @@ package struct MemberStarted: EventPayload {
     package var inode: Int = 0
     /// The length of a tick, which is the unit of its election timeouts. It's 0 or missing if the trace doesn't say.
     package var tickMilliseconds: Int = 0
+    /// Whether it runs modified code, because a simulation has switched off a safety rule or a lab has edited it.
+    package var modified: Bool = false
 
     package init() {}
     package init(
@@ -181,7 +183,8 @@ package struct MemberStarted: EventPayload {
         symptomThreshold: Int = 0,
         start: TraceStart = .unknown,
         inode: Int = 0,
-        tickMilliseconds: Int = 0
+        tickMilliseconds: Int = 0,
+        modified: Bool = false
     ) {
         self.name = name
         self.cluster = cluster
@@ -190,6 +193,7 @@ package struct MemberStarted: EventPayload {
         self.start = start
         self.inode = inode
         self.tickMilliseconds = tickMilliseconds
+        self.modified = modified
     }
 
     package mutating func fields(_ visitor: inout some FieldVisitor) {
@@ -200,6 +204,7 @@ package struct MemberStarted: EventPayload {
         visitor.field("start", &start)
         visitor.field("inode", &inode)
         visitor.field("tick_milliseconds", &tickMilliseconds)
+        visitor.field("modified", &modified)
     }
 }
 

@@ -28,14 +28,17 @@ extension LocalCluster {
     /// Builds the data for a replay or the live page. `isRingOnly` limits it to the view that shows the members in a
     /// ring. The keys written by `load` are hidden, because they would crowd out all the others.
     func makeReplay(
-        of history: CausalHistory, overview: CausalHistory, isRingOnly: Bool, as command: DrawCommand? = nil
+        of history: CausalHistory, overview: CausalHistory, isRingOnly: Bool, includesCode: Bool = true,
+        as command: DrawCommand? = nil
     ) -> Replay {
         var request = DiagramRequest(history, title: command?.title ?? "The playground \(name)")
         request.filter.keys = command?.filter.keys ?? []
         request.filter.hiddenKeys = [LoadRequest.prefix]
         var overview = overview
         overview.promptRequests = typedRequests
-        return Replay(request, predicts: command?.has(.predict) == true, overview: overview, isRingOnly: isRingOnly)
+        return Replay(
+            request, predicts: command?.has(.predict) == true, overview: overview, isRingOnly: isRingOnly,
+            includesCode: includesCode)
     }
 }
 

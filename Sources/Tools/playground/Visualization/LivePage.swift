@@ -3,6 +3,7 @@
 //     GET  /?token=T                the page
 //     GET  /data?token=T            the timeline and the newest events, twice a second      RunReader.swift
 //     GET  /data?token=T&at=MS      the same for a moment in the past; `&details=1` makes it a full replay
+//                                   and `&code=1` only adds the server's code
 //     GET  /output?token=T          what the commands have printed
 //     POST /command?token=T         a line from the prompt, such as `kill n1`               PagePrompt.swift
 //     POST /diagram, /complete      `draw` as SVG, and the choices for Tab
@@ -221,6 +222,7 @@ final class LivePage: HTTPService {
     private func timelineJSON(for exchange: HTTPExchange) throws(DiskError) -> String {
         let requestedMilliseconds = Int64(parameter("at", of: exchange).prefix(Self.maxTimeDigits))
         let isRingOnly = parameter("details", of: exchange).isEmpty
+        let includesCode = !isRingOnly || !parameter("code", of: exchange).isEmpty
 
         // Bring the overview, which has the whole run's main events, up to date.
         let now = SystemClock.wallNanoseconds
@@ -247,9 +249,11 @@ final class LivePage: HTTPService {
             return Int((clamped - runStart) / Self.nanosecondsPerMillisecond)
         }
 
+        let replay = cluster.makeReplay(
+            of: history, overview: overview, isRingOnly: isRingOnly, includesCode: includesCode)
         return encodeObject { json in
             json.key("replay")
-            json.raw(json: cluster.makeReplay(of: history, overview: overview, isRingOnly: isRingOnly).json)
+            json.raw(json: replay.json)
             json.field("now", pageTime(now))
             json.field("windowStart", pageTime(history.detailedRange.lowerBound))
             json.field("windowEnd", pageTime(min(history.detailedRange.upperBound, nextClusterStart)))

@@ -20,6 +20,12 @@ SIZES = {"phone": (390, 760), "laptop": (1440, 820), "projector": (1280, 720)}
 FIRST_COMMAND_MS = 700
 #: A JavaScript condition that holds once the page has finished its work.
 SETTLED = "['ready', 'failed'].includes(document.body?.dataset.state)"
+#: Holds unless the story's current step has a `site` that no event so far leads to.
+IS_SITE_REACHED = """(({ story, stepIndex, stepResult: { animation, end } }) => {
+    const name = story.steps[stepIndex].site;
+    const events = animation.chapter.steps.filter((event) => event.number <= animation.stepAt(end));
+    return !name || events.some((event) => event.site === name);
+})(site.storyPlayer)"""
 
 
 def built_page():
@@ -100,6 +106,7 @@ class ClusterPage(Browser):
                 "site.player.ring.scene.targets.filter((target) => site.player.ring.find(target).length === 0)"
             )
             assert not missed, f"{name} {step} points at nothing"
+            assert self.evaluate(IS_SITE_REACHED), f"{name} {step} names code that hasn't decided anything"
             for size in SIZES if os.environ.get("ETCD_PICTURES") else []:
                 self.use_size(size)
                 self.keep_screenshot(f"{size}-{name}-{step:02}")

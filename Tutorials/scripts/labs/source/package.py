@@ -129,6 +129,9 @@ def without_flaws(path: str, text: str) -> str:
     for pattern in USES_OF_FLAWS:
         text = re.sub(pattern, "", text)
     text = re.sub(r"(?<=: )[\w.]*flaws\.contains\(\.\w+\)", "false", text)  # As an argument.
+
+    # A lab's traces always say that its code is modified, or `--code` would show our solution instead of the student's.
+    text = re.sub(r"modified: !options\.flaws[^)]*", "modified: true", text)
     if use := re.search(r"([Ff]lawed|flaws\.contains|(?<!\.)\bhas\().*", text):
         raise SourceMismatch(f"{path} uses a flaw in a new form: {use[0].strip()}")
     return text

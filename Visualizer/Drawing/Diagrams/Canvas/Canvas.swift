@@ -13,7 +13,7 @@
 // Coordinates are in points (1/72 inch), with x growing to the right and y growing downward. Elements are stacked in
 // layers, so the order of the drawing calls only matters within a layer. From bottom to top:
 //
-//     arrows, backgrounds, boxes, marks, text
+//     arrows, backgrounds, boxes, marks, text, links
 //
 // COST     Linear in the number of elements.
 // READ NEXT  RichText.swift
@@ -68,7 +68,7 @@ package struct Canvas: Sendable {
     var hasArrowsOnTop = false
 
     /// The layers, from bottom to top.
-    enum Layer: Int, CaseIterable, Sendable { case background, box, mark, text }
+    enum Layer: Int, CaseIterable, Sendable { case background, box, mark, text, link }
 
     /// A node's shape, by its name in Graphviz.
     enum Shape: String, Sendable { case box, circle, diamond, star, square, plaintext, point }
@@ -86,6 +86,9 @@ package struct Canvas: Sendable {
         var tooltip = ""
         /// The element's CSS classes in the SVG, separated by spaces.
         var classes = ""
+        /// In an SVG, the name that links use to refer to this node, and the name that clicking it leads to.
+        var name: String?
+        var linkTarget: String?
     }
 
     /// An arrow or a line. Its ends are indexes into `nodes`.
@@ -101,6 +104,11 @@ package struct Canvas: Sendable {
     /// For each `Layer`, the indexes of its nodes in drawing order.
     private(set) var layers: [[Int]] = Array(repeating: [], count: Layer.allCases.count)
     private(set) var edges: [Edge] = []
+    /// The numbered steps that have been drawn.
+    package internal(set) var tour = CodeTour()
+
+    /// The y coordinate of the lowest thing that has been drawn.
+    var bottom: Double { nodes.map { $0.center.y + $0.height / 2 }.max() ?? 0 }
 
     /// The y coordinate where the space below the title and subtitle begins.
     package static let top = 50.0
@@ -169,6 +177,33 @@ package struct Canvas: Sendable {
             center: Point(centerX, point.y), width: width, height: label.height, shape: .plaintext, label: label,
             alignment: alignment, classes: classes)
         add(node, to: .text)
+    }
+
+    /// Draws source code in a monospaced font, starting at `point` and centered vertically on it.
+    mutating func code(_ text: String, at point: Point, size: Double, _ color: Color) {
+        // Viewers drop spaces at either end of a text, so we skip them ourselves.
+        let indentation = text.prefix { $0 == " " }.count
+        var trimmed = text.dropFirst(indentation)
+        while trimmed.last == " " { trimmed.removeLast() }
+
+        var label = RichText(lines: [[TextRun(String(trimmed), color: color)]], size: size)
+        label.isMonospaced = true
+        let left = point.x + Double(indentation) * size * Typography.monospacedWidth
+        self.text(label, at: Point(left, point.y), classes: "code")
+    }
+
+    /// Makes an area of an SVG lead to the link target with this name.
+    mutating func addLink(to target: String, at center: Point, width: Double, height: Double, tooltip: String) {
+        add(
+            Node(center: center, width: width, height: height, style: BoxStyle(), tooltip: tooltip, linkTarget: target),
+            to: .link)
+    }
+
+    /// Names a position, so that links can lead to it.
+    mutating func addLinkTarget(_ name: String, at point: Point) {
+        add(
+            Node(center: point, width: Self.anchorSize, height: Self.anchorSize, style: BoxStyle(), name: name),
+            to: .link)
     }
 
     /// Draws a mark, and returns its node's index so that arrows can be attached to it.

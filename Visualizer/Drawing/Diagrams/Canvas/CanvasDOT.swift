@@ -21,6 +21,7 @@
 extension Canvas {
     /// The last name is a generic family that every SVG viewer supports.
     private static let font = "Helvetica,Arial,Liberation Sans,sans-serif"
+    private static let monospacedFont = "Menlo,Liberation Mono,DejaVu Sans Mono,monospace"
     private static let pointsPerInch = 72.0
     private static let graphvizTextColor = Color("#000000")
     /// Appended to a hex color to make it 40% opaque, for boxes that show inferred state.
@@ -66,7 +67,9 @@ extension Canvas {
         if node.shape != .box { attributes.append("shape=\(node.shape.rawValue)") }
         if let style = node.style { attributes += styleAttributes(style) }
         if let label = node.label, !label.isEmpty { attributes += labelAttributes(label, in: node) }
+        if node.label?.isMonospaced == true { attributes.append("fontname=\"\(monospacedFont)\"") }
         if !node.classes.isEmpty { attributes.append("class=\"\(escapingQuotes(node.classes))\"") }
+        if let name = node.name { attributes.append("id=\"\(escapingQuotes(name))\"") }
         return attributes.joined(separator: ", ")
     }
 

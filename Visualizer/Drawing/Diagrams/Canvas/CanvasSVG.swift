@@ -1,12 +1,14 @@
 // CanvasSVG.swift: post-processing the SVG that Graphviz renders.
 //
-// Graphviz's SVG needs four changes before it's ready for a browser:
+// Graphviz's SVG needs five changes before it's ready for a browser:
 //
 // - We add an image role, a title and a description, so that screen readers have something useful to read.
 // - Browsers show a group's <title> as a tooltip, and Graphviz fills it with an internal name like n17. We substitute
 //   our own tooltip, or remove the element if we have none.
 // - We tell each <text> element the width it was laid out for. If the reader's font is wider than ours, the browser
 //   then squeezes the text instead of letting it spill out of its box or cover its neighbors.
+// - We turn the areas that lead somewhere into links. Graphviz could, but it would put them into a PDF too, where they
+//   wouldn't work.
 // - We remove the doctype and the comments. The comments name the Graphviz version, which shouldn't affect our output.
 //
 // Graphviz puts each of these elements on its own line, so we can work line by line without an XML parser.
@@ -20,12 +22,14 @@ extension Canvas {
     /// Post-processes `rendered`, the SVG that Graphviz produced from this canvas's `dot`.
     package func svg(finishing rendered: String) -> String {
         let tooltips = tooltipsByElementName()
+        let linkTargets = linkTargetsByElementName()
         var output = ""
         output.reserveCapacity(rendered.utf8.count + Self.estimatedAddedBytes)
 
         // Comments and the opening <svg> tag can span several lines.
         var isInComment = false
         var isInRootTag = false
+        var isInLink = false
 
         // We work on bytes, because finding character boundaries in megabytes of coordinates would take longer than
         // rendering them did.
@@ -39,13 +43,24 @@ extension Canvas {
 
             if line.hasPrefix("<title>"), line.hasSuffix("</title>") {
                 let name = Substring(line.dropFirst("<title>".utf8.count).dropLast("</title>".utf8.count))
+                if let target = linkTargets[name] {
+                    output += "<a href=\"#\(target)\">\n"
+                    isInLink = true
+                }
                 if let tooltip = tooltips[name] { output += "<title>\(Self.escapingXML(tooltip))</title>\n" }
                 continue
             }
 
+            if isInLink, line.hasPrefix("</g>") {
+                output += "</a>\n"
+                isInLink = false
+            }
+
             if line.hasPrefix("<svg ") {
+                // A screen reader doesn't look inside an image, so it would miss any links.
+                let role = linkTargets.isEmpty ? "img" : "group"
                 let attributes = Substring(line.dropFirst("<svg ".utf8.count))
-                output += "<svg role=\"img\" aria-labelledby=\"picture-title picture-desc\" \(attributes)"
+                output += "<svg role=\"\(role)\" aria-labelledby=\"picture-title picture-desc\" \(attributes)"
                 isInRootTag = true
             } else if line.hasPrefix("<text ") {
                 output += Self.addingTextLength(to: Substring(line))
@@ -55,6 +70,7 @@ extension Canvas {
             if isInRootTag, line.last == UInt8(ascii: ">") {
                 isInRootTag = false
                 output += "\n" + screenReaderElements
+                if !linkTargets.isEmpty { output += "\n" + Self.linkStyle }
             }
             output += "\n"
         }
@@ -74,6 +90,16 @@ extension Canvas {
         }
         return tooltips
     }
+
+    private func linkTargetsByElementName() -> [Substring: String] {
+        var targets: [Substring: String] = [:]
+        for (index, node) in nodes.enumerated() { targets["n\(index)"] = node.linkTarget }
+        return targets
+    }
+
+    /// A link is an invisible box, so we have to make it clickable. It's tinted while the pointer is over it.
+    private static let linkStyle =
+        "<style>a polygon { pointer-events: all } a:hover polygon, a:focus polygon { fill: #0072B218 }</style>"
 
     private var screenReaderElements: String {
         let description = altText.isEmpty ? subtitle : altText
@@ -101,7 +127,9 @@ extension Canvas {
 
         // The width includes leading and trailing spaces, so we also have to stop the browser from trimming them.
         let isBold = element[..<tagEnd].contains("font-weight=\"bold\"")
-        let width = Typography.decimal(Typography.width(text, size: fontSize, isBold: isBold), 1)
+        var label = RichText(text, size: fontSize, isBold: isBold)
+        label.isMonospaced = element[..<tagEnd].contains("monospace")
+        let width = Typography.decimal(label.width, 1)
         let remainder = element.dropFirst("<text ".utf8.count)
         return "<text xml:space=\"preserve\" textLength=\"\(width)\" lengthAdjust=\"spacingAndGlyphs\" \(remainder)"
     }

@@ -135,6 +135,9 @@ package enum Palette {
     /// The two strokes of the cross that marks a lost message.
     static let cross = ArrowStyle(color: fault, width: 1.8, head: .none)
     static let highlighted = BoxStyle(fill: Color("#FFF3B0"))
+    /// A function below a diagram, and the strip with its name.
+    static let codeCard = BoxStyle(fill: Color("#FAFBFC"), line: Color("#D9DEE5"), lineWidth: 0.6)
+    static let codeHeader = BoxStyle(fill: Color("#EEF1F5"), line: Color("#D9DEE5"), lineWidth: 0.6)
     /// A successful step or request.
     static let succeeded = BoxStyle.rounded(fill: Color("#CFEDE4"), line: success)
     /// A request with no known outcome, or a wait for a lock.
@@ -259,7 +262,7 @@ extension TextColor {
     /// The canvas color with the same meaning as this terminal color.
     package var canvasColor: Color {
         switch self {
-        case .plain, .bold: Palette.text
+        case .plain, .bold, .highlight: Palette.text
         case .muted: Palette.faint
         case .success: Palette.successText
         case .vote: Palette.voteText

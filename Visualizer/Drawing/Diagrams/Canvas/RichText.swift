@@ -34,6 +34,7 @@ package struct RichText: Hashable, Sendable {
     var size = RichText.defaultFontSize
     /// The color of runs that don't set their own.
     var color = Palette.text
+    var isMonospaced = false
 
     /// The text without its styles.
     var plain: String { lines.map { runs in runs.map(\.text).joined() }.joined(separator: "\n") }
@@ -47,7 +48,11 @@ package struct RichText: Hashable, Sendable {
     var height: Double { lines.reduce(0) { total, runs in total + lineHeight(runs) } }
 
     private func lineWidth(_ runs: [TextRun]) -> Double {
-        runs.reduce(0) { total, run in total + Typography.width(run.text, size: run.size ?? size, isBold: run.isBold) }
+        runs.reduce(0) { total, run in
+            let size = run.size ?? size
+            if isMonospaced { return total + Double(run.text.count) * size * Typography.monospacedWidth }
+            return total + Typography.width(run.text, size: size, isBold: run.isBold)
+        }
     }
 
     private func lineHeight(_ runs: [TextRun]) -> Double {

@@ -9,6 +9,8 @@
 //
 // READ NEXT  Legend.swift
 
+import TraceModel
+
 struct SlidePage {
     static let width = 604.0
     static let height = 324.0
@@ -16,6 +18,13 @@ struct SlidePage {
     var canvas: Canvas
     /// The y coordinate of the bottom of everything drawn so far.
     var bottom = 0.0
+    /// How much of that height the names of the steps' code take up.
+    private var codeLabelsHeight = 0.0
+    /// Where each step's number has been drawn.
+    private var badges: [(number: Int, center: Point)] = []
+
+    /// The height to fit on a slide. With `--code`, the page grows instead, so the diagram keeps its steps and its size.
+    var heightToFit: Double { bottom - codeLabelsHeight }
 
     // MARK: - Text
 
@@ -42,6 +51,12 @@ struct SlidePage {
         paragraph(summary.joined(separator: " "), size: size, Palette.text)
     }
 
+    /// Continues below everything on a finished canvas.
+    init(continuing canvas: Canvas) {
+        self.canvas = canvas
+        bottom = canvas.bottom
+    }
+
     /// Adds word-wrapped text at the bottom of the page, with its left edge at `x`.
     mutating func paragraph(_ text: String, size: Double, _ color: Color, isBold: Bool = false, x: Double = leftMargin)
     {
@@ -62,8 +77,10 @@ struct SlidePage {
 
     /// Adds a step's caption in three columns: its number in a badge, its time (unless that's empty) and its sentence.
     mutating func caption(
-        _ number: Int, at time: String, _ sentence: String, size: Double, _ color: Color = Palette.text
+        _ number: Int, at time: String, _ sentence: String, code site: CodeSite? = nil, size: Double,
+        _ color: Color = Palette.text
     ) {
+        let top = bottom
         let lineHeight = size * RichText.lineHeightFactor
         let firstLineY = bottom + Self.spaceAboveParagraph + lineHeight / 2
         let sentenceX = time.isEmpty ? Self.badgeColumnWidth : Self.timeColumnLeft + size * Self.timeColumnEms
@@ -72,6 +89,32 @@ struct SlidePage {
         let timeLabel = RichText(time, size: size, color: Palette.muted)
         canvas.write(timeLabel, at: Point(sentenceX - Self.gapAfterTime, firstLineY), .right)
         paragraph(sentence, size: size, Palette.text, x: sentenceX)
+
+        if let site {
+            let endOfSentence = bottom
+            bottom -= Self.paragraphSpacing - Self.spaceAboveParagraph
+            paragraph(site.label, size: Self.codeLabelSize, Palette.entry, x: sentenceX)
+            codeLabelsHeight += bottom - endOfSentence
+        }
+        addToTour(step: number, sentence, site, from: top)
+    }
+
+    /// The font size for the name of a step's code.
+    static let codeLabelSize = 8.0
+    private static let badgeLinkSize = 12.0
+
+    /// Records a step that has just been drawn, from `top` down. If it has code, the step and its badges link to that.
+    mutating func addToTour(step number: Int, _ sentence: String, _ site: CodeSite?, from top: Double) {
+        canvas.tour.add(step: number, sentence, site)
+        guard let site else { return }
+
+        let target = site.function.name
+        let middle = Point(Self.width / 2, (top + bottom) / 2)
+        canvas.addLink(to: target, at: middle, width: Self.width - 2, height: bottom - top, tooltip: site.label)
+        for badge in badges where badge.number == number && badge.center.y < top {
+            let size = Self.badgeLinkSize
+            canvas.addLink(to: target, at: badge.center, width: size, height: size, tooltip: site.label)
+        }
     }
 
     // MARK: - Symbols
@@ -85,6 +128,7 @@ struct SlidePage {
         canvas.mark(.dot, at: point, color, scale: Self.badgeScale)
         let label = RichText("\(number)", size: Self.badgeFontSize, color: Palette.white, isBold: true)
         canvas.write(label, at: point, .center)
+        badges.append((number, point))
     }
 
     /// Draws an X to mark where a message was lost.

@@ -26,12 +26,14 @@ package enum TextColor: Int, Hashable, Sendable {
     case read = 35
     /// Lost messages, rejections, deletions.
     case failure = 31
+    /// Reverse video, for the line of code that decided a step.
+    case highlight = 7
 
     /// The CSS class for this color in the HTML replay of a run.
     package var cssClass: String {
         switch self {
         case .plain: "plain"
-        case .bold: "bold"
+        case .bold, .highlight: "bold"
         case .muted: "quiet"
         case .success: "success"
         case .vote: "vote"
@@ -59,6 +61,8 @@ package struct TextPage: Hashable, Sendable {
     private(set) var lines: [[TextSpan]] = []
     /// The number of columns at which paragraphs wrap.
     package let width: Int
+    /// The numbered steps that have been added.
+    package internal(set) var tour = CodeTour()
 
     init(width: Int) { self.width = max(Self.minimumWidth, width) }
 

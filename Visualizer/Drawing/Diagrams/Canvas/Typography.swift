@@ -24,6 +24,9 @@ package enum Typography {
     private static let unitsPerFontSize = 1000.0
     /// Roughly how much wider bold text is.
     private static let boldWidthFactor = 1.07
+    /// The width of a monospaced character, as a fraction of the font size. It's nominally 0.6, but in a PNG,
+    /// Graphviz rounds it to whole pixels, which makes 7-point characters 4.5 points wide.
+    static let monospacedWidth = 4.5 / 7
 
     /// The widths of the printable ASCII characters in Helvetica.
     private static let asciiWidths: [Int] = [

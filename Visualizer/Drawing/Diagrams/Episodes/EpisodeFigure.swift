@@ -42,6 +42,8 @@ struct EpisodeFigure {
     var claims: [Claim] = []
     /// How many steps `shorten` has dropped.
     private(set) var omittedStepCount = 0
+    /// Set if the steps are to name their code.
+    private var codeFinder: CodeFinder?
 
     /// No slide has space for more steps than this, so there's no point in trying to lay them out.
     private static let stepLimit = 16
@@ -60,29 +62,39 @@ struct EpisodeFigure {
 
     /// Lays out the figure, shortening it if necessary. `width` is the terminal's width in columns.
     func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
-        if request.level == .details { return SequenceLayout(self).diagram.diagram(request, width: width) }
-
+        // We choose the steps as if there were no code, so that they keep their numbers when the user asks for it.
+        var withoutCode = request
+        withoutCode.showsCode = false
         var figure = self
-        if request.level == .plain { figure.stepList.steps.removeAll { $0.importance == .detail } }
-        figure.shorten(upTo: .decisive) { $0.stepList.steps.count <= Self.stepLimit }
+        var spaceTimeFigure: EpisodeFigure?
+        if request.level != .details { spaceTimeFigure = figure.shortenToFit(withoutCode) }
+        figure.codeFinder = request.codeFinder
+        spaceTimeFigure?.codeFinder = request.codeFinder
+
+        var diagram = SequenceLayout(figure).diagram.diagram(request, width: width)
+        if let spaceTimeFigure { diagram.canvas = SpaceTimeSlide(fitting: spaceTimeFigure, request).canvas }
+        return diagram
+    }
+
+    /// The code behind a step. Nil if there's none, or the user didn't ask for it.
+    func code(of step: EpisodeStep) -> CodeSite? { codeFinder?.site(of: step, leader: broadcaster) }
+
+    /// Drops steps until the sequence diagram fits. Returns the figure for a space-time diagram, if the image is one.
+    private mutating func shortenToFit(_ request: DiagramRequest) -> EpisodeFigure? {
+        if request.level == .plain { stepList.steps.removeAll { $0.importance == .detail } }
+        shorten(upTo: .decisive) { $0.stepList.steps.count <= Self.stepLimit }
 
         // Make the image fit a slide. A space-time diagram does that by itself. In a sequence diagram we give up the
         // minor steps first, then the preferred font size, and only then more important steps.
-        var spaceTimeSlide: SpaceTimeSlide?
-        if request.level == .lecture {
-            spaceTimeSlide = SpaceTimeSlide(fitting: figure, request)
-        } else {
-            figure.shorten(upTo: .minor) { SequenceLayout($0).diagram.fitsSlide(request, size: Self.preferredFontSize) }
-            figure.shorten(upTo: .decisive) {
-                SequenceLayout($0).diagram.fitsSlide(request, size: Self.smallestFontSize)
-            }
+        let spaceTimeFigure = request.level == .lecture ? self : nil
+        if spaceTimeFigure == nil {
+            shorten(upTo: .minor) { SequenceLayout($0).diagram.fitsSlide(request, size: Self.preferredFontSize) }
+            shorten(upTo: .decisive) { SequenceLayout($0).diagram.fitsSlide(request, size: Self.smallestFontSize) }
         }
 
         // The text is always a sequence diagram, and has to fit a terminal screen.
-        figure.shorten(upTo: .decisive) { SequenceLayout($0).diagram.fitsScreen(request) }
-        var diagram = SequenceLayout(figure).diagram.diagram(request, width: width)
-        if let spaceTimeSlide { diagram.canvas = spaceTimeSlide.canvas }
-        return diagram
+        shorten(upTo: .decisive) { SequenceLayout($0).diagram.fitsScreen(request) }
+        return spaceTimeFigure
     }
 
     /// Drops steps, least important first, until the figure fits or all the remaining ones rank above `importance`.

@@ -132,7 +132,7 @@ struct SequenceLayout {
         } else {
             rows.append(styled(Row(label: timestamp)))
         }
-        diagram.addStep(sentence, rows + outgoingRows)
+        diagram.addStep(sentence, rows + outgoingRows, code: figure.code(of: step))
     }
 
     /// Adds a band such as "211 ms waiting for n2's disk" for each interval (leg) of the episode's longest wait.

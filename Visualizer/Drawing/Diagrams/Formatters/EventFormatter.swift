@@ -69,11 +69,12 @@ struct EventFormatter: Sendable {
     let names: MemberNames
 
     /// Describes an event other than a Raft message. For a rejected vote, pass the reason as `rejection` if you know
-    /// it. Otherwise it's derived from the event alone, which is less precise.
+    /// it. Otherwise we only give a reason if the event itself shows one.
     func sentence(_ record: TraceRecord, rejection: VoteRejection? = nil) -> EventDescription {
         var rejectionReason: String {
-            guard let reason = rejection ?? VoteRejection(record.event, by: nil) else { return "" }
-            return explanation(of: reason)
+            if let rejection { return ": " + explanation(of: rejection) }
+            guard let reason = VoteRejection(record.event, by: nil), reason != .unexplained else { return "" }
+            return ": " + explanation(of: reason)
         }
 
         // This switch has no `default`, so a new event doesn't compile until it has a description.
@@ -110,10 +111,10 @@ struct EventFormatter: Sendable {
         case .voteDecided(let reply) where reply.granted:
             EventDescription(.storage, "grants \(names[reply.candidate]) its \(reply.pre ? "pre-" : "")vote", .vote)
         case .voteDecided(let reply):
-            EventDescription(.failure, "rejects \(names[reply.candidate]): \(rejectionReason)", .failure)
+            EventDescription(.failure, "rejects \(names[reply.candidate])\(rejectionReason)", .failure)
         case .voteIgnored(let ignored):
             EventDescription(
-                .failure, "ignores the vote request from \(names[ignored.candidate]): \(rejectionReason)", .failure)
+                .failure, "ignores the vote request from \(names[ignored.candidate])\(rejectionReason)", .failure)
         case .voteCounted(let counted):
             EventDescription(
                 .other,

@@ -51,6 +51,8 @@ struct MVCCFigure {
 
     /// How many changes the last revision is known to have, if `store` doesn't have them all.
     var lastRevisionCount: Int?
+    /// Set if the notes are to name their code.
+    var codeFinder: CodeFinder?
 
     var keyspace: Keyspace { store.keyspace }
 

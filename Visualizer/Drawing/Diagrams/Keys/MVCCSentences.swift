@@ -39,6 +39,18 @@ extension MVCCFigure {
             case .unchanged: "unchanged"
             }
         }
+
+        /// The code that made the revision, or that decided to.
+        var code: CodeSite? {
+            switch self {
+            case .put: .addsVersion
+            case .delete: .addsTombstone
+            case .txn: .runsTxn
+            case .leaseExpired: .expiresLease
+            case .leaseRevoked, .leaseEnded: .revokesLease
+            case .written, .deleted, .inherited, .before, .unchanged: nil
+            }
+        }
     }
 
     /// A read that would return one of the table's values.
@@ -199,9 +211,16 @@ extension MVCCFigure {
             table.columns[column].note = note
             return
         }
-        let note = table.addNote("Revision \(revision): \(explanation(of: change)).")
+        let sentence = "Revision \(revision): \(explanation(of: change))."
+        let note = table.addNote(sentence, code: shown(operation(at: revision).code))
         let marked = operation(at: revision) == .txn ? shownChanges.filter { $0.written.main == revision } : [change]
         for record in marked { mark(record, with: note, in: &table) }
+    }
+
+    /// Returns `site` if the user asked for the code and the traces come from our server.
+    private func shown(_ site: CodeSite?) -> CodeSite? {
+        guard let codeFinder, codeFinder.reasonForNoCode == nil else { return nil }
+        return site
     }
 
     /// Puts a note's number on a record's bar.
@@ -253,7 +272,10 @@ extension MVCCFigure {
         }
         if crossesLine { sentence += " Values still in use at \(keyspace.compacted) are kept." }
 
-        let note = table.addNote(sentence)
+        var code: CodeSite? = codeFinder?.hasCompaction(at: keyspace.compacted) == true ? .compacts : nil
+        if failedRead != nil { code = .rejectsCompactedRead }
+
+        let note = table.addNote(sentence, code: shown(code))
         table.compaction?.note = note
         if let failedRead, let column = revisions.firstIndex(of: failedRead.request.revision) {
             let label = "\(shortCommand(failedRead)) fails"
@@ -269,12 +291,15 @@ extension MVCCFigure {
         if let read, let column = revisions.firstIndex(of: read.request.revision) {
             let found = finding(of: read)
             let sentenceEnd = found?.phrase.map { ", where the value is \($0)" } ?? ""
-            let note = table.addNote("\(quoted(read)) read from the marked column\(sentenceEnd).")
+            let sentence = "\(quoted(read)) read from the marked column\(sentenceEnd)."
+            let note = table.addNote(sentence, code: shown(.choosesRevision))
             let label = shortCommand(read) + (found.map { " → \($0.label)" } ?? "")
             table.columns[column].read = RevisionTable.Column.Read(label: label, hasFailed: false, note: note)
         } else if let example = oldValueRead {
             let shown = value(of: example.record)
             let result = shown == .empty ? "an empty value" : shown.phrase ?? "the marked value"
+
+            // Nobody has made this read, so it has no code.
             let note = table.addNote("Old values can still be read: \(describe(example)) would return \(result).")
             mark(example.record, with: note, in: &table)
         }

@@ -10,9 +10,10 @@
 // The height depends on how the sentences wrap, so we find the largest font and rows that fit by trial layout. All
 // lengths are in points.
 //
-// READ NEXT  StepDiagram.swift
+// READ NEXT  CodeLocations.swift
 
 import Bytes
+import TraceModel
 
 struct RevisionSlide {
     /// The sizes to try, largest first.
@@ -60,7 +61,7 @@ struct RevisionSlide {
         self.init(table)
         for (fontSize, rowHeight) in sizes {
             self = RevisionSlide(table, fontSize: fontSize, rowHeight: rowHeight)
-            if page.bottom <= SlidePage.height { break }
+            if page.heightToFit <= SlidePage.height { break }
         }
         page.fillSlide()
     }
@@ -69,7 +70,8 @@ struct RevisionSlide {
     init(_ table: RevisionTable, fontSize: Double = 10, rowHeight: Double = 30) {
         self.table = table
         self.rowHeight = rowHeight
-        page = SlidePage(headline: table.headline, summary: table.summary, altText: table.notes, size: fontSize)
+        page = SlidePage(
+            headline: table.headline, summary: table.summary, altText: table.notes.map(\.sentence), size: fontSize)
 
         let names = KeyNames(table.rows.map { ByteSlice(utf8: $0.label) })
         keyNames = names
@@ -284,7 +286,9 @@ struct RevisionSlide {
             let y = advance(by: 2 * Self.sectionGap)
             page.canvas.arrow(from: Point(Self.pageMargin, y), to: Point(SlidePage.width - 1, y), Palette.divider)
         }
-        for (index, note) in table.notes.enumerated() { page.caption(index + 1, at: "", note, size: fontSize) }
+        for (index, note) in table.notes.enumerated() {
+            page.caption(index + 1, at: "", note.sentence, code: note.code, size: fontSize)
+        }
         for sentence in table.clients { page.paragraph(sentence, size: fontSize, Palette.text) }
         page.paragraph(footnotes.joined(separator: " "), size: Self.smallFontSize, Palette.muted)
     }

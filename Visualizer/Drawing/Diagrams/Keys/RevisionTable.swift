@@ -8,6 +8,7 @@
 // READ NEXT  RevisionText.swift
 
 import Identifiers
+import TraceModel
 
 struct RevisionTable {
     /// A revision. Here and below, a `note` is the number of the sentence that explains it.
@@ -70,6 +71,12 @@ struct RevisionTable {
         let compactedCount: Int
     }
 
+    /// A numbered sentence, and the code behind it if the user asked for that.
+    struct Note {
+        let sentence: String
+        let code: CodeSite?
+    }
+
     static let columnsPerBlock = 6
 
     /// Empty if only the figure is drawn.
@@ -80,8 +87,7 @@ struct RevisionTable {
     var compaction: Compaction?
     /// What the legend calls a bar in the `latest` state.
     var latestValueLabel = ""
-    /// The numbered sentences.
-    private(set) var notes: [String] = []
+    private(set) var notes: [Note] = []
     /// Sentences about reads and watchers, which have no place in the table and so no number.
     var clients: [String] = []
     var footnotes: [String] = []
@@ -89,8 +95,8 @@ struct RevisionTable {
     var hints: [String] = []
 
     /// Adds a sentence, and returns its number.
-    mutating func addNote(_ sentence: String) -> Int {
-        notes.append(sentence)
+    mutating func addNote(_ sentence: String, code: CodeSite? = nil) -> Int {
+        notes.append(Note(sentence: sentence, code: code))
         return notes.count
     }
 
@@ -137,7 +143,8 @@ struct RevisionTable {
 
     /// Lays the table out in both forms. `width` is the terminal's width in characters.
     func diagram(
-        level: DiagramLevel, title: String?, isFigureOnly: Bool, width: Int, traceFootnotes: Footnotes? = nil
+        level: DiagramLevel, title: String?, isFigureOnly: Bool, width: Int, offersCode: Bool = false,
+        traceFootnotes: Footnotes? = nil
     ) -> Diagram {
         var table = self
         if isFigureOnly {
@@ -151,7 +158,7 @@ struct RevisionTable {
         let fitsSlide = level != .details && !isFigureOnly
         let slide = fitsSlide ? RevisionSlide(fitting: table).page : RevisionSlide(table).page
         let textWidth = level == .details ? width : min(width, Self.screenColumns)
-        let closingHints = isFigureOnly || traceFootnotes != nil ? [] : hints + level.hints
+        let closingHints = isFigureOnly || traceFootnotes != nil ? [] : hints + level.hints(offeringCode: offersCode)
         let text = RevisionText(table, width: textWidth).page(endingWith: closingHints, isCompact: level != .details)
 
         // At the most detailed level, a traced run also lists the problems with its traces.

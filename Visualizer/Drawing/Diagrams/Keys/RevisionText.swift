@@ -56,7 +56,8 @@ struct RevisionText {
         if table.headline.isEmpty { return page }
 
         for (index, note) in table.notes.enumerated() {
-            page.paragraph(note, indent: Self.numberWidth, start: TextPage.fitted("\(index + 1)", Self.numberWidth))
+            let number = TextPage.fitted("\(index + 1)", Self.numberWidth)
+            page.step(index + 1, note.sentence, code: note.code, start: number)
         }
         if !table.notes.isEmpty { page.line() }
         for sentence in table.clients { page.paragraph(sentence) }

@@ -39,9 +39,10 @@ struct TracedKeys {
         if changes.isEmpty, start == nil { throw DiagramError("no revision in these traces matches the filter") }
 
         let isLatestCluster = request.history.cluster == request.history.clusters.latest
-        let figure = MVCCFigure(
+        var figure = MVCCFigure(
             store, changes: changes, from: start, level: request.level, hidesValues: filter.hidesValues,
             isCurrent: isLatestCluster)
+        figure.codeFinder = request.codeFinder
 
         var table = figure.table
         if request.level != .plain { addStoredRecords(to: &table) }
@@ -52,7 +53,7 @@ struct TracedKeys {
         let traceFootnotes = request.level == .details ? Footnotes(request.history, request.names) : nil
         return table.diagram(
             level: request.level, title: request.title, isFigureOnly: request.isFigureOnly, width: width,
-            traceFootnotes: traceFootnotes)
+            offersCode: request.offersCode, traceFootnotes: traceFootnotes)
     }
 
     // MARK: - Choosing what to show

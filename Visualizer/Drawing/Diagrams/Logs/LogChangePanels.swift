@@ -40,6 +40,7 @@ extension LogFigure {
         panels = changes.suffix(excerpt.stepLimit).flatMap { change in
             changePanels(showing: change.moment, after: change.attempts, among: excerpt.members)
         }
+        if let codeFinder { panelSteps = changes.suffix(excerpt.stepLimit).map { step(for: $0.moment, codeFinder) } }
         let endMoment = selectedEvents.map(history.moment).max() ?? 0
         panels.append(finalPanel(of: finalLogs, leader: finalState.values.leader, at: endMoment))
 
@@ -97,6 +98,14 @@ extension LogFigure {
             )
         }
         return appendPanels + [Panel(heading: "\(name) \(description.text).", rows: rows)]
+    }
+
+    private func step(for cluster: LogHistory.ClusterLogs, _ finder: CodeFinder) -> LogTable.Step {
+        let member = history.member(at: cluster.event)
+        let description = EventFormatter(names: formatter.names).sentence(at: cluster.event, in: history)
+        return LogTable.Step(
+            time: "", sentence: "\(formatter.names[member]) \(description.text).", color: Palette.text, pointer: nil,
+            code: cluster.state[member].flatMap { finder.site(ofEvent: cluster.event, by: $0) })
     }
 
     private func finalPanel(of replicas: [Replica], leader: Replica?, at moment: Int64) -> Panel {

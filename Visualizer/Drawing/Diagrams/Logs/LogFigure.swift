@@ -29,6 +29,10 @@ struct LogFigure {
     private(set) var columns: [LogIndex?] = []
     var panels: [Panel] = []
     var stepList: StepList
+    /// Set if the steps are to name their code.
+    let codeFinder: CodeFinder?
+    /// With `--details`, the panels take the place of the steps. These steps repeat them, so that they can name code.
+    var panelSteps: [LogTable.Step] = []
     var notes: [String] = []
     /// See `Diagram.hints`.
     var hints: [String] = []
@@ -38,6 +42,7 @@ struct LogFigure {
         formatter = CaptionFormatter(request)
         logs = LogHistory(request.history)
         stepList = StepList([], phases)
+        codeFinder = request.codeFinder
         self.phases = phases
     }
 
@@ -172,10 +177,11 @@ struct LogFigure {
 
     private func table(_ request: DiagramRequest) -> LogTable {
         let heading = request.heading(headline, summary)
+        let levelHints = request.level.hints(offeringCode: request.offersCode)
         return LogTable(
             names: formatter.names, headline: heading.headline, summary: heading.summary, columns: columns,
-            panels: panels, steps: steps,
-            textNotes: legendAndNotes(request, conflictMarker: "!") + request.traceHints + request.level.hints,
+            panels: panels, steps: steps + panelSteps,
+            textNotes: legendAndNotes(request, conflictMarker: "!") + request.traceHints + levelHints,
             imageNotes: ["Solid color: committed."] + legendAndNotes(request, conflictMarker: "Red outline"),
             hasLongHeadings: isDetailed, isFigureOnly: request.isFigureOnly)
     }
@@ -184,7 +190,8 @@ struct LogFigure {
         zip(stepList.steps, formatter.sentences(of: stepList.steps)).map { step, sentence in
             LogTable.Step(
                 time: formatter.timestamp(step.moment - stepList.origin), sentence: sentence, color: step.color,
-                pointer: column(of: step).map { ($0, formatter.caption(of: step).shortLabel) })
+                pointer: column(of: step).map { ($0, formatter.caption(of: step).shortLabel) },
+                code: codeFinder?.site(of: step))
         }
     }
 

@@ -29,7 +29,7 @@ extension LogTable {
     private var pageFittingSlide: SlidePage {
         for fontSize in stride(from: Self.largestFontSize, to: Self.smallestFontSize, by: -Self.fontSizeStep) {
             let page = LogSlide(self, fontSize: fontSize).page
-            if page.bottom <= SlidePage.height { return page }
+            if page.heightToFit <= SlidePage.height { return page }
         }
         return LogSlide(self, fontSize: Self.smallestFontSize, hasSingleLineRows: true).page
     }

@@ -214,7 +214,7 @@ struct LogSlide {
 
     private mutating func drawCaptionsAndNotes() {
         for (index, step) in table.steps.enumerated() {
-            page.caption(index + 1, at: step.time, step.sentence, size: captionFontSize, step.color)
+            page.caption(index + 1, at: step.time, step.sentence, code: step.code, size: captionFontSize, step.color)
         }
         for remark in table.remarks { page.paragraph(remark, size: captionFontSize, Palette.text) }
         page.bottom += Length.notesTopMargin

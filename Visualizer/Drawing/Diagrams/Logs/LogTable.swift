@@ -104,6 +104,8 @@ struct LogTable {
         let color: Color
         /// The column of the entry that the step is about, and a short label to put there.
         let pointer: (column: Int, label: String)?
+        /// The code that decided the step, if the user asked for it.
+        var code: CodeSite?
     }
 
     let names: MemberNames

@@ -94,7 +94,7 @@ extension LogTable {
         let indent = Self.captionNumberWidth + timeWidth
         for (index, step) in steps.enumerated() {
             let numberAndTime = TextPage.fitted("\(index + 1)  \(step.time)", indent)
-            page.paragraph(step.sentence, indent: indent, start: numberAndTime)
+            page.step(index + 1, step.sentence, code: step.code, start: numberAndTime)
         }
         page.line()
     }

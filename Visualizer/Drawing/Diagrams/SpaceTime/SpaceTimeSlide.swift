@@ -63,7 +63,7 @@ struct SpaceTimeSlide {
         var spacing = 0.0
         for layout in Self.layouts {
             let trial = Self.draw(figure, request, layout: layout, laneSpacing: Self.minLaneSpacing)
-            let spareHeight = SlidePage.height - 1 - trial.bottom
+            let spareHeight = SlidePage.height - 1 - trial.heightToFit
             chosen = layout
             spacing = Self.minLaneSpacing + spareHeight / gapCount
             if spacing >= layout.requiredSpacing { break }
@@ -92,7 +92,8 @@ struct SpaceTimeSlide {
         let captions = figure.formatter.sentences(of: steps)
         for (index, caption) in captions.enumerated() {
             let timestamp = figure.formatter.timestamp(steps[index].moment - figure.stepList.origin)
-            page.caption(index + 1, at: timestamp, caption, size: layout.fontSize, steps[index].color)
+            let code = figure.code(of: steps[index])
+            page.caption(index + 1, at: timestamp, caption, code: code, size: layout.fontSize, steps[index].color)
         }
 
         let footnotes = legend(for: figure, captions: captions) + figure.allNotes + request.traceNotes

@@ -104,6 +104,8 @@ struct StepDiagram {
         var rows: [Row]
         /// Descriptions of long waits that ended with this step. Each is drawn as a highlighted band above it.
         var waits: [String] = []
+        /// The code that decided the step, if the user asked for it.
+        var code: CodeSite?
     }
 
     /// The outcome in a sentence or two. Empty if only the figure is drawn.
@@ -128,8 +130,8 @@ struct StepDiagram {
     var rows: [Row] { [headerRow] + steps.flatMap(\.rows) }
     var columnCount: Int { 1 + (rows.flatMap { $0.tiles.keys }.max() ?? 0) }
 
-    mutating func addStep(_ sentence: String, _ rows: [Row] = []) {
-        steps.append(Step(sentence: sentence, rows: rows))
+    mutating func addStep(_ sentence: String, _ rows: [Row] = [], code: CodeSite? = nil) {
+        steps.append(Step(sentence: sentence, rows: rows, code: code))
     }
 
     // MARK: - Rendering
@@ -165,7 +167,11 @@ struct StepDiagram {
             return Diagram(canvas: slide.canvas, text: text(width: width))
         }
         guard request.level == .details else {
-            let slide = StepSlide(fitting: self).page
+            // An image with code is far longer than a slide anyway, so there's no point in squeezing it.
+            let slide =
+                request.showsCode
+                ? StepSlide(self, fontSize: Self.detailedFontSize, spacing: Self.rowSpacing).page
+                : StepSlide(fitting: self).page
             return Diagram(canvas: slide.canvas, text: screenText(request, width: width), claims: claims, hints: hints)
         }
 
@@ -186,7 +192,8 @@ struct StepDiagram {
     /// Returns the compact terminal form, which has all its footnotes in one paragraph.
     private func screenText(_ request: DiagramRequest, width: Int) -> TextPage {
         var page = text(width: min(width, Self.screenColumns))
-        page.paragraph((notes + hints + request.level.hints).joined(separator: " "), .muted)
+        let levelHints = request.level.hints(offeringCode: request.offersCode)
+        page.paragraph((notes + hints + levelHints).joined(separator: " "), .muted)
         return page
     }
 

@@ -47,7 +47,9 @@ extension StepDiagram {
         caption += step.sentence
 
         let width = max(Self.minNoteWidth, Self.noteWidthPerGap * (headers.count - 1))
-        return TextPage.wrapped(caption, width: width).joined(separator: "\n")
+        var lines = TextPage.wrapped(caption, width: width)
+        if let code = step.code { lines += TextPage.wrapped(code.label, width: width) }
+        return lines.joined(separator: "\n")
     }
 
     private static func statements(for row: Row) -> [String] {

@@ -112,15 +112,19 @@ struct StepSlide {
     private mutating func drawStep(_ step: StepDiagram.Step, number: Int) {
         // The step is as tall as its tallest part, and all parts are centered vertically.
         let sentence = RichText(wrapping: step.sentence, width: columns.sentenceWidth, size: fontSize, Palette.text)
+        let code = codeLabel(of: step)
+        let textHeight = sentence.height + (code?.height ?? 0)
         let rowsHeight = step.rows.reduce(0) { $0 + height(of: $1) }
         let padding = 1.0
         let top = page.bottom
-        page.bottom += max(rowsHeight, sentence.height, Self.badgeSize) + padding + 2 * spacing
+        page.bottom += max(rowsHeight, textHeight, Self.badgeSize) + padding + 2 * spacing
         let middle = (top + page.bottom) / 2
 
         page.canvas.arrow(from: Point(1, top), to: Point(SlidePage.width - 1, top), Palette.divider)
         drawBadge(number, at: Point(Self.badgeX, middle))
-        page.canvas.write(sentence, at: Point(columns.sentenceX, middle))
+        page.canvas.write(sentence, at: Point(columns.sentenceX, middle - (textHeight - sentence.height) / 2))
+        if let code { page.canvas.write(code, at: Point(columns.sentenceX, middle + sentence.height / 2)) }
+        page.addToTour(step: number, step.sentence, step.code, from: top)
 
         // The first and last rows extend their lanes to the step's edges.
         var y = middle - rowsHeight / 2
@@ -131,6 +135,11 @@ struct StepSlide {
             extendLanes(through: row, from: laneTop, to: laneBottom)
         }
         if let firstRow = step.rows.first { drawPartitionLines(of: firstRow, from: top) }
+    }
+
+    private func codeLabel(of step: StepDiagram.Step) -> RichText? {
+        guard let label = step.code?.label else { return nil }
+        return RichText(wrapping: label, width: columns.sentenceWidth, size: SlidePage.codeLabelSize, Palette.entry)
     }
 
     private mutating func drawBadge(_ number: Int, at center: Point) {

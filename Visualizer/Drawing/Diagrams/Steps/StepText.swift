@@ -54,7 +54,7 @@ extension StepDiagram {
 
     private func addSentence(ofStep index: Int, to page: inout TextPage) {
         let number = TextPage.fitted("\(index + 1)", StepGrid.numberWidth)
-        page.paragraph(steps[index].sentence, indent: StepGrid.numberWidth, start: number)
+        page.step(index + 1, steps[index].sentence, code: steps[index].code, start: number)
     }
 }
 

@@ -19,7 +19,7 @@
 // READ NEXT  FaultCauses.swift
 
 package import Identifiers
-import Trace
+package import Trace
 
 /// The event that led to another event, the effect.
 package struct Cause: Hashable, Sendable {
@@ -136,6 +136,13 @@ extension CausalHistory {
     }
 
     // MARK: - Inferred causes
+
+    /// The message that the member was handling at `event`. Nil if its latest input was something else, or may be
+    /// missing from the trace. A tick leaves no event, so this only makes sense if `event` can't come from one.
+    package func messageBeingHandled(at event: Int) -> TraceMessage? {
+        let input = earlier(than: event, within: SearchLimit.input).first { isAny(of: inputKinds, $0) }
+        return payload(RaftMessageReceived.self, at: input)?.message
+    }
 
     /// The input that the member was handling at `event`, or one of the steps it has taken since.
     private func inferredCause(of event: Int) -> Cause? {

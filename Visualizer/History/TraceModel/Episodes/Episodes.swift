@@ -98,14 +98,14 @@ extension CausalHistory {
     }
 
     /// Up to `limit` events that follow `event` in its lane, oldest first.
-    func events(after event: Int, limit: Int) -> Range<Int> {
+    package func events(after event: Int, limit: Int) -> Range<Int> {
         (event..<lanes[lane(of: event)].events.upperBound).dropFirst().prefix(limit)
     }
 
     func finalEvent(inLaneOf event: Int) -> Int { lanes[lane(of: event)].events.upperBound - 1 }
 
     /// The latest role change before `event` in its lane.
-    func roleChange(before event: Int) -> Int? {
+    package func roleChange(before event: Int) -> Int? {
         events(before: event, limit: .max).first { kinds[$0] == RoleChanged.kind.number }
     }
 
@@ -115,7 +115,7 @@ extension CausalHistory {
     }
 
     /// Whether the trace has every event between two events in the same lane, judging by their sequence numbers.
-    func hasEveryEvent(from first: Int, to last: Int) -> Bool {
+    package func hasEveryEvent(from first: Int, to last: Int) -> Bool {
         sequences[last] &- sequences[first] == UInt64(last - first)
     }
 

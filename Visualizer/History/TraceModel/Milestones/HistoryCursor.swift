@@ -136,9 +136,11 @@ package struct HistoryCursor: Sendable {
             let arrival = history.request(endingAt: event) ?? event
             let request = history.payload(RequestReceived.self, at: arrival)
             return request?.method == .status ? .statusRequest : nil
-        default:
-            guard let rejection = VoteRejection(current.record.event, by: replicas[member]) else { return nil }
-            return .voteRejection(rejection)
+        case .voteDecided, .voteIgnored:
+            let request = history.messageBeingHandled(at: event)
+            return VoteRejection(current.record.event, by: replicas[member], of: request).map(
+                EventContext.voteRejection)
+        default: return nil
         }
     }
 }
@@ -148,7 +150,14 @@ extension CausalHistory {
     /// delivery status.
     package func isEquivalent(_ event: Int, _ otherEvent: Int, of other: CausalHistory) -> Bool {
         member(at: event) == other.member(at: otherEvent)
-            && record(at: event).event == other.record(at: otherEvent).event
+            && comparableEvent(at: event) == other.comparableEvent(at: otherEvent)
             && message(sentAt: event)?.delivery == other.message(sentAt: otherEvent)?.delivery
+    }
+
+    /// A run without a safety rule says so in its first event, but it only diverges once the rule matters.
+    private func comparableEvent(at event: Int) -> Event {
+        guard var started = payload(MemberStarted.self, at: event) else { return record(at: event).event }
+        started.modified = false
+        return .memberStarted(started)
     }
 }

@@ -128,32 +128,38 @@ package enum VoteRejection: Hashable, Sendable {
     /// The voter timed out too, but a hung disk kept it from campaigning. Its election timer restarted anyway, so it
     /// ignores candidates as if it had just heard from the leader.
     case timerRestarted
-    /// The trace lacks the voter's log, or no Raft rule explains the rejection.
+    /// The trace doesn't show which rule applied, or no Raft rule explains the rejection.
     case unexplained
 
-    /// Returns nil unless the event rejects or ignores a vote request. `voter` is the member's state, if known.
-    package init?(_ event: Event, by voter: Replica?) {
+    /// Returns nil unless the event rejects or ignores a vote request. `voter` is the member's state and `request` is
+    /// the message, if we know them.
+    package init?(_ event: Event, by voter: Replica?, of request: TraceMessage? = nil) {
         switch event {
         case .voteIgnored where voter?.role == .leader: self = .leads
         case .voteIgnored: self = voter?.hasTimedOut == true ? .timerRestarted : .hearsLeader
-        case .voteDecided(let reply) where !reply.granted: self = Self.reason(for: reply, by: voter)
+        case .voteDecided(let reply) where !reply.granted: self = Self.reason(for: reply, by: voter, of: request)
         default: return nil
         }
     }
 
-    private static func reason(for reply: VoteDecided, by voter: Replica?) -> VoteRejection {
+    /// A voter first checks that its vote is still available, and then compares logs. We name the first check that
+    /// failed, since that's where its code stopped (`grantsVote`).
+    private static func reason(for reply: VoteDecided, by voter: Replica?, of request: TraceMessage?) -> VoteRejection {
+        // The vote is always available to the candidate that already has it, and in a pre-vote for a later term.
+        let staleLog = VoteRejection.staleLog(reply.lastTerm, reply.lastIndex)
+        let isAboutLaterTerm = reply.pre && (request?.term ?? .zero) > reply.term
+        if reply.vote == reply.candidate || isAboutLaterTerm { return staleLog }
+
         // Repeat the voter's log comparison: the later last term wins, and then the longer log (paper, 5.4.1).
         let voterLastIndex = voter?.last ?? .zero
         let voterLastTerm = voter?.term(at: voterLastIndex) ?? .zero
         let isCandidateUpToDate = (reply.lastTerm, reply.lastIndex) >= (voterLastTerm, voterLastIndex)
 
-        // An earlier vote always explains a rejection in a real election. A pre-vote is normally about a future term,
-        // so there we only blame the earlier vote if the log isn't the problem.
-        let hasVotedForAnother = reply.vote != .none && reply.vote != reply.candidate
-        if hasVotedForAnother, isCandidateUpToDate || !reply.pre { return .votedFor(reply.vote, reply.term) }
+        // Without its request, we don't know which term a pre-vote was about, so either check may have failed.
+        if reply.pre, request == nil, !isCandidateUpToDate || voter == nil { return .unexplained }
 
-        // If the voter's state is unknown, we assume that the log was the reason.
-        guard isCandidateUpToDate, let voter else { return .staleLog(reply.lastTerm, reply.lastIndex) }
-        return voter.leader == .none ? .unexplained : .follows(voter.leader, reply.term)
+        if reply.vote != .none { return .votedFor(reply.vote, reply.term) }
+        if let voter, voter.leader != .none { return .follows(voter.leader, reply.term) }
+        return isCandidateUpToDate ? .unexplained : staleLog
     }
 }

@@ -183,7 +183,7 @@ package struct CausalHistory: Sendable {
 
     /// The events in `range` that have one of these kinds. In a debug build, this is several times faster than calling
     /// `isAny` in a loop.
-    func events(of wanted: EventKinds, in range: Range<Int>) -> [Int] {
+    package func events(of wanted: EventKinds, in range: Range<Int>) -> [Int] {
         var matches: [Int] = []
         var event = range.lowerBound
         while event < range.upperBound {

@@ -142,6 +142,24 @@ package struct EpisodeStep {
         package var nanoseconds: Int64? { end.map { $0.moment - start.moment } }
     }
 
+    /// What a request was still waiting for when its client's wait ended.
+    package struct Pending {
+        package enum Need {
+            /// The contacted member knew of no leader.
+            case leaderForWrite, leaderForRead
+            /// No copy of the entry was on disk yet, not even the leader's own.
+            case fsync
+            /// The leader had counted the entry's copies, and had too few.
+            case copies
+            /// The leader had sent heartbeats for the read, and had too few replies.
+            case confirmation
+        }
+
+        package let need: Need
+        /// The last thing that a member did about it.
+        package let event: Int
+    }
+
     package let kind: Kind
     package let member: MemberID
     package var instant: Instant
@@ -152,6 +170,8 @@ package struct EpisodeStep {
     package var incoming: [StepMessage] = []
     package var outgoing: [StepMessage] = []
     package var fsync: Fsync?
+    /// Only set on a client's last step, and only if the traces show it.
+    package var pending: Pending?
 
     package var moment: Int64 { instant.moment }
     package var change: PhaseChange? { if case .change(let change) = kind { change } else { nil } }

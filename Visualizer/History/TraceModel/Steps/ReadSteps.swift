@@ -33,7 +33,9 @@ extension ReadEpisode {
             }
             steps += [firstAttempt.client.end, client.start]
         }
-        var list = history.stepList(from: (firstAttempt ?? self).client.start, to: client.end, with: steps)
+        var clientEnd = client.end
+        clientEnd.pending = pending
+        var list = history.stepList(from: (firstAttempt ?? self).client.start, to: clientEnd, with: steps)
         list.markLateMessages(after: client.end.instant)
 
         // We follow the critical path of the slower attempt. A failed one ends with an error that explains its delay.
@@ -187,6 +189,22 @@ extension ReadEpisode {
             steps.append(history.step(.read(result.revision), at: event))
         }
         return steps
+    }
+
+    /// What kept the read from getting a read index while its client was waiting. Nil if nothing did, or we can't tell.
+    private var pending: EpisodeStep.Pending? {
+        func happenedInTime(_ event: Int?) -> Bool {
+            event.map { history.instant(of: $0) <= client.end.instant } ?? false
+        }
+        guard client.reply != .success, !client.isReplyUnknown, !happenedInTime(path.indexKnown) else { return nil }
+        if let roundStart = path.roundStarted, happenedInTime(roundStart) {
+            return happenedInTime(path.roundConfirmed)
+                ? nil : EpisodeStep.Pending(need: .confirmation, event: roundStart)
+        }
+        guard members.lacksLeader, let requested = path.requested, !path.messages.contains(where: happenedInTime) else {
+            return nil
+        }
+        return EpisodeStep.Pending(need: .leaderForRead, event: requested)
     }
 
     // MARK: - Where the time went

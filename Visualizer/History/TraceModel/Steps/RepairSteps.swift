@@ -10,7 +10,7 @@
 // The end of the file covers ordinary replication, where no log needs repair. An event (`Int`) is an index into the
 // history, and a position is an index into `LogHistory.events`.
 //
-// READ NEXT  KeyspaceHistory.swift
+// READ NEXT  CodeSite.swift
 
 import Identifiers
 import Trace

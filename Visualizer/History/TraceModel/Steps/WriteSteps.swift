@@ -29,7 +29,9 @@ extension WriteEpisode {
         let end = steps.map(\.instant).reduce(client.end.instant, max)
         steps += resendSteps(until: end) + fsyncSteps(until: end)
 
-        var list = history.stepList(from: client.start, to: client.end, with: steps)
+        var clientEnd = client.end
+        clientEnd.pending = pending
+        var list = history.stepList(from: client.start, to: clientEnd, with: steps)
         list.markLateMessages(after: end)
         let criticalPath = criticalPath(of: list)
         list.longestWait = criticalPath.longestWait
@@ -269,6 +271,30 @@ extension WriteEpisode {
         guard let applied, let commit = history.cause(of: applied)?.event else { return nil }
         guard let cause = history.cause(of: commit)?.event, let message = history.content(cause) else { return nil }
         return message.type == .app || message.type == .heartbeat ? cause : nil
+    }
+
+    /// What kept the write from being committed while its client was waiting. Nil if nothing did, or we can't tell.
+    private var pending: EpisodeStep.Pending? {
+        func happenedInTime(_ event: Int?) -> Bool {
+            event.map { history.instant(of: $0) <= client.end.instant } ?? false
+        }
+        guard client.reply != .success, !client.isReplyUnknown else { return nil }
+        guard happenedInTime(path.proposed) else {
+            let awaitsLeader = members.lacksLeader && [.put, .deleteRange, .txn].contains(path.request.method)
+            return awaitsLeader ? EpisodeStep.Pending(need: .leaderForWrite, event: path.received) : nil
+        }
+
+        guard let appendEvent, happenedInTime(appendEvent), isCommitted || knowsAllHolders else { return nil }
+        if happenedInTime(commitStep?.event) || happenedInTime(applied) { return nil }
+
+        // The leader counts the copies each time that it hears of another, until it steps down.
+        let stepDown = history.roleChange(after: appendEvent) ?? .max
+        let copies = ([leaderPath.synced] + leaderPath.followers.map(\.replyReceived)).compactMap(\.self)
+        if let lastCount = copies.filter({ $0 < stepDown && happenedInTime($0) }).max() {
+            return EpisodeStep.Pending(need: .copies, event: lastCount)
+        }
+        guard let issued = leaderPath.issued, !happenedInTime(leaderPath.synced) else { return nil }
+        return EpisodeStep.Pending(need: .fsync, event: issued)
     }
 
     // MARK: - Where the time went

@@ -54,7 +54,9 @@ export class DiagramDialog {
     }
 
     const url = `data:image/svg+xml;charset=utf-8,${encodeURIComponent(svg)}`;
-    set(required(dialog.querySelector("img")), { src: url, alt: `The diagram for “${command}”`, "data-shown": level });
+    const image = required(dialog.querySelector("img"));
+    set(image, { src: url, alt: `The diagram for “${command}”`, "data-shown": level });
+    image.classList.toggle("is-long", /--details|--code/.test(command));
     set(byID("download"), { href: url, download: fileNameFor(command) });
     for (const button of this.levelButtons) button.ariaPressed = String(button.getAttribute("data-level") === level);
     dialog.ariaBusy = "false";

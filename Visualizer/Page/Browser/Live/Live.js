@@ -102,6 +102,10 @@ class Live extends ClusterView {
     super(player, arrowKeyStep);
     player.ring.choose = (selection, node) => this.choose(selection, node);
     player.onFrame = (seconds) => this.frame(seconds);
+    player.codePane.onToggle = () => {
+      // The playground only sends code while the pane is open, so what we've fetched so far has none.
+      this.past = null;
+    };
     byID("go-live").addEventListener("click", () => this.follow());
     this.diagramButton.addEventListener("click", () => {
       if (this.episode) this.diagramDialog.show(`draw ${this.episode.number}`);
@@ -112,12 +116,16 @@ class Live extends ClusterView {
 
   // MARK: - Fetching events
 
+  get codeQuery() {
+    return this.player.codePane.isOpen ? "&code=1" : "";
+  }
+
   /** Fetches the newest events and output, and schedules the next poll. */
   async poll() {
     const startedAt = performance.now();
     const banner = byID("problem");
     try {
-      const animation = await fetchAnimation();
+      const animation = await fetchAnimation(this.codeQuery);
       animation.adaptToRealSpeed();
       this.present = animation;
       this.polledAt = startedAt;
@@ -151,7 +159,7 @@ class Live extends ClusterView {
   animationAt(time, extraQuery = "") {
     const margin = this.present?.isUnderLoad(time) ? lookbackUnderLoad : lookback;
     const start = Math.max(0, Math.floor(time - margin));
-    return fetchAnimation(`&at=${start}${extraQuery}`);
+    return fetchAnimation(`&at=${start}${this.codeQuery}${extraQuery}`);
   }
 
   /** Loads `past` for the time on screen, unless a request is already in progress. */
@@ -238,6 +246,7 @@ class Live extends ClusterView {
     this.scene = this.animation.scene(this.time);
     this.draw(this.scene, present.intervals, 0, this.isFollowing ? this.time : present.now);
     showCaption(byID("event-caption"), present.captionAt(this.time), "The members are starting.");
+    this.player.showCode(this.animation, this.time, { isLive: this.isFollowing });
     this.updateControls(present);
   }
 

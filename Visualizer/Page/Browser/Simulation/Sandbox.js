@@ -386,7 +386,7 @@ export class Sandbox extends ClusterView {
   }
 
   /**
-   * Redraws the ring, timeline, caption, prompt and challenge panel for the current time.
+   * Redraws the ring, timeline, caption, code, prompt and challenge panel for the current time.
    * @param {MachineAnimation} animation
    */
   drawMoment(animation) {
@@ -405,6 +405,8 @@ export class Sandbox extends ClusterView {
         : "The members have started and are waiting for a leader.";
       this.captionPacer.draw(scene, introduction);
     }
+    if (panel.isRepair) this.player.codePane.showNotice("The members' steps would give away the fault.");
+    else this.player.showCode(animation, time, { current: this.captionPacer.headlineAt(time) });
 
     this.prompt.draw(promptRows(animation.sandbox.commands.slice(this.opening.length), time));
     panel.draw();

@@ -54,24 +54,28 @@ const revisionsAndWatches = [
   {
     enter: ["put x a"],
     until: putReachedRevision(2),
+    site: "addsVersion",
     say: "`put x a` creates [revision 2|entry 2] on every member, since they all apply the same log. In this story, " +
       "each box is a revision.",
   },
   {
     enter: ["put y b"],
     until: putReachedRevision(3),
+    site: "addsVersion",
     say: "All keys share the same counter, so `put y b` creates [revision 3|entry 3].",
   },
   {
     enter: ["put x c"],
     until: putReachedRevision(4),
     claim: both(putReachedRevision(4), remembers("all", "2 3 4")),
+    site: "addsVersion",
     say: "`put x c` creates revision 4. It doesn't overwrite [the old value|entry 2] of `x`, which stays " +
       "in the history.",
   },
   {
     enter: ["get x --rev=2"],
     until: printed("x\na"),
+    site: "scansKeys",
     say: "That means clients can read past versions of a key. At revision 2, [`x` was `a`|reply, n1 entry 2].",
   },
   {
@@ -84,12 +88,14 @@ const revisionsAndWatches = [
   {
     enter: ["put x d"],
     until: both(putReachedRevision(5), printed("PUT\nx\nd", "watch")),
+    site: "addsVersion",
     say: "Now `x` changes. As soon as n2 applies [revision 5|n2 entry 5], it [sends an event|reply] to the watcher.",
   },
   {
     enter: ["kill n2", "put x e"],
     until: putReachedRevision(6),
     claim: both(putReachedRevision(6), printed("PUT\nx\nd", "watch")),
+    site: "addsVersion",
     say: "n2 crashes and takes the watch down with it, so the client misses [`x=e` at revision 6|entry 6].",
   },
   {
@@ -101,6 +107,7 @@ const revisionsAndWatches = [
   {
     enter: ["compact 6"],
     until: both(succeeded(), remembers("all", "3 6"), quiet),
+    site: "compacts",
     say: "The history can't grow forever. A *compaction* at revision 6 keeps " +
       "[each key's value as of that revision|n1 n3 log] and discards older ones.",
   },
@@ -111,6 +118,7 @@ const revisionsAndWatches = [
     },
     enter: ["get x --rev=2"],
     until: printed("has been compacted"),
+    site: "rejectsCompactedRead",
     say: "Reading a compacted revision returns [an error|reply], never a wrong value.",
   },
 ];
@@ -138,6 +146,7 @@ const leases = [
     enter: ["lease grant 5"],
     until: both(succeeded(), quiet),
     claim: both(lease(4000, 5000), logs("all", "lease", "committed")),
+    site: "appliesEntry",
     say: "It requests a five-second *lease*. The lease goes [through the Raft log|entry lease] like any other write, " +
       "and the leader starts [counting down|n1 note].",
   },
@@ -145,6 +154,7 @@ const leases = [
     enter: ["put boss A --lease=last"],
     until: both(printed("OK"), quiet),
     claim: stores("all", "boss=A"),
+    site: "addsVersion",
     say: "The application writes [`boss=A`|keys] and attaches it to the lease. The key will last as long as " +
       "the lease does.",
   },
@@ -168,17 +178,20 @@ const leases = [
   {
     until: flies("revoke"),
     claim: both(flies("revoke"), stores("all", "boss=A")),
+    site: "appendsProposal",
     say: "The leader can't just delete the key locally. It appends " +
       "[an entry that *revokes*|n1 entry revoke, message revoke] the lease.",
   },
   {
     until: both(stores("all", ""), quiet),
     claim: both(stores("all", ""), logs("all", "revoke", "committed")),
+    site: "revokesLease",
     say: "Once [that entry|entry revoke] is committed, every member deletes `boss` at the same revision.",
   },
   {
     enter: ["get boss"],
     until: printed(""),
+    site: "servesRead",
     say: "[The key is gone|reply], so another application can take over. This is how locks work in etcd.",
   },
   {
@@ -195,11 +208,13 @@ const leases = [
     enter: ["kill n1"],
     after: 4000,
     claim: both(count("leader", 1), stores("all", "boss=A")),
+    site: "wins",
     say: "After the leader crashes, {leader} has no way to know how much time was left, so it restarts the countdown " +
       "and [the key lives on|n2 n3 keys].",
   },
   {
     until: both(stores("all", ""), quiet),
+    site: "revokesLease",
     say: "The countdown runs out again. The key [is deleted|entry revoke]. A leader change can make a lease expire " +
       "late, but never early.",
   },

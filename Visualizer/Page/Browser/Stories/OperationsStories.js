@@ -45,6 +45,7 @@ const replacingAMember = [
     enter: ["hang-disk n3", "put x 2"],
     until: finishedWith("OK"),
     claim: both(printed("OK"), diskHangs("n3"), workingVoters(2, 3)),
+    site: "commits",
     say: "[n3's disk hangs|n3 role]. n3 still responds, but it can't persist new writes, so it doesn't count. The " +
       "cluster is degraded: it works, but has [no member to spare|count].",
   },
@@ -52,6 +53,7 @@ const replacingAMember = [
     enter: ["member add n4"],
     until: finishedWith("added"),
     claim: both(hasCondition("n4", "notStarted"), workingVoters(2, 4)),
+    site: "changesMembership",
     say: "The operator adds a fourth member. It isn't running yet, but it counts right away, " +
       "[raising the quorum to *three*|count].",
   },
@@ -63,6 +65,7 @@ const replacingAMember = [
     enter: ["put x 3"],
     until: noAnswer(),
     claim: both(noAnswer(), workingVoters(2, 4), not(stores("any", "x=3"))),
+    site: "writeAwaitsQuorum",
     say: "Two members are working, but [we need three|count]. The command that was supposed to help has " +
       "[taken the cluster down|reply].",
   },
@@ -70,6 +73,7 @@ const replacingAMember = [
     enter: ["member remove n4"],
     until: noAnswer(),
     claim: both(noAnswer(), workingVoters(2, 4)),
+    site: "timesOutWrite",
     say: "Let's remove n4. We [can't even do that|reply], because a membership change is also a write and needs the " +
       "same quorum. Writes are blocked until n4 starts.",
   },
@@ -79,6 +83,7 @@ const replacingAMember = [
     enter: ["member add n4 --learner"],
     until: finishedWith("added"),
     claim: both(hasMembership("n1 n2 n3 (n4)"), workingVoters(2, 3), diskHangs("n3")),
+    site: "changesMembership",
     say: "Let's start over, this time with `--learner`. [A *learner*|n4] receives the data but doesn't vote, so the " +
       "quorum is [still two|count].",
   },
@@ -86,6 +91,7 @@ const replacingAMember = [
     enter: ["put x 2"],
     until: finishedWith("OK"),
     claim: both(printed("OK"), hasCondition("n4", "notStarted"), workingVoters(2, 3)),
+    site: "commits",
     say: "[Writes keep working|reply], no matter how long the new machine takes to set up.",
   },
   {
@@ -98,6 +104,7 @@ const replacingAMember = [
     enter: ["member promote n4"],
     until: finishedWith("promoted"),
     claim: workingVoters(3, 4),
+    site: "changesMembership",
     say: "Only then do we *promote* it to a voter. The quorum rises to three, and we have " +
       "[three working members|count].",
   },
@@ -105,6 +112,7 @@ const replacingAMember = [
     enter: ["member remove n3"],
     until: finishedWith("removed"),
     claim: both(hasMembership("n1 n2 n4"), workingVoters(3, 3)),
+    site: "changesMembership",
     say: "Finally, we remove the faulty member. The cluster [is healthy again|count], and it never lost quorum.",
   },
   {
@@ -120,6 +128,7 @@ const replacingAMember = [
     enter: ["member remove n3"],
     until: finishedWith("removed"),
     claim: workingVoters(2, 2),
+    site: "changesMembership",
     say: "In that case, remove the dead member first. It costs you nothing: the quorum was two before, and " +
       "[it's still two|count].",
   },
@@ -127,6 +136,7 @@ const replacingAMember = [
     enter: ["member add n4 --learner", 700, "start n4", 2000, "member promote n4"],
     until: finishedWith("promoted"),
     claim: both(workingVoters(3, 3), stores("n4", "x=1")),
+    site: "changesMembership",
     say: "Then follow the same steps: add a learner, start it and promote it. We're [back to three voters|count].",
   },
 ];
@@ -176,6 +186,7 @@ const backupAndRestore = [
     enter: ["watch x --endpoints=n2", "put x 2", "put x 3"],
     until: both(printed("x\n3", "watch"), revision("all", 4), quiet),
     claim: both(printed("OK", "put x 2"), printed("OK", "put x 3"), revision("all", 4)),
+    site: "addsVersion",
     say: "Two more writes are acknowledged. An application is watching `x` and has seen everything up to " +
       "[revision 4|note].",
   },
@@ -198,6 +209,7 @@ const backupAndRestore = [
     display: withRevisions,
     until: finishedWith("x\n1"),
     claim: both(workingVoters(3, 3), stores("all", "x=1"), revision("all", 2)),
+    site: "servesRead",
     say: "The members start and elect a leader. Clients are back in the past: [`x` is 1|reply, keys]. Every write " +
       "since the backup is gone, even though it was acknowledged.",
   },
@@ -206,6 +218,7 @@ const backupAndRestore = [
     until: both(printed("OK"), quiet),
     linger: 400,
     claim: both(revision("all", 3), waits("watch")),
+    site: "addsVersion",
     say: "The watcher resumes from revision 5. But the revision has gone backward, so `x=9` gets [revision 3|note] " +
       "and the watcher silently misses it.",
   },
@@ -239,6 +252,7 @@ const backupAndRestore = [
     after: 2000,
     until: quiet,
     claim: both(workingVoters(3, 3), is("n3", "follower"), stores("n3", "x=3"), stores("leader", "x=1")),
+    site: "seesLeadersTerm",
     say: "n3 comes back with its old disk. [The IDs match|note], so the new cluster accepts it. Everything looks " +
       "healthy, but n3 has different data.",
   },
@@ -249,6 +263,7 @@ const backupAndRestore = [
     },
     enter: ["get x --endpoints=n1", "get x --endpoints=n3"],
     until: both(printed("x\n1", "get x --endpoints=n1"), printed("x\n3", "get x --endpoints=n3")),
+    site: "servesRead",
     say: "The same read now returns [two different values|reply, n1 n3 keys] from one cluster, with no error. Raft " +
       "only compares terms and indexes, never the data itself.",
   },
@@ -274,6 +289,7 @@ const losingQuorum = [
     enter: ["put b 2"],
     until: finishedWith("OK"),
     claim: both(printed("OK"), stores("n2", "a=1 b=2"), stores("n3", "a=1")),
+    site: "commits",
     say: "n3 is briefly isolated and [misses `b=2`|n3 keys]. That's fine: the write is on two disks, so " +
       "it's acknowledged.",
   },
@@ -281,6 +297,7 @@ const losingQuorum = [
     enter: ["wipe n1", "wipe n2", "heal", "put c 3"],
     until: noAnswer(),
     claim: both(noAnswer(), workingVoters(1, 3)),
+    site: "timesOut",
     say: "But then we lose both of those disks. [One out of three|count] isn't a quorum, so n3 can't acknowledge " +
       "writes, and waiting won't help.",
   },
@@ -295,6 +312,7 @@ const losingQuorum = [
     until: is("n3", "leader"),
     linger: 300,
     claim: both(is("n3", "leader"), hasMembership("n3")),
+    site: "wins",
     say: "The way out is to break Raft's rules. When we restart n3 with [`--force-new-cluster`|flags], it removes " +
       "the others without a vote. [One out of one|count] is a quorum.",
   },
@@ -302,6 +320,7 @@ const losingQuorum = [
     enter: ["put c 3"],
     until: printed("OK"),
     claim: stores("n3", "a=1 c=3"),
+    site: "commits",
     say: "Writes [work again|reply], though they're only stored on one disk.",
   },
   {
@@ -311,6 +330,7 @@ const losingQuorum = [
     },
     enter: ["get b"],
     until: printed(""),
+    site: "servesRead",
     say: "The first risk is data loss: `b=2` was acknowledged, but [it's gone|reply, n3 keys]. You only keep what " +
       "the survivor had, so if there are several, pick the one with the most up-to-date log.",
   },
@@ -318,6 +338,7 @@ const losingQuorum = [
     enter: ["member add n1 --learner", 500, "start n1", 2000, "member promote n1"],
     until: finishedWith("promoted"),
     claim: both(workingVoters(2, 2), stores("n1", "a=1 c=3")),
+    site: "changesMembership",
     say: "We add a learner, start it and promote it. That [rebuilds the cluster|count] one member at a time, and n2 " +
       "would be next.",
   },
@@ -327,6 +348,7 @@ const losingQuorum = [
     enter: ["isolate n3", "put x 2 --endpoints=n3"],
     until: noAnswer(),
     claim: both(noAnswer(), workingVoters(2, 3), is("n1", "leader")),
+    site: "timesOut",
     say: "Let's start over. This time the other two are still running [behind a partition|cut]. From n3's side, it " +
       "looks exactly the same.",
   },
@@ -335,6 +357,7 @@ const losingQuorum = [
     until: is("n3", "leader"),
     linger: 300,
     claim: both(count("leader", 2), hasMembership("n1 n2 n3 | n3")),
+    site: "wins",
     say: "The operator forces a new cluster on n3. Now there are [two clusters|count] with the same ID, each with " +
       "its own leader and quorum.",
   },
@@ -342,6 +365,7 @@ const losingQuorum = [
     enter: ["put x A --endpoints=n1", "put x B --endpoints=n3"],
     until: both(printed("OK", "put x A"), printed("OK", "put x B"), stores("n2", "x=A"), quiet),
     claim: both(stores("n1", "x=A"), stores("n3", "x=B")),
+    site: "commits",
     say: "The second risk is *split brain*: [both sides accept writes|reply, n1 n3 keys], and you can't merge them. " +
       "Only force a new cluster if the others can never come back.",
   },

@@ -81,12 +81,14 @@ const walAndPowerLoss = [
     enter: ["put x 1"],
     until: unsynced("put x"),
     claim: both(unsynced("put x"), waits()),
+    site: "startsFsync",
     say: "`put x 1` appends [a record|piece put x] (the others are bookkeeping). It's dashed because it's only in " +
       "the operating system's cache, so the client is [still waiting|reply].",
   },
   {
     until: printed("OK"),
     claim: both(printed("OK"), synced("put x")),
+    site: "fsyncs",
     say: "The member calls *fsync*, which waits until [the record is on disk|piece put x]. Only then does it " +
       "[reply OK|reply].",
   },
@@ -102,6 +104,7 @@ const walAndPowerLoss = [
     enter: ["put y 2"],
     until: printed("OK"),
     claim: both(printed("OK"), synced("put y"), stores("n1", "x=1 y=2"), hasRevisions("y", "")),
+    site: "acknowledgesWrite",
     say: "`put y 2` is acknowledged too, and clients can read `y` [from memory|memory]. The second file, the " +
       "*backend database*, isn't updated until later.",
   },
@@ -119,6 +122,7 @@ const walAndPowerLoss = [
     },
     enter: ["start n1", "timeout n1"],
     until: both(hasRevisions("y", "3"), pagesSynced),
+    site: "appliesEntry",
     say: "On startup, the member reads its WAL and replays [the entry|piece put y], so " +
       "[`y` is back|memory, database]. That's why the log is written *ahead* of the database.",
   },
@@ -126,6 +130,7 @@ const walAndPowerLoss = [
     enter: ["fill photo 900"],
     until: unsynced("put photo"),
     claim: both(unsynced("put photo"), spansSectors("put photo", 3), waits()),
+    site: "startsFsync",
     say: "Next we write a 900-byte value. Its record spans [three sectors|piece put photo], which the disk writes " +
       "one at a time.",
   },
@@ -219,6 +224,7 @@ const copyOnWriteTree = [
     enter: ["get e"],
     until: printed("e\nzzz"),
     claim: both(hasRevisions("e", "6"), leafHas(1, "e")),
+    site: "scansKeys",
     say: "To find `e`, the member looks it up in its index: [revision 6|index e]. The *branch* page says revisions " +
       "[from 5|from 5] through 7 are in the [second leaf|revision 6], so that's the only leaf it reads.",
   },
@@ -231,6 +237,7 @@ const copyOnWriteTree = [
     enter: ["fill j 1200"],
     until: both(hasRevisions("j", "11"), pagesSynced),
     claim: leafHas(3, "j"),
+    site: "addsVersion",
     say: "The last leaf overflows and *splits*: `j` goes in [a new leaf|revision 11], and the branch gains " +
       "[another key|from 11]. A branch can hold over a hundred keys, so even a large tree is shallow.",
   },
@@ -244,6 +251,7 @@ const copyOnWriteTree = [
     enter: ["put x 1"],
     until: printed("OK"),
     claim: both(synced("put x"), hasPages("new", ""), hasRevisions("x", "")),
+    site: "acknowledgesWrite",
     say: "`put x 1` goes to the WAL and is acknowledged. As the newest write, it belongs in " +
       "[the last leaf|revision 11]. But losing power while overwriting that page could destroy `j` too.",
   },
@@ -306,6 +314,7 @@ const copyOnWriteTree = [
     enter: ["timeout n1"],
     until: both(hasRevisions("y", "13"), pagesSynced),
     claim: both(hasRevisions("y", "13"), metaPageIs(0, "current")),
+    site: "appliesEntry",
     say: "`put y 2` is still in the WAL. The member [replays it|revision 13]. Because the meta pages alternate, one " +
       "always points to a complete tree, whichever write is torn.",
   },
@@ -334,6 +343,7 @@ const reclaimingSpace = [
   {
     enter: ["fill a 1200"],
     until: afterCommit(hasRevisions("a", "2 11")),
+    site: "addsVersion",
     say: "Updating `a` doesn't replace its old value. The new one is appended as [revision 11|revision 11], while " +
       "[revision 2|revision 2] stays where it is.",
   },
@@ -345,12 +355,14 @@ const reclaimingSpace = [
     enter: ["del b z"],
     until: afterCommit(hasRevisions("b", "3 12†"), hasRevisions("i", "10 12†")),
     claim: afterCommit(hasRevisions("b", "3 12†"), fileSize(64)),
+    site: "addsTombstone",
     say: "We delete the other eight keys, but nothing is removed! A delete writes [a *tombstone* (†)|revision 12] at " +
       "a new revision, so it actually adds data.",
   },
   {
     enter: ["get b --rev=11"],
     until: printed("b\nzzz"),
+    site: "scansKeys",
     say: "The old values are kept on purpose. A client can [still read `b`|reply, revision 3] as of revision 11, and " +
       "a slow watcher can still see the deletion.",
   },
@@ -358,12 +370,14 @@ const reclaimingSpace = [
     enter: ["put x 1"],
     until: afterCommit(hasRevisions("x", "13")),
     claim: afterCommit(hasRevisions("b", "3 12†"), fileSize(64)),
+    site: "addsVersion",
     say: "Another write arrives. It creates [revision 13|index x]. The history keeps growing until a client says " +
       "it's no longer needed.",
   },
   {
     enter: ["compact 13"],
     until: afterCommit(hasRevisions("b", ""), hasRevisions("a", "11")),
+    site: "compacts",
     say: "That's what `compact 13` does. [*Compaction*|reply] removes the old values and tombstones that reads at " +
       "revision 13 or later don't need.",
   },
@@ -383,6 +397,7 @@ const reclaimingSpace = [
   {
     enter: ["get b --rev=11"],
     until: printed("has been compacted"),
+    site: "rejectsCompactedRead",
     say: "To recap: deleting adds tombstones, compacting frees pages inside the file, and only *defragmenting* " +
       "shrinks it. Compacted revisions [can't be read|reply].",
   },

@@ -13,6 +13,7 @@
 //     linger     How long to keep going once `until` holds.
 //     claim      What must be true at the end for the caption to be right. The default is `until`.
 //     inside     A message's label, to show its fields, or a leader's name, to show what it knows about its followers.
+//     site       The code to show in the code pane, as a case of CodeSite.swift. Without it, the pane shows none.
 //     say        The caption. {leader} and {candidate} become member names, and [text|target] highlights both the text
 //                and a part of the diagram (Highlights.js). The sentences before the first highlight appear when the
 //                step starts, and the rest when it ends.

@@ -12,9 +12,9 @@ import { byID } from "Elements.js";
 import { microsecondsPerMillisecond } from "Numbers.js";
 import { showCaption } from "Ring.js";
 
-/** @import { ClusterAnimation } from "ClusterAnimation.js" */
+/** @import { ClusterAnimation, Headline } from "ClusterAnimation.js" */
 /** @import { BriefStep, HeadlineFact } from "Types/ReplayData.js" */
-/** @import { Caption, Scene } from "Types/Scene.js" */
+/** @import { Scene } from "Types/Scene.js" */
 
 /** The reading time allows a moment to notice the new caption, and then assumes 300 words per minute. */
 const secondsToNotice = 1;
@@ -23,7 +23,7 @@ const secondsPerWord = 0.2;
 export class CaptionPacer {
   /**
    * The captions in order, with their times in simulated milliseconds.
-   * @type {{ time: number, caption: Caption, isRetry: boolean }[]}
+   * @type {{ time: number, caption: Headline, isRetry: boolean }[]}
    */
   schedule = [];
   /** The reading time that remains for the caption on screen. It's zero or negative once that's over. */
@@ -49,6 +49,15 @@ export class CaptionPacer {
    */
   nextIndex(time) {
     return countBefore(this.schedule, (scheduled) => scheduled.time > time);
+  }
+
+  /**
+   * Returns the step whose caption is due at `time`, if there's one yet.
+   * @param {number} time
+   * @returns {Headline | undefined}
+   */
+  headlineAt(time) {
+    return this.schedule[this.nextIndex(time) - 1]?.caption;
   }
 
   /**

@@ -46,6 +46,10 @@ export class ClusterView {
       if (this.animation) this.seek(time, episode);
     }, arrowKeyStep);
 
+    player.codePane.onPick = () => {
+      if (this.animation) this.play(false);
+    };
+
     const buttonActions = {
       play: () => this.play(!this.isPlaying),
       details: () => this.showDetails(),
@@ -104,6 +108,7 @@ export class ClusterView {
       this.act(`${verb} ${link.join(" ")}`);
     } else {
       this.menu.open(selection, node);
+      this.player.codePane.pick(selection.packet?.message?.startStep);
     }
   }
 

@@ -2,13 +2,15 @@
 //
 // A page has one player. It owns the ring, which is the drawing of the cluster, and whichever part of the page is
 // active sets `onFrame` to animate it. The player also handles the theme button, error messages, the keyboard focus,
-// and the Details dialog, which shows a replay of every event.
+// the code pane, and the Details dialog, which shows a replay of every event.
 //
 // READ NEXT  StoryPlayer.js
 
+import { CodePane } from "CodePane.js";
 import { asInstance, byID, element, fill, required } from "Elements.js";
 
 /** @import { ClusterAnimation } from "ClusterAnimation.js" */
+/** @import { Moment } from "CodePane.js" */
 /** @import { Ring } from "Ring.js" */
 /** @import { Simulator } from "Simulator.js" */
 /** @import { ReplayData } from "Types/ReplayData.js" */
@@ -30,6 +32,7 @@ export class WasmTrap extends Error {}
 export class Player {
   ring;
   #simulator;
+  codePane = new CodePane();
   detailsDialog = asInstance(byID("replay"), HTMLDialogElement);
 
   /**
@@ -153,6 +156,17 @@ export class Player {
   }
 
   /**
+   * Points the code pane at a time in an animation.
+   * @param {ReplayableAnimation} animation
+   * @param {number} time
+   * @param {Pick<Moment, "current" | "isLive">} details
+   */
+  showCode(animation, time, details) {
+    const { code } = animation.replay[0].recordings[0];
+    this.codePane.follow({ code, chapter: animation.chapter, last: animation.stepAt(time), ...details });
+  }
+
+  /**
    * Opens an animation's replay in a dialog, at the last major event up to `time`.
    * @param {ReplayableAnimation} animation
    * @param {number} time
@@ -167,7 +181,8 @@ export class Player {
 
       // The dialog has its own button for returning to the ring, so hide the replay's.
       required(replayWindow.document.getElementById("view")).style.display = "none";
-      replayWindow.viewer.change({ view: "details", theme: document.documentElement.dataset.theme ?? "" });
+      const theme = document.documentElement.dataset.theme ?? "";
+      replayWindow.viewer.change({ view: "details", theme, showsCode: this.codePane.isOpen });
       replayWindow.viewer.go(majorStep?.number ?? currentStep);
     });
     this.detailsDialog.append(iframe);

@@ -155,11 +155,19 @@ package struct DrawCommand {
         if subcommand == .replay, let format, format != .html { throw PromptError("the file name must end in .html") }
         if subcommand == .demo, has(.predict), format != .html { throw PromptError("--predict needs --format html") }
 
+        if has(.code), has(.figure) {
+            throw PromptError("--figure leaves out the steps, so it can't show their --code")
+        }
+        if has(.code), diagram == .timeline, episode == nil { throw Self.timelineHasNoCode }
+
         guard let mode else { return }
         for option in DrawOption.allCases where has(option) && !mode.options.contains(option) {
             throw PromptError("`\(subcommand.name) \(mode.usage)` does not support \(option.flag)")
         }
     }
+
+    private static let timelineHasNoCode = PromptError(
+        "--code explains the steps of one episode, so choose an election, write or read, or give its number")
 
     /// The mode that the options select, or nil if all of the subcommand's options apply.
     private var mode: Mode? {
@@ -208,6 +216,8 @@ package struct DrawCommand {
         if level == .lecture, needsDetails || kind == .timeline {
             throw PromptError("--lecture draws a whole episode, not a timeline or a filtered part")
         }
+        if has(.code), kind == .timeline { throw Self.timelineHasNoCode }
+        request.showsCode = has(.code)
         request.level = needsDetails ? .details : level
         request.isFigureOnly = has(.figure)
 

@@ -99,7 +99,7 @@ extension DrawGrammar {
         case .kubernetes: "The SOURCE is a snapshot, a data directory or the URL of any etcd."
         case .storage:
             "The SOURCE is a snapshot or a stopped member's data directory. With --tag, it's a member's name."
-        case .demo: "The diagram's own options work too, such as --episode, --lecture and --details."
+        case .demo: "The diagram's own options work too, such as --episode, --lecture, --details and --code."
         case .explain: Self.explainNotes
         case .export: Self.traceSources + "\n\n" + Self.specificationNotes
         }

@@ -101,7 +101,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
     case output, format, width, color, title, figure, predict, redact
 
     // Which part of a trace to draw, and in how much detail.
-    case cluster, episode, lecture, details, time, members, keys, request, terms, indexes, window, all
+    case cluster, episode, lecture, details, code, time, members, keys, request, terms, indexes, window, all
 
     // Which changes to keys or Kubernetes objects to draw.
     case last, revisions, name, namespace, stale
@@ -116,7 +116,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
 
     /// The options that choose what a diagram of a trace shows.
     static let drawing: [Self] = [
-        .time, .episode, .lecture, .details, .figure, .title,
+        .time, .episode, .lecture, .details, .code, .figure, .title,
         .members, .keys, .request, .terms, .indexes, .window, .all,
     ]
 
@@ -178,6 +178,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         case .episode: ("N", "draw the episode with this number on the timeline")
         case .lecture: (nil, "a space-time diagram with Raft's message names (as text, a ladder)")
         case .details: (nil, "every step or event, or a request's latency breakdown")
+        case .code: (nil, "also show the server's code that decided each step")
         case .time: ("FROM-TO", "zoom in: 10-20 (seconds) or 07:51:40-07:52:00 (logs)")
         case .members: ("MEMBER,...", "only these members")
         case .keys: ("PREFIX,...", "only these keys")
@@ -209,6 +210,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         case (.key, .explain): "show who wrote, changed or deleted this key"
         case (.list, .explain): "list the messages it recognizes and what they mean"
         case (.lecture, .diagram(.timeline)): "with an episode: a space-time diagram with Raft's message names"
+        case (.code, .diagram(.timeline)): "with an episode: also show the server's code that decided each step"
         case (.lecture, .diagram(.replication)): "also show each rejected AppendEntries, in the Raft paper's terms"
         case (.lecture, .diagram(.mvcc)): "more detail, still on one slide"
         case (.details, .diagram(.mvcc)): "more keys and revisions"

@@ -43,6 +43,7 @@ export const defaults = {
   request: noPinnedRequest,
   /** The index of the member whose keys are shown, or -1 to choose automatically. */
   store: -1,
+  showsCode: false,
   isProjector: false,
   /** "light", "dark", or "" for the system's theme. */
   theme: "",
@@ -131,6 +132,7 @@ export class Viewer {
     document.documentElement.dataset.theme = this.isDark ? "dark" : "light";
     document.documentElement.dataset.projector = `${this.settings.isProjector}`;
     document.body.classList.toggle("is-comparison", this.panes.length === 2);
+    document.body.classList.toggle("shows-code", this.settings.showsCode);
     document.body.classList.toggle("overview", this.showsOverview);
 
     if (!this.showsOverview) {

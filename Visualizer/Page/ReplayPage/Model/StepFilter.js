@@ -4,7 +4,7 @@
 // can also hide members and kinds of messages, or follow a single key. The Step and Back buttons skip hidden steps,
 // while a link or a search can lead to any step.
 //
-// READ NEXT  HistoryPane.js
+// READ NEXT  CodePane.js
 
 import { countBefore } from "ChapterFacts.js";
 

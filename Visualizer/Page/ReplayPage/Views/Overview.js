@@ -3,13 +3,14 @@
 // While paused, it shows the viewer's current step, just like the detailed view. During playback it keeps its own
 // clock, so that messages move smoothly between steps, and it updates the viewer's step as it goes.
 //
-// It also draws the timeline, which stays visible in the detailed view. Recordings count in microseconds, while the
-// animation and the timeline use milliseconds.
+// It also draws the timeline and the code, which stay visible in the detailed view. Recordings count in microseconds,
+// while the animation and the timeline use milliseconds.
 //
 // READ NEXT  ClusterAnimation.js
 
 import { countBefore } from "ChapterFacts.js";
 import { ClusterAnimation } from "ClusterAnimation.js";
+import { CodePane } from "CodePane.js";
 import { byID, required } from "Elements.js";
 import { FrameLoop } from "FrameLoop.js";
 import { microsecondsPerMillisecond } from "Numbers.js";
@@ -39,6 +40,7 @@ export function connectOverview(viewer) {
 class Overview {
   #viewer;
   #ring = new Ring(byID("ring"));
+  #codePane = new CodePane();
   #timeline;
   /** The timeline's intervals for each of the viewer's panes. */
   #intervals;
@@ -56,6 +58,12 @@ class Overview {
       viewer.go(viewer.pane.reader.lastStepAt(microseconds));
     }, "any");
     this.#intervals = viewer.panes.map((pane) => intervalsOf(pane.recording));
+
+    this.#codePane.onToggle = () => viewer.change({ showsCode: this.#codePane.isOpen });
+    this.#codePane.onPick = () => {
+      if (this.isPlaying) this.play(false);
+      if (viewer.isPlaying) viewer.play(false);
+    };
   }
 
   get isPlaying() {
@@ -120,6 +128,7 @@ class Overview {
 
     this.#drawRing();
     this.#drawTimeline();
+    this.#drawCode();
   }
 
   draw() {
@@ -129,6 +138,18 @@ class Overview {
     if (showsOverview) this.#drawRing();
     else this.stop();
     this.#drawTimeline();
+    this.#drawCode();
+  }
+
+  #drawCode() {
+    const { pane, step, question, settings, showsOverview } = this.#viewer;
+    this.#codePane.isOpen = settings.showsCode;
+    if (!settings.showsCode) return;
+    if (pane.reader.isEmpty) return this.#codePane.showNotice("No event has been recorded yet.");
+    if (question) return this.#codePane.showNotice("Make your prediction first. The code would give it away.");
+
+    const current = showsOverview ? this.#currentAnimation().headlineAt(step) : pane.captionStep;
+    this.#codePane.follow({ code: pane.recording.code, chapter: pane.reader.chapterAt(step), last: step, current });
   }
 
   #drawRing() {

@@ -223,6 +223,7 @@ export class StoryPlayer {
   ask(index) {
     const question = required(this.story.steps[index].ask);
     this.isAsking = true;
+    this.player.codePane.showNotice("Answer first. The code could give it away.");
     byID("menu").hidePopover();
     if (question.action === undefined) this.askForChoice(index, question);
     else this.askForMoment(index, question);
@@ -310,7 +311,10 @@ export class StoryPlayer {
     this.skipsAnimation = !animates || player.prefersReducedMotion;
     player.onFrame = null;
     player.state = "moving";
-    player.ring.choose = (selection, node) => showMenu(selection, node, required(player.ring.scene));
+    player.ring.choose = (selection, node) => {
+      showMenu(selection, node, required(player.ring.scene));
+      player.codePane.pick(selection.packet?.message?.startStep);
+    };
     if (answer) this.nextButton.focus({ preventScroll: true });
     byID("menu").hidePopover();
 
@@ -382,6 +386,7 @@ export class StoryPlayer {
     const { animation, start, end, scene, inspector, caption, correctAnswers } = required(this.stepResult);
     const speedup = Math.max(1, (end - start) / longestStepAtNormalSpeed);
     this.time = this.skipsAnimation ? end : Math.min(end, animation.advance(this.time, seconds, speedup));
+    this.drawCode(animation);
     if (this.time < end) {
       ring.draw(animation.scene(this.time));
       return;
@@ -391,6 +396,18 @@ export class StoryPlayer {
     ring.draw(scene);
     if (answer) this.drawCaption(caption, correctAnswers ? feedback(answer, correctAnswers) : null);
     this.finishStep();
+  }
+
+  /**
+   * Shows the latest event that the step's `site` decided. Until there is one, the code follows whatever happens, and
+   * so it does in a teacher's own story, which has no sites.
+   * @param {StepResult["animation"]} animation
+   */
+  drawCode(animation) {
+    const { site } = this.story.steps[this.stepIndex];
+    const last = animation.stepAt(this.time);
+    const decided = animation.chapter.steps.findLast((event) => event.number <= last && event.site === site);
+    this.player.showCode(animation, this.time, { current: site || this.story.text ? decided : null });
   }
 
   /** Makes the step ready for the next press. If it has ended by itself, that waits for `finishingSeconds`. */

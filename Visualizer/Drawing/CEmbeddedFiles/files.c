@@ -11,151 +11,157 @@
 
 static const struct { const char *name; const unsigned char *text; } files[] = {
     {"Page.html", (const unsigned char[]){
-        #embed "../ReplayPage/Page.html" suffix(, 0)
+        #embed "../../Page/ReplayPage/Page.html" suffix(, 0)
     }},
     {"Page.css", (const unsigned char[]){
-        #embed "../ReplayPage/Page.css" suffix(, 0)
+        #embed "../../Page/ReplayPage/Page.css" suffix(, 0)
     }},
     {"Start.js", (const unsigned char[]){
-        #embed "../ReplayPage/Start.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Start.js" suffix(, 0)
     }},
     {"ChapterFacts.js", (const unsigned char[]){
-        #embed "../ReplayPage/Model/ChapterFacts.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Model/ChapterFacts.js" suffix(, 0)
     }},
     {"Viewer.js", (const unsigned char[]){
-        #embed "../ReplayPage/Controls/Viewer.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Controls/Viewer.js" suffix(, 0)
     }},
     {"StepFilter.js", (const unsigned char[]){
-        #embed "../ReplayPage/Model/StepFilter.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Model/StepFilter.js" suffix(, 0)
     }},
     {"StepReader.js", (const unsigned char[]){
-        #embed "../ReplayPage/Model/StepReader.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Model/StepReader.js" suffix(, 0)
     }},
     {"HistoryPane.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Details/HistoryPane.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Details/HistoryPane.js" suffix(, 0)
     }},
     {"Elements.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Elements.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Elements.js" suffix(, 0)
     }},
     {"TimeAxis.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Details/TimeAxis.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Details/TimeAxis.js" suffix(, 0)
     }},
     {"MembersView.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Details/MembersView.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Details/MembersView.js" suffix(, 0)
     }},
     {"LogsView.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Details/LogsView.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Details/LogsView.js" suffix(, 0)
     }},
     {"KeysView.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Details/KeysView.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Details/KeysView.js" suffix(, 0)
     }},
     {"RequestView.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Details/RequestView.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Details/RequestView.js" suffix(, 0)
     }},
     {"CaptionView.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Details/CaptionView.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Details/CaptionView.js" suffix(, 0)
     }},
     {"Controls.js", (const unsigned char[]){
-        #embed "../ReplayPage/Controls/Controls.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Controls/Controls.js" suffix(, 0)
     }},
     {"Search.js", (const unsigned char[]){
-        #embed "../ReplayPage/Controls/Search.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Controls/Search.js" suffix(, 0)
     }},
     {"URLState.js", (const unsigned char[]){
-        #embed "../ReplayPage/Controls/URLState.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Controls/URLState.js" suffix(, 0)
     }},
     {"Timeline.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Timeline.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Timeline.js" suffix(, 0)
     }},
     {"Timeline.css", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Timeline.css" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Timeline.css" suffix(, 0)
     }},
     {"Overview.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Overview.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Overview.js" suffix(, 0)
     }},
     {"ClusterAnimation.js", (const unsigned char[]){
-        #embed "../ReplayPage/Model/ClusterAnimation.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Model/ClusterAnimation.js" suffix(, 0)
     }},
     {"Packets.js", (const unsigned char[]){
-        #embed "../ReplayPage/Model/Packets.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Model/Packets.js" suffix(, 0)
     }},
     {"Ring.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Ring/Ring.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Ring/Ring.js" suffix(, 0)
     }},
     {"RingLayout.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Ring/RingLayout.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Ring/RingLayout.js" suffix(, 0)
     }},
     {"RingMember.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Ring/RingMember.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Ring/RingMember.js" suffix(, 0)
     }},
     {"Numbers.js", (const unsigned char[]){
-        #embed "../ReplayPage/Model/Numbers.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Model/Numbers.js" suffix(, 0)
     }},
     {"RingCard.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Ring/RingCard.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Ring/RingCard.js" suffix(, 0)
     }},
     {"RingClient.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Ring/RingClient.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Ring/RingClient.js" suffix(, 0)
     }},
     {"RingLog.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Ring/RingLog.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Ring/RingLog.js" suffix(, 0)
     }},
     {"RingPacket.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Ring/RingPacket.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Ring/RingPacket.js" suffix(, 0)
     }},
     {"RingPaths.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Ring/RingPaths.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Ring/RingPaths.js" suffix(, 0)
     }},
     {"Symbols.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Symbols.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Symbols.js" suffix(, 0)
     }},
     {"TimelineLayout.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/TimelineLayout.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/TimelineLayout.js" suffix(, 0)
     }},
     {"FrameLoop.js", (const unsigned char[]){
-        #embed "../ReplayPage/Controls/FrameLoop.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Controls/FrameLoop.js" suffix(, 0)
     }},
     {"Keyboard.js", (const unsigned char[]){
-        #embed "../ReplayPage/Controls/Keyboard.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Controls/Keyboard.js" suffix(, 0)
     }},
     {"MessageArrows.js", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Details/MessageArrows.js" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Details/MessageArrows.js" suffix(, 0)
     }},
     {"Ring.css", (const unsigned char[]){
-        #embed "../ReplayPage/Views/Ring/Ring.css" suffix(, 0)
+        #embed "../../Page/ReplayPage/Views/Ring/Ring.css" suffix(, 0)
+    }},
+    {"CodePane.js", (const unsigned char[]){
+        #embed "../../Page/ReplayPage/Views/CodePane.js" suffix(, 0)
+    }},
+    {"CodePane.css", (const unsigned char[]){
+        #embed "../../Page/ReplayPage/Views/CodePane.css" suffix(, 0)
     }},
     {"Cluster.html", (const unsigned char[]){
-        #embed "../Browser/Cluster.html" suffix(, 0)
+        #embed "../../Page/Browser/Cluster.html" suffix(, 0)
     }},
     {"Cluster.css", (const unsigned char[]){
-        #embed "../Browser/Cluster.css" suffix(, 0)
+        #embed "../../Page/Browser/Cluster.css" suffix(, 0)
     }},
     {"Live.js", (const unsigned char[]){
-        #embed "../Browser/Live/Live.js" suffix(, 0)
+        #embed "../../Page/Browser/Live/Live.js" suffix(, 0)
     }},
     {"LiveAnimation.js", (const unsigned char[]){
-        #embed "../Browser/Live/LiveAnimation.js" suffix(, 0)
+        #embed "../../Page/Browser/Live/LiveAnimation.js" suffix(, 0)
     }},
     {"DiagramDialog.js", (const unsigned char[]){
-        #embed "../Browser/Live/DiagramDialog.js" suffix(, 0)
+        #embed "../../Page/Browser/Live/DiagramDialog.js" suffix(, 0)
     }},
     {"OverlayPrompt.js", (const unsigned char[]){
-        #embed "../Browser/Live/OverlayPrompt.js" suffix(, 0)
+        #embed "../../Page/Browser/Live/OverlayPrompt.js" suffix(, 0)
     }},
     {"ClusterView.js", (const unsigned char[]){
-        #embed "../Browser/Views/ClusterView.js" suffix(, 0)
+        #embed "../../Page/Browser/Views/ClusterView.js" suffix(, 0)
     }},
     {"Player.js", (const unsigned char[]){
-        #embed "../Browser/Views/Player.js" suffix(, 0)
+        #embed "../../Page/Browser/Views/Player.js" suffix(, 0)
     }},
     {"Prompt.js", (const unsigned char[]){
-        #embed "../Browser/Views/Prompt.js" suffix(, 0)
+        #embed "../../Page/Browser/Views/Prompt.js" suffix(, 0)
     }},
     {"Menu.js", (const unsigned char[]){
-        #embed "../Browser/Views/Menu.js" suffix(, 0)
+        #embed "../../Page/Browser/Views/Menu.js" suffix(, 0)
     }},
     {"Inspector.js", (const unsigned char[]){
-        #embed "../Browser/Views/Inspector.js" suffix(, 0)
+        #embed "../../Page/Browser/Views/Inspector.js" suffix(, 0)
     }},
     {"Steps.html", (const unsigned char[]){
         #embed "../../Kubernetes/KubernetesStory/Files/Steps.html" suffix(, 0)
@@ -168,6 +174,9 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
     }},
     {"Switch.html", (const unsigned char[]){
         #embed "../../Kubernetes/KubernetesStory/Files/Switch.html" suffix(, 0)
+    }},
+    {"ServerCode.md", (const unsigned char[]){
+        #embed "../Diagrams/Code/ServerCode.md" suffix(, 0)
     }},
     {"Messages.txt", (const unsigned char[]){
         #embed "../../Incidents/KnownMessages/Messages.txt" suffix(, 0)
