@@ -5,7 +5,8 @@
 //     ~ "size"  12 -> 40   changed, with the revisions of the last change
 //
 // It shows what was lost or changed between two backups. Two keys count as equal if their values are equal, because the
-// revisions of two clusters cannot be compared.
+// revisions of two clusters cannot be compared. If the same revision is a different change in each file, then neither
+// is a later backup of the other, and a last line says so.
 //
 // COST     The names and revisions of all keys of both files are in memory.
 // READ NEXT  LastVersion.swift
@@ -32,9 +33,15 @@ extension Command {
         old.warnUnlessChecksumMatches()
         new.warnUnlessChecksumMatches()
         let changes = try attempt { try new.changes(since: old) }
+        let divergence = try attempt { try new.firstDifferingRevision(from: old) }
         OutputBuffer.write { output in
             for change in changes { output.line(change) }
             if changes.isEmpty { output.line("The keys are the same.") }
+            if let divergence {
+                output.line(
+                    "Their histories diverge at revision \(divergence), so either they come from different clusters "
+                        + "or one was restored.")
+            }
         }
     }
 }
@@ -66,6 +73,31 @@ extension SavedDatabase {
         return try keyValue.map { try KeyValue(decoding: $0).value } ?? ByteSlice()
     }
 
+    /// The first revision at which the two files have different changes, or nil if they agree wherever they overlap.
+    fileprivate func firstDifferingRevision(from other: SavedDatabase) throws -> Revision? {
+        let ourBackend = try backend()
+        let theirBackend = try other.backend()
+        defer { withExtendedLifetime(ourBackend) {} }
+        defer { withExtendedLifetime(theirBackend) {} }
+        var ours = try History(of: ourBackend, from: KeyRevision(main: .zero, sub: 0))
+        var theirs = try History(of: theirBackend, from: KeyRevision(main: .zero, sub: 0))
+
+        // A change that only one file has proves nothing, since the other may have compacted it away.
+        while ours.isValid, theirs.isValid {
+            if ours.stored.revision < theirs.stored.revision {
+                try ours.next()
+            } else if theirs.stored.revision < ours.stored.revision {
+                try theirs.next()
+            } else if try ours.hasSameChange(as: theirs) {
+                try ours.next()
+                try theirs.next()
+            } else {
+                return ours.stored.revision.main
+            }
+        }
+        return nil
+    }
+
     /// One line for each key that differs, in key order.
     fileprivate func changes(since old: SavedDatabase) throws -> [String] {
         let before = try old.keys()
@@ -83,5 +115,13 @@ extension SavedDatabase {
         }
         for key in before.keys where after[key] == nil { changes.append((key, "- \(GoText.quoted(key.view))")) }
         return changes.sorted { $0.key < $1.key }.map(\.text)
+    }
+}
+
+extension History {
+    fileprivate func hasSameChange(as other: History) throws -> Bool {
+        let ours = try keyValue()
+        let theirs = try other.keyValue()
+        return stored.isTombstone == other.stored.isTombstone && ours.key == theirs.key && ours.value == theirs.value
     }
 }

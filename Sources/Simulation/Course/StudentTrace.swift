@@ -53,6 +53,12 @@ package final class StudentTrace {
     /// The trace as newline-delimited JSON.
     package func lines() -> ByteBuffer { LineTranscoder.lines(records) }
 
+    /// When an event happened, given its position in the trace. A position beyond the end stands for the last event.
+    package func milliseconds(atEvent position: Int) -> Int64 {
+        let record = records.prefix(position + 1).last
+        return (record?.time?.wall ?? 0) / Self.nanosecondsPerMillisecond
+    }
+
     func advanceClock() { milliseconds += Self.millisecondsPerInput }
 
     func beginProgressCheck() { eventsBeforeProgressCheck = records.count }

@@ -44,6 +44,9 @@ struct LastRunDirectory {
 
             Examiner.printLine("")
             try runVisualizer(title: title, timelineOptions: timelineOptions(for: run, trace))
+            if run.violation?.isLivenessFailure == true {
+                Examiner.printLine("This timeline ends soon after the cluster got stuck. The replay has the whole run.")
+            }
             if let event = trace.violationEventNumber { try makeReplayOpen(at: event) }
             Examiner.printLine(
                 "\nIn \(path): election.svg, replication.svg, replay.html, and all inputs and answers in lines.txt")
@@ -64,9 +67,16 @@ struct LastRunDirectory {
         // A cluster that's stuck repeats the same events for hundreds of lines, so print only the first ones.
         if run.violation?.isLivenessFailure == true {
             let stallStart = max(Self.eventsPerStep * run.stepCount, trace.eventsBeforeProgressCheck)
-            return ["--window", "0-\(stallStart + Self.eventsAfterStall)"]
+            let end = trace.milliseconds(atEvent: stallStart + Self.eventsAfterStall)
+            return ["--time", "0-" + seconds(fromMilliseconds: end)]
         }
         return run.transcript.count < Self.shortRunInputs ? ["--all"] : []
+    }
+
+    /// Formats a time the way `--time` takes it, such as "1.050".
+    private func seconds(fromMilliseconds milliseconds: Int64) -> String {
+        let fraction = String(1000 + milliseconds % 1000).dropFirst()
+        return "\(milliseconds / 1000).\(fraction)"
     }
 
     /// Runs the visualizer that's installed next to the examiner, once for each kind of output.

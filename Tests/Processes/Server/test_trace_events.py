@@ -69,7 +69,7 @@ def write_keys(server):
     with server.channel() as channel:
         put = channel.unary_unary(METHODS["Put"].path)
         for number in range(WRITES):
-            message = pb.PutRequest(key=b"key-%d" % (number % 7), value=b"v" * 256).SerializeToString()
+            message = pb.PutRequest(key=b"key-%d" % number, value=b"v" * 256).SerializeToString()
             sent = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
             reply = pb.PutResponse.FromString(put(message))
             writes.append((reply.header.revision, sent, time.clock_gettime_ns(time.CLOCK_BOOTTIME)))
@@ -169,7 +169,7 @@ def test_the_phases_in_the_diagram_of_the_slowest_write_add_up(recorded):
     revision, sent, replied = max(recorded.writes, key=lambda one: one[2] - one[1])
     path = events_of_write(recorded.events, revision)
     elapsed = path[-1]["mono"] - path[0]["mono"]
-    lines = draw("write", recorded.trace, "--request", str(path[0]["seq"])).split("to scale")[-1].splitlines()
+    lines = draw("write", recorded.trace, path[0]["key"]).split("to scale")[-1].splitlines()
 
     # Each row of the table has a phase's name, two or more spaces, and its duration.
     phases = {}

@@ -28,6 +28,7 @@ from harness.storage.snapshots import (
     must,
     refusal,
     run,
+    save,
     saved,
     state_of,
 )
@@ -342,3 +343,22 @@ def test_a_member_does_not_apply_its_old_log_to_a_restored_database(backup, tool
     shutil.rmtree(wal_dir)
     shutil.copytree(f"{data}/member/wal", wal_dir)
     check_start(server, backup.state)
+
+
+def test_a_diff_says_when_two_histories_diverge():
+    server = filled("ours")
+    backup = save(server)
+    ask(server, "Put", key=b"color", value=b"red")
+    ask(server, "Compact", revision=50, physical=True)
+    later = save(server)
+
+    data = os.path.join(folder(), "data")
+    must("ours", "snapshot", "restore", backup.path, "--data-dir", data)
+    restored = Server("ours", data).start()
+    revision = ask(restored, "Put", key=b"color", value=b"blue").header.revision
+    fork = save(restored)
+
+    # A later backup of the same cluster is no fork, even after a compaction.
+    for old, new in (backup, later), (later, backup), (backup, fork):
+        assert "diverge" not in must("ours", "snapshot", "diff", old.path, new.path)
+    assert f"diverge at revision {revision}," in must("ours", "snapshot", "diff", later.path, fork.path)

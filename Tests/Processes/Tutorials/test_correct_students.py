@@ -78,12 +78,12 @@ def test_the_raft_of_this_server_passes():
 @pytest.mark.generated
 def test_the_solution_reaches_the_goals_in_the_pictures():
     directory = python_student("goals")
-    logs = "replication --indexes 2-9"
-    events = "timeline --all --window 36-200"
+    logs = "replication --all"
+    events = "timeline --all --time 0.01-1"
     # The visualizer's arguments for each stage's diagram.
     diagram_commands = [
         "election",
-        "replication --indexes 1-3",
+        logs,
         "election",
         logs,
         logs,

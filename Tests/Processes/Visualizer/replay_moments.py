@@ -95,8 +95,8 @@ class Trace:
             .map((step) => [viewer.pane.recording.members[step.member], step.epoch, step.sequence])""")
         with open(self.path, "w") as file:
             file.writelines(self.lines[tuple(event)] + "\n" for event in events)
-        # With a window, the diagram shows the newest entries, and not the last repair.
-        diagram = printed("replication", "--from", self.path, "--width", 300, "--window", "0-99999999")
+        # With --all, the diagram shows the newest entries, and not the last repair.
+        diagram = printed("replication", "--from", self.path, "--width", 300, "--all")
         keys(browser, self.path, f"step {step}")
         return logs(browser, diagram, f"step {step}")
 

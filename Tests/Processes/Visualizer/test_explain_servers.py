@@ -202,7 +202,7 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
             )
         return f"{directory}/{name}"
 
-    # Compare snapshots from before and after some changes.
+    # Given snapshots from before and after some changes, `explain` names the command that compares them.
     lease = retry(lambda: leader.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=600)), "a lease").ID
     for key in (b"color", b"shape", b"size"):
         leader.ask("Put", pb.PutRequest(key=key, value=b"SECRET"))
@@ -213,11 +213,7 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
     leader.ask("Put", pb.PutRequest(key=b"size", value=b"SECRET 3"))
     leader.ask("Put", pb.PutRequest(key=b"weight", value=b"SECRET"))
     new = save("new.db")
-    says(
-        explain(old, new),
-        f"THE DIFFERENCE ... 1 added, 1 deleted, 1 changed ... IN {new} weight ... IN {old} color ... CHANGED size",
-        "two snapshots",
-    )
+    says(explain(old, new), "etcdutl snapshot diff", "two snapshots")
 
     # Query the live cluster, without and with an alarm.
     endpoints = "--endpoints=" + ",".join(member.address for member in cluster.members)

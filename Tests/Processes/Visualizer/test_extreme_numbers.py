@@ -28,9 +28,9 @@ COMMANDS = [
     *(f"{picture} {level}--from" for picture in DIAGRAMS[:-1] for level in ("", "--lecture ")),
     "replay --predict --from",
     "explain",
-    "replication --indexes 2-9 --from",
+    "replication --terms 2-9 --from",
     "election --terms 2-3 --from",
-    "timeline --all --indexes 2-9 --from",
+    "timeline --all --terms 2-9 --from",
     *(f"export --format {form} --from" for form in ("ndjson --redact", "tla")),
 ]
 NUMBERS = [0, 1, 2**31, 2**32, 2**53, 2**62, 2**63 - 1, 2**63, 2**64 - 2, 2**64 - 1, -1, -(2**63)]

@@ -55,7 +55,7 @@ def test_an_image_says_what_it_leaves_out_and_the_terminal_says_how_to_see_it():
 
     for words, omission, option in [
         (["demo", "leader-dies", "--details"], "Heartbeats and repeated pre-votes aren't drawn", "--all"),
-        (["demo", "follower-repair", "--details"], "other entries that aren't drawn", "--indexes"),
+        (["demo", "follower-repair", "--details"], "other entries that aren't drawn", "--keys"),
         (["election", incomplete], "The traces are incomplete", "--details"),
         (["election", incomplete, "--lecture"], "The traces are incomplete", "--details"),
         (["replication", incomplete], "The traces are incomplete", "--details"),

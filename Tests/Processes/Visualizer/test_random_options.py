@@ -24,17 +24,12 @@ DIAGRAMS = [*CLUSTER_DIAGRAMS, "write", "read", "mvcc"]
 REAL_TRACE = os.path.join(CHECKOUT, "Tests/Modules/Visualizer/DiagramsTests/Golden/real-node.ndjson")
 INTEGER_LIMITS = [2**31, 2**63 - 1, 2**63, 2**64 - 1]
 #: Command lines that have caused a crash.
-REGRESSIONS = ["demo leader-dies --diagram timeline --members n1 --window 250-260"]
+REGRESSIONS = ["demo leader-dies --diagram timeline --members n1 --details --time 0.3-0.31"]
 
 
 @functools.cache
 def skippable_events(demo):
     return [line.split()[0] for line in visualizer("demo", demo, "--list-events").stdout.splitlines() if line.strip()]
-
-
-@functools.cache
-def event_count(demo):
-    return visualizer("demo", demo, "--format", "ndjson").stdout.count("\n")
 
 
 def random_range(chance, limit):
@@ -55,11 +50,9 @@ def random_command(chance, names):
     members = chance.sample(["n1", "n2", "n3"], chance.choice([1, 1, 2])) + chance.choice([[]] * 9 + [["n4"]])
     options = [  # How often each option is given, and its value.
         (0.5 if is_demo else 0, "--members", ",".join(members)),
-        (0.6, "--window", random_range(chance, event_count(demo) + 5)),
-        (0.1, "--terms", random_range(chance, 4)),
-        (0.1, "--indexes", random_range(chance, 10)),
+        (0.6, "--terms", random_range(chance, 4)),
         (0.1, "--keys", chance.choice(["x", "a", "k", "x,y", "/", ","])),
-        (0.05, "--request", chance.randrange(120)),
+        (0.3 if diagram == "timeline" else 0, "--time", random_range(chance, 3)),
         # 40 and 500 are the smallest and largest widths allowed.
         (0.3, "--width", chance.choice([40, 41, 57, 500])),
         (0.1, "--color", "always"),

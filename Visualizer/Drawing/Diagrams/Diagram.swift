@@ -24,7 +24,7 @@ package struct DiagramRequest: Sendable {
     package var title: String?
     package var level = DiagramLevel.details
     /// The episode, such as an election or a write, that the user picked by number, if any (EpisodeSelection.swift).
-    package internal(set) var episode: Episode?
+    package var episode: Episode?
     /// The members that the user asked about. Empty means any member.
     var subjects: [MemberID] = []
     /// Whether the user named a key, which we only treat as a prefix if no request uses that very key.

@@ -66,21 +66,20 @@ package enum DiagramKind: String, CaseIterable, Sendable {
         if filter.time != nil, self != .timeline {
             return "only the timeline takes a time range; choose an episode by its number"
         }
-        if self == .read, filter.terms != nil || filter.indexes != nil {
-            return "`read` does not support --terms and --indexes: a read has no log entry"
+        if self == .read, filter.terms != nil {
+            return "`read` does not support --terms: a read has no log entry"
         }
         return nil
     }
 
     /// Whether this diagram can only honor the filter at the `--details` level.
     package func needsDetails(for filter: Filter) -> Bool {
-        let selectsLogRange = filter.terms != nil || filter.indexes != nil
-        let selectsEvents = selectsLogRange || filter.window != nil || filter.request != nil
+        let selectsEvents = filter.terms != nil || filter.showsAll
         let selectsKeysOrMembers = !filter.keys.isEmpty || !filter.members.isEmpty
         return switch self {
         case .write, .read, .mvcc: false
-        case .election, .replication: selectsEvents || filter.showsAll || selectsKeysOrMembers
-        case .timeline: selectsEvents || filter.showsAll
+        case .election, .replication: selectsEvents || selectsKeysOrMembers
+        case .timeline: selectsEvents
         }
     }
 

@@ -1,6 +1,6 @@
 // Excerpt.swift: the part of a history that a filter selects.
 //
-// A user can narrow a diagram to certain members, keys, terms or log indexes. Filter.swift decides which events match.
+// A user can narrow a diagram to certain members, keys or terms. Filter.swift decides which events match.
 // This file applies the filter to a `DiagramRequest`: it resolves member names, gives each selected member a lane (its
 // column in the diagram), and counts the events that were left out. If the filter matches nothing, the user gets an
 // error that says why instead of an empty diagram.
@@ -19,7 +19,7 @@ struct Excerpt: Sendable {
     let history: CausalHistory
     let names: MemberNames
     let filter: Filter
-    /// The selected requests and their log entries. Nil if the filter names neither keys nor a request.
+    /// The selected requests and their log entries. Nil if the filter names no keys.
     let selection: Selection?
     /// The selected part of `CausalHistory.order`.
     let range: Range<Int>
@@ -62,18 +62,14 @@ extension DiagramRequest {
     /// Throws if the filter names keys that do not occur in the history.
     package func requireKeys() throws(DiagramError) { _ = try selection() }
 
-    /// Looks up the keys or request that the filter names. Returns nil if it names neither, and throws if nothing in
+    /// Looks up the keys that the filter names. Returns nil if it names none, and throws if nothing in
     /// the history matches.
     func selection() throws(DiagramError) -> Selection? {
         let selection = Selection(filter, in: history)
         guard selection?.isEmpty == true else { return selection }
 
-        var criteria: [String] = []
-        if let number = filter.request { criteria.append("has the number \(number)") }
-        if !filter.keys.isEmpty {
-            criteria.append("involves keys that start with `\(filter.keys.joined(separator: "` or `"))`")
-        }
-        throw DiagramError("no request in these traces \(criteria.joined(separator: " and "))")
+        let prefixes = filter.keys.joined(separator: "` or `")
+        throw DiagramError("no request in these traces involves keys that start with `\(prefixes)`")
     }
 
     /// Returns the arrival events of the latest requests that use one of `methods` and match the filter, newest first.

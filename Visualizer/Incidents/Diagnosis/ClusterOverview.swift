@@ -6,6 +6,7 @@
 //
 // READ NEXT  Remedy.swift
 
+import Diagrams
 import Evidence
 
 /// The cluster's membership and health at the point where the evidence ends.

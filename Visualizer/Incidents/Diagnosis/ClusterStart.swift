@@ -13,6 +13,7 @@
 //
 // READ NEXT  NewClusterChecks.swift
 
+import Diagrams
 import Evidence
 import KnownMessages
 import TraceModel

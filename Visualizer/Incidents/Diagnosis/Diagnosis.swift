@@ -22,6 +22,7 @@
 //          Every threshold has a name or a comment that explains it.
 // READ NEXT  Finding.swift
 
+import Diagrams
 package import Evidence
 import KnownMessages
 

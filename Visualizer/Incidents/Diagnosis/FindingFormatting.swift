@@ -1,12 +1,9 @@
-// FindingFormatting.swift: how findings format counts, times, sizes and lists.
+// FindingFormatting.swift: how findings format times and sizes.
 //
 // The checks build their explanations as sentences, and share these functions so that a report reads consistently.
 
 import Evidence
 import GoText
-
-/// Formats a count with a regular noun, such as "1 key" or "3 keys".
-func pluralized(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }
 
 extension Fact {
     /// When the reported operation or interval began, in seconds since 1970.
@@ -26,12 +23,4 @@ extension Double {
 extension Int {
     /// Formats a number of bytes with a unit. Negative numbers are shown as zero.
     var asSize: String { GoText.size(Int64(Swift.max(0, self))) }
-}
-
-extension [String] {
-    /// Joins the strings as in "a, b and c".
-    var asEnglishList: String {
-        guard count >= 2 else { return joined() }
-        return dropLast().joined(separator: ", ") + " and " + self[count - 1]
-    }
 }

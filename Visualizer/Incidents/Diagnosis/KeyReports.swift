@@ -1,4 +1,4 @@
-// KeyReports.swift: reports on what happened to one key, and on how two snapshots differ.
+// KeyReports.swift: reports on what happened to one key.
 //
 // To answer "who deleted my key?", we need both parts of a data directory. The database has the key's revisions, and
 // the write-ahead log (WAL) has the requests that caused them. Nothing links the two, so we match them by content: a
@@ -148,43 +148,5 @@ extension Diagnosis {
         let receiver = evidence.members.first { evidence.id(of: $0)?.hasSuffix(request.receiver) == true }
         if let receiver { description += ", through \(receiver)" }
         return description
-    }
-
-    // MARK: - Two snapshots
-
-    /// Lists the keys that differ between two snapshots. Nil unless the sources are just two intact snapshots.
-    package var snapshotDiff: IncidentReport? {
-        let hasOnlyStores = evidence.runs.isEmpty && evidence.metrics.isEmpty && evidence.warnings.isEmpty
-        let areIntactSnapshots = evidence.stores.allSatisfy { $0.isSnapshot && $0.databaseCorruption == nil }
-        guard hasOnlyStores, areIntactSnapshots, evidence.stores.count == 2 else { return nil }
-
-        let old = evidence.stores[0]
-        let new = evidence.stores[1]
-        let oldKeys = old.liveKeys
-        let newKeys = new.liveKeys
-        let added = newKeys.values.filter { oldKeys[$0.key] == nil }
-        let deleted = oldKeys.values.filter { newKeys[$0.key] == nil }
-        let changed = newKeys.values.filter { oldKeys[$0.key] != nil && oldKeys[$0.key]?.value != $0.value }
-
-        var report = IncidentReport()
-        report.heading("THE DIFFERENCE")
-        report.paragraph(
-            "\(old.file) has \(pluralized(oldKeys.count, "key")) at revision \(old.revision), and \(new.file) has "
-                + "\(newKeys.count) at revision \(new.revision): \(added.count) added, \(deleted.count) "
-                + "deleted, \(changed.count) changed.")
-        if let fork = old.firstDifference(from: new) {
-            report.paragraph(
-                "Their histories diverge at revision \(fork.revision), so either they come from different clusters or "
-                    + "one was restored.")
-        }
-
-        let sections = [("ONLY IN \(new.file)", added), ("ONLY IN \(old.file)", deleted), ("CHANGED", changed)]
-        for (heading, changes) in sections where !changes.isEmpty {
-            report.heading(heading)
-            for change in changes.sorted(by: { $0.key < $1.key }) {
-                report.item("\(change.key), revision \(change.revision)")
-            }
-        }
-        return report
     }
 }

@@ -14,6 +14,7 @@
 //
 // READ NEXT  Placeholders.swift
 
+import Diagrams
 import Evidence
 import KnownMessages
 
@@ -199,6 +200,6 @@ extension Diagnosis {
     }
 
     private var clusterSummary: String {
-        "Cluster \(clusterOverview.clusterID ?? "") has \(pluralized(clusterOverview.voterIDs.count, "voter"))."
+        "Cluster \(clusterOverview.clusterID ?? "") has \(Typography.pluralized(clusterOverview.voterIDs.count, "voter"))."
     }
 }

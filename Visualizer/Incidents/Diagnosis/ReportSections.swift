@@ -140,7 +140,9 @@ extension Diagnosis {
             if let entry = facts[0].entry { report.item("    = " + entry.title()) }
         }
         let omittedCount = groups.count - Self.maxWarningKinds
-        if omittedCount > 0 { report.paragraph("And \(pluralized(omittedCount, "other kind")) of warnings.") }
+        if omittedCount > 0 {
+            report.paragraph("And \(Typography.pluralized(omittedCount, "other kind")) of warnings.")
+        }
     }
 
     /// Quotes every crash that isn't in the report yet. We normally assume that a warning just after a known fault is
@@ -171,6 +173,9 @@ extension Diagnosis {
         }
         if evidence.stores.isEmpty {
             gaps.append("The sources contain no data directories or snapshots, which would show the keys.")
+        }
+        if evidence.stores.count(where: \.isSnapshot) > 1 {
+            gaps.append("This report doesn't compare snapshots. `etcdutl snapshot diff OLD NEW` does.")
         }
         if evidence[.output].isEmpty, evidence.statuses.allSatisfy(\.isLive) {
             gaps.append("The sources contain no client output, which would show errors that members don't log.")

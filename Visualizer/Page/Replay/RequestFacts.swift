@@ -6,7 +6,7 @@
 //
 // COST     Following one request means reading thousands of later events. So for a busy cluster, we only follow the
 //          slowest requests and an evenly spaced sample. The others just get their arrival and reply, and the page
-//          shows the command that draws the rest.
+//          says how to make a replay that follows them.
 // READ NEXT  QuestionFacts.swift
 
 import Diagrams
@@ -84,7 +84,6 @@ struct RequestFacts: Sendable {
                 "number": FactValue(Int(clamping: history.sequences[arrival])),
                 "command": .text(context.narrator.command(request)),
                 "key": .text(ReplayContext.text(ofKey: request.key)),
-                "diagramKind": .text(request.isRead ? "read" : "write"),
                 "hasAllSteps": FactValue(isFollowed),
                 "steps": .list(steps),
                 "replyStep": FactValue(context.step(of: reply)),

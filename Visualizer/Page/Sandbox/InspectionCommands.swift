@@ -73,14 +73,14 @@ extension Sandbox {
         let history = history(of: .all)
         var request = DiagramRequest(history, title: "A simulated member has no log file. These are the last events.")
         request.filter.members = members.map(cluster.name)
-        let events = history.displayOrder().filter {
+        let allEvents = history.displayOrder()
+        let events = allEvents.filter {
             members.isEmpty || members.contains(history.record(at: $0.event).member)
         }
 
         // Count back from the last event rather than from now, so there's something to show for a stopped member.
-        let cutoff = (events.last?.moment ?? 0) - Self.logWindowNanoseconds
-        let recentEvents = events.filter { $0.moment >= cutoff }
-        if let start = recentEvents.map(\.position).min() { request.filter.window = start...history.count }
+        let lastEventTime = (events.last?.moment ?? 0) - (allEvents.first?.moment ?? 0)
+        request.filter.time = (lastEventTime - Self.logWindowNanoseconds)...lastEventTime
         print(try render(request, as: .timeline))
     }
 

@@ -335,10 +335,9 @@
 
 /**
  * @typedef {object} RequestColumns
- * @property {number} number The value of `--request` that selects it.
+ * @property {number} number The sequence number of its arrival in the member's trace.
  * @property {string} command
  * @property {string} key
- * @property {"read" | "write"} diagramKind The diagram that can draw it.
  * @property {Flag} hasAllSteps Whether `steps` has its whole path, and not just the arrival and the reply.
  * @property {StepNumber[]} steps
  * @property {StepNumber} replyStep

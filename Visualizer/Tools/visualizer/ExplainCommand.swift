@@ -48,14 +48,10 @@ extension Visualizer {
         let diagnosis = Diagnosis(try gatherEvidence(command))
         let format = command.format ?? .txt
 
-        // With `--key` or two snapshots, the user is asking about the data, so there's no health verdict to exit with.
-        let dataReport: IncidentReport? =
-            if let key = command[.key] { diagnosis.keyReport(ofKey: key) } else { diagnosis.snapshotDiff }
-        if let dataReport {
-            guard format == .txt else {
-                throw Failure(reason: "a key history or snapshot diff is only available as text", code: .usage)
-            }
-            return try write(text: dataReport.text(width: reportWidth(command)), command)
+        // With `--key`, the user is asking about the data, so there's no health verdict to exit with.
+        if let key = command[.key] {
+            guard format == .txt else { throw Failure(reason: "a key history is only available as text", code: .usage) }
+            return try write(text: diagnosis.keyReport(ofKey: key).text(width: reportWidth(command)), command)
         }
 
         switch format {

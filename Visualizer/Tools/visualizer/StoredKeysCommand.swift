@@ -20,7 +20,7 @@ import TraceModel
 
 extension Visualizer {
     /// The options that need a trace.
-    private static let traceOptions: [DrawOption] = [.cluster, .code, .members, .request, .terms, .indexes, .window]
+    private static let traceOptions: [DrawOption] = [.cluster, .code, .members, .terms]
 
     static func drawStoredKeys(_ command: DrawCommand) throws(Failure) {
         do {

@@ -37,9 +37,9 @@ extension Visualizer {
             return try drawServerLogs(command, else: error)
         }
 
-        // Hide the playground's background load, except in MVCC diagrams, whole-run timelines and with `--request`.
+        // Hide the playground's background load, except in MVCC diagrams and whole-run timelines.
         var request = DiagramRequest(history, filter: command.filter, title: command.title)
-        if kind != .mvcc, !showsWholeRun, command.filter.request == nil {
+        if kind != .mvcc, !showsWholeRun {
             request.filter.hiddenKeys = [LoadRequest.prefix]
         }
         try draw(kind, request, command, detailsFrom: isOverview ? nil : reader)

@@ -31,9 +31,7 @@ struct ClaimTests {
             let history = ScenarioCache.history(
                 isComplete ? run.records : run.truncatedTraces(seed: seed * 10 + UInt64(variant)), isComplete: false)
             let checker = ClaimChecker(run: run, history: history)
-            for (kind, filter) in Self.choices(history, seed: seed) {
-                var request = DiagramRequest(history)
-                request.filter = filter
+            for (kind, request) in Self.choices(history, seed: seed) {
                 guard let diagram = try? kind.draw(request, width: 100) else { continue }
                 for claim in diagram.claims {
                     counts[ClaimChecker.name(of: claim), default: 0] += 1
@@ -51,31 +49,22 @@ struct ClaimTests {
     }
 
     /// Diagrams of the whole run, of parts of it, and of single requests.
-    private static func choices(_ history: CausalHistory, seed: UInt64) -> [(DiagramKind, Filter)] {
+    private static func choices(_ history: CausalHistory, seed: UInt64) -> [(DiagramKind, DiagramRequest)] {
         var random = RandomGenerator(seed: seed)
-        var choices = DiagramKind.allCases.filter { $0 != .election }.map { ($0, Filter()) }
-        for kind in [DiagramKind.election, .replication] {
-            for _ in 0..<4 {
-                var filter = Filter()
-                let begin = random.roll(max(1, history.count - 1))
-                filter.window = begin...min(history.count - 1, begin + random.roll(700))
-                choices.append((kind, filter))
-            }
-        }
-        // The part around each start and each election.
-        for (position, event) in history.order.enumerated() {
-            let isStart = history.payload(RaftStarted.self, at: Int(event)) != nil
-            guard isStart || history.payload(RoleChanged.self, at: Int(event))?.isElection == true else { continue }
-            var filter = Filter()
-            filter.window = max(0, position - 100)...min(history.count - 1, position + 100)
-            choices.append((.election, filter))
+        let wholeRun = DiagramRequest(history)
+        var choices = DiagramKind.allCases.filter { $0 != .election }.map { ($0, wholeRun) }
+
+        // The part about each term in which a member changed its role.
+        let terms = Set((0..<history.count).compactMap { history.payload(RoleChanged.self, at: $0)?.term.rawValue })
+        for term in terms.sorted() {
+            var request = wholeRun
+            request.filter.terms = term...term
+            choices += [(.election, request), (.replication, request)]
         }
         for (kind, methods) in [(DiagramKind.write, Set([TraceMethod.put])), (.read, [.range])] {
-            let requests = history.requests(methods)
-            for _ in 0..<(requests.isEmpty ? 0 : 12) {
-                var filter = Filter()
-                filter.request = "\(history.record(at: random.pick(requests)).sequence.rawValue)"
-                choices.append((kind, filter))
+            let arrivals = history.requests(methods)
+            for _ in 0..<(arrivals.isEmpty ? 0 : 12) {
+                choices.append((kind, wholeRun.choosing(arrival: random.pick(arrivals))))
             }
         }
         return choices

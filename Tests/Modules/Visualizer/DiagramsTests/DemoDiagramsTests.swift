@@ -126,18 +126,6 @@ struct DemoDiagramsTests {
         #expect(lines[(crash + 1)..<restart].allSatisfy { $0.dropFirst(8).hasPrefix(":") }, "\(text)")
     }
 
-    @Test("a diagram that begins in the middle of an election also counts the earlier votes")
-    func earlierVotes() throws {
-        var request = DiagramRequest(ScenarioCache.history(try ScenarioCache.records("leader-dies")))
-        let history = request.history
-        let last = try #require(
-            history.order.lastIndex { history.payload(VoteCounted.self, at: Int($0))?.pre == false })
-        request.filter.window = last...history.count - 1
-        let text = try DiagramKind.election.draw(request, width: 100).text.plain
-        #expect(text.contains("Votes for n3 in term 3: n1 –, n2 yes, n3 yes: a majority."), "\(text.suffix(600))")
-        #expect(!text.contains("Votes for n1"))
-    }
-
     @Test("a timeline shows a crash before the timeouts that it causes, and the restart when it happened")
     func crashInTimeline() throws {
         let diagram = try ScenarioCache.diagram("leader-dies", .timeline)

@@ -56,16 +56,16 @@ struct LayoutTests {
         }
     }
 
-    @Test("the latest of 20,000 writes is found quickly, and an older one by its log index", .needsOptimizer)
+    @Test("the latest of 20,000 writes is found quickly, and an older one by its key", .needsOptimizer)
     func findsRequestInLargeTrace() throws {
         let node = RecordedNode(SampleHistories.firstMemberID, name: "n1", clock: .init())
-        for number in 0..<20_000 { node.write(.put, [("x", "\(number)")]) }
+        for number in 0..<20_000 { node.write(.put, [(number == 1_000 ? "y" : "x", "\(number)")]) }
         let history = CausalHistory.of([node])
         // Following them all would take longer than the test command allows.
         #expect(try text(.write, history, Filter()).contains("put x 19999"))
         var filter = Filter()
-        filter.indexes = 1_000...1_000
-        #expect(try text(.write, history, filter).contains("index 1000, in term 2"))
+        filter.keys = ["y"]
+        #expect(try text(.write, history, filter).contains("put y 1000"))
     }
 
     @Test("binary keys are escaped and shortened in the middle")
@@ -127,23 +127,11 @@ struct LayoutTests {
             try DiagramKind.election.draw(DiagramRequest(history, filter: filter), width: 100)
         }
         filter = Filter()
-        filter.indexes = 6...6
-        let entry = try EventList.draw(DiagramRequest(history, filter: filter), width: 100)
-        #expect(entry.text.plain.contains("Append 6@3") && !entry.text.plain.contains("Append 4@2"))
-        filter.indexes = 99...99
+        filter.terms = 99...99
         #expect(throws: DiagramError.self) {
             try EventList.draw(DiagramRequest(history, filter: filter), width: 100)
         }
         filter = Filter()
-        filter.window = 0...100
-        #expect(
-            try !DiagramKind.election.draw(DiagramRequest(history, filter: filter), width: 100).text.plain.contains(
-                "n3 won"))
-        filter.window = 90_000...90_001
-        #expect(throws: DiagramError.self) {
-            try DiagramKind.election.draw(DiagramRequest(history, filter: filter), width: 100)
-        }
-        filter.window = nil
         filter.showsAll = true
         let all = try DiagramKind.timeline.draw(DiagramRequest(history, filter: filter), width: 100)
         let some = try DiagramKind.timeline.draw(DiagramRequest(history), width: 100)
@@ -202,9 +190,8 @@ struct LayoutTests {
         let crash = try #require(records.firstIndex { if case .faultInjected = $0.event { true } else { false } })
         records[crash].event = .memberStopped(MemberStopped(reason: "shutdown"))
         let history = ScenarioCache.history(records)
-        let stop = try #require(history.order.firstIndex { history.payload(MemberStopped.self, at: Int($0)) != nil })
         var filter = Filter()
-        filter.window = (stop + 1)...history.count
+        filter.terms = 3...3
         let election = try text(.election, history, filter)
         #expect(election.contains("n1 restarted") && election.contains(/before +down/), "\(election)")
     }
@@ -271,7 +258,7 @@ struct LayoutTests {
         var filter = Filter()
 
         // In the recorded trace, request 133 writes y at revision 7.
-        filter.request = "133"
+        filter.keys = ["y"]
         let timeline = try text(.timeline, ScenarioCache.history(records), filter)
         #expect(timeline.contains("forwards request 133 to the leader"))
         #expect(timeline.contains("writes y at revision 7.0"))
@@ -312,8 +299,8 @@ struct LayoutTests {
         #expect(try text(.timeline, history, Filter()).contains("n1 -> n3 rejected"))
     }
 
-    @Test("a key filter includes transactions on that key, and a request filter only that request's effects")
-    func keyAndRequestFilters() throws {
+    @Test("a key filter includes transactions on that key")
+    func keyFilterIncludesTransactions() throws {
         let history = SampleHistories.realNode()
         var filter = Filter()
         filter.keys = ["z"]
@@ -328,22 +315,6 @@ struct LayoutTests {
         }
         #expect(columns(try text(.replication, history, filter)) == ["8", "12"])
         #expect(throws: DiagramError("no election step matches the filter")) { try text(.election, history, filter) }
-
-        filter = Filter()
-
-        // In the recorded trace, request 52 writes x and request 204 reads it.
-        filter.request = "52"
-        let write = try text(.timeline, history, filter)
-        #expect(write.contains("proposes request 52 as entry 5@2") && write.contains("writes x at revision 2.0"))
-        #expect(write.contains("sends 1 response") && !write.contains("entry 6") && !write.contains("put y"))
-        filter.request = "204"
-        let read = try text(.timeline, history, filter)
-        #expect(read.contains("get x") && read.contains("replies to request 204") && !read.contains("appends entry"))
-        for kind in [DiagramKind.replication, .election] {
-            #expect(throws: DiagramError.self) { try text(kind, history, filter) }
-        }
-        filter.keys = ["y"]
-        #expect(throws: DiagramError.self, "request 204 is about x") { try text(.timeline, history, filter) }
     }
 
     @Test("a filter that does not apply to a diagram is rejected, not ignored")

@@ -20,7 +20,7 @@ struct NodeDiagramsTests {
         case writeOne, writeThree, writeWatched, writeRefused, writeTxn, writeCompact, writeSlowDisk, writeOverwritten
         case readOne, readSerializable, readBehind, readThree, readFollower, readUnconfirmed, readRefused, readLost
         case readRestarted, readCancelled
-        case keys, keysWatched, keysEarlier, keysExpired, keysOfRequest, realWrite, realRead, realKeys, realLog
+        case keys, keysWatched, keysEarlier, keysExpired, realWrite, realRead, realKeys, realLog
 
         var diagram: DiagramKind {
             switch self {
@@ -30,41 +30,29 @@ struct NodeDiagramsTests {
             case .readOne, .readSerializable, .readBehind, .readThree, .readFollower, .readUnconfirmed, .readRefused,
                 .readLost, .readRestarted, .readCancelled, .realRead:
                 .read
-            case .keys, .keysWatched, .keysEarlier, .keysExpired, .keysOfRequest, .realKeys: .mvcc
+            case .keys, .keysWatched, .keysEarlier, .keysExpired, .realKeys: .mvcc
             case .realLog: .replication
             }
         }
 
-        /// The number of the request to draw, or nil if the diagram chooses the right one by itself.
-        private func requestNumber(in history: CausalHistory) -> String? {
-            let methods: Set<TraceMethod>
-            let isLast: Bool
+        /// Chooses the write or read to draw, unless the diagram chooses the right one by itself.
+        private func request(in history: CausalHistory) throws(DiagramError) -> DiagramRequest {
+            let arrival: Int?
             switch self {
-            case .writeCompact:
-                methods = [.compact]
-                isLast = true
-            case .readRefused, .readThree:
-                methods = [.range]
-                isLast = true
-            case .readLost:
-                methods = [.range]
-                isLast = false
-            case .keysOfRequest:
-                methods = [.put]
-                isLast = false
-            default: return nil
+            case .writeCompact: arrival = history.requests([.compact]).last
+            case .readRefused, .readThree: arrival = history.requests([.range]).last
+            case .readLost: arrival = history.requests([.range]).first
+            default: return DiagramRequest(history)
             }
-            let requests = history.requests(methods)
-            let event = isLast ? requests.last : requests.first
+
             // With missing events, the request may be lost too. Then the diagram must not show another one.
-            return event.map { "\(history.record(at: $0).sequence.rawValue)" } ?? "lost"
+            guard let arrival else { throw DiagramError("the request isn't in the traces") }
+            return DiagramRequest(history).choosing(arrival: arrival)
         }
 
         func draw(_ history: CausalHistory? = nil, width: Int = 100) throws -> Diagram {
             let history = try history ?? sample()
-            var request = DiagramRequest(history)
-            request.filter.request = requestNumber(in: history)
-            return try diagram.draw(request, width: width)
+            return try diagram.draw(request(in: history), width: width)
         }
 
         func sample() throws -> CausalHistory {
@@ -86,7 +74,7 @@ struct NodeDiagramsTests {
             case .readRefused: SampleHistories.compactedRead()
             case .keysExpired: SampleHistories.expired()
             case .keysEarlier: SampleHistories.earlier()
-            case .readOne, .keys, .keysOfRequest: SampleHistories.keys()
+            case .readOne, .keys: SampleHistories.keys()
             case .writeWatched, .keysWatched: SampleHistories.watched()
             case .realWrite, .realRead, .realKeys, .realLog: SampleHistories.realNode()
             }
@@ -290,21 +278,15 @@ struct NodeDiagramsTests {
         #expect(throws: DiagramError.self) { try DiagramKind.mvcc.draw(DiagramRequest(empty), width: 80) }
     }
 
-    @Test("filters select a request by its number and keys by their prefix")
-    func requestAndKeyFilters() throws {
+    @Test("a filter selects keys by their prefix")
+    func keyFilters() throws {
         var request = DiagramRequest(SampleHistories.keys())
         request.filter.keys = ["y"]
         #expect(try DiagramKind.write.draw(request, width: 100).text.plain.hasPrefix("`put y"))
-        request.filter.keys = []
-        request.filter.request = "3"
-        #expect(try DiagramKind.write.draw(request, width: 100).text.plain.contains("This is request 3 on"))
-        request.filter = Filter()
         request.filter.keys = ["x"]
         let keys = try DiagramKind.mvcc.draw(request, width: 100)
         #expect(!keys.text.plain.contains("\ny "))
         #expect(keys.text.plain.contains("\nx "))
-        request.filter.window = 0...Int.max
-        #expect(try DiagramKind.mvcc.draw(request, width: 100).text == keys.text)
         request.filter.members = ["n9"]
         #expect(throws: DiagramError.self) { try DiagramKind.mvcc.draw(request, width: 100) }
     }
@@ -347,19 +329,11 @@ struct NodeDiagramsTests {
         #expect(lines.contains { $0.hasPrefix("total ") && $0.contains(" 5 ms") }, "\(text)")
     }
 
-    @Test("revisions can be selected by their request and by their log entries")
+    @Test("revisions can be selected by the term of their log entries")
     func revisionFilters() throws {
         var request = DiagramRequest(SampleHistories.realNode())
-        request.filter.indexes = 8...9
-        let some = try DiagramKind.mvcc.draw(request, width: 100).text.plain
-        #expect(some.contains(/revision +5 +║6\n/) && !some.contains("  7.0"))
-        request.filter = Filter()
-
-        // In the recorded trace, request 133 writes y at revision 7.
-        request.filter.request = "133"
-        let one = try DiagramKind.mvcc.draw(request, width: 100).text.plain
-        #expect(one.contains(/revision +║7\n/) && one.contains("\ny ") && !one.contains("\nz "))
-        request.filter = Filter()
+        request.filter.terms = 2...2
+        #expect(try DiagramKind.mvcc.draw(request, width: 100).text.plain.contains("\ny "))
         request.filter.terms = 1...1
         #expect(throws: DiagramError.self) { try DiagramKind.mvcc.draw(request, width: 100) }
         #expect(throws: DiagramError.self) { try DiagramKind.write.draw(request, width: 100) }

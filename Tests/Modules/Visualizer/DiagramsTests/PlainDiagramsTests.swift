@@ -49,13 +49,11 @@ struct PlainDiagramsTests {
                 let kind = try chosen.choose(episode: episode.number, as: .timeline)
                 choices.append((kind, chosen))
             }
-            // Requests that are part of continuous load don't get episode numbers, so select them with a filter.
+            // Requests that are part of continuous load don't get episode numbers, so choose them directly.
             for (kind, method) in [(DiagramKind.write, TraceMethod.put), (.read, .range)] {
                 let arrivals = request.history.requests([method])
                 for index in stride(from: 9, to: arrivals.count, by: 40) {
-                    var chosen = request
-                    chosen.filter.request = "\(request.history.sequences[arrivals[index]])"
-                    choices.append((kind, chosen))
+                    choices.append((kind, request.choosing(arrival: arrivals[index])))
                 }
             }
             for (kind, request) in choices {

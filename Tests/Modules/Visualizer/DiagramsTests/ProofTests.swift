@@ -133,10 +133,6 @@ struct ProofTests {
         .keysEarlier: [
             "member-started", "revision-written", "store-restored",
         ],
-        .keysOfRequest: [
-            "compaction-scheduled", "compaction-step", "entry-applied", "member-started", "range-evaluated",
-            "request-completed", "request-proposed", "request-received", "request-rejected", "revision-written",
-        ],
         .realWrite: [
             "responses-sent", "commit-advanced", "entry-applied", "log-synced", "member-started", "pages-durable",
             "pages-issued", "request-completed", "request-proposed", "request-received", "revision-written",
@@ -278,10 +274,7 @@ struct ProofTests {
     private static func mayReject(_ kind: Kind, _ name: String) -> Bool {
         switch kind.diagram {
         case .write, .read: name == "request-received"
-        // The revisions of one request are found by following it from its arrival to its effects.
-        case .mvcc:
-            name == "revision-written"
-                || kind == .keysOfRequest && ["request-received", "request-proposed", "entry-applied"].contains(name)
+        case .mvcc: name == "revision-written"
         default: false
         }
     }
@@ -332,15 +325,13 @@ struct ProofTests {
         let write = none + "write"
         let read = none + "read"
         let keys = none + "key changes"
-        // With a filter for a request, finding its revisions needs more events than its arrival.
-        let filtered = [0, 1, 2, 4].map { ($0, "no revision in these traces matches the filter") }
         return [
             .writeThree: [3: write], .writeRefused: [2: write], .writeTxn: [2: write],
-            .writeCompact: [0: "no write in these traces matches"], .writeSlowDisk: [0: write],
+            .writeCompact: [0: "the request isn't in the traces"], .writeSlowDisk: [0: write],
             .writeOverwritten: [0: write], .readSerializable: [0: read], .readBehind: [0: read],
-            .readUnconfirmed: [4: read], .readCancelled: [4: read], .readRefused: [2: read], .readRestarted: [3: read],
+            .readUnconfirmed: [4: read], .readCancelled: [4: read],
+            .readRefused: [2: "the request isn't in the traces"], .readRestarted: [3: read],
             .keysEarlier: [0: keys], .keysExpired: [0: keys],
-            .keysOfRequest: Dictionary(uniqueKeysWithValues: filtered),
         ]
     }()
 }

@@ -248,3 +248,14 @@ enum SampleHistories {
             message: MessageName(ConnectionID(rawValue: connection), 1))
     }
 }
+
+extension DiagramRequest {
+    /// Chooses the write or read that arrived in this event, even if the timeline gives it no episode number.
+    func choosing(arrival: Int) -> DiagramRequest {
+        let kind: Episode.Kind = history.request(at: arrival)?.isRead == true ? .read : .write
+        let member = history.member(at: arrival)
+        var request = self
+        request.episode = Episode(kind, of: [member], at: arrival, until: history.moment(of: arrival), in: history)
+        return request
+    }
+}

@@ -152,20 +152,15 @@ struct ProgramTests {
         }
     }
 
-    @Test("--keys and --request filter a diagram, and exit with status 1 if nothing matches")
-    func keyAndRequestFilters() throws {
+    @Test("--keys filters a diagram, and exits with status 1 if nothing matches")
+    func keyFilter() throws {
         for kind in ["election", "replication", "timeline", "write"] {
             let chosen = try visualizer("demo", "leader-dies", "--diagram", kind, "--keys", "x")
             #expect(chosen.status == 0 && !chosen.text.isEmpty, "\(kind): \(chosen.errors)")
 
-            // In this scenario, request 42 is the write of x.
-            let numbered = try visualizer("demo", "leader-dies", "--diagram", kind, "--request", "42")
-            #expect(kind == "timeline" ? !chosen.text.contains("put y") : chosen.output == numbered.output)
             let none = try visualizer("demo", "leader-dies", "--diagram", kind, "--keys", "never")
             #expect(none.status == 1 && none.output.isEmpty && none.errors.contains("visualizer: no "), "\(kind)")
         }
-        let both = try visualizer("demo", "leader-dies", "--diagram", "timeline", "--keys", "x", "--request", "43")
-        #expect(both.status == 1 && both.errors.contains("43") && both.errors.contains("`x`"))
     }
 
     @Test(

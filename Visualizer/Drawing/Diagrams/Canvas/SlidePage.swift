@@ -44,7 +44,7 @@ struct SlidePage {
         canvas = Canvas(title: headline, altText: (summary + altText).joined(separator: " "))
 
         let headlineSize = min(Self.maxHeadlineSize, size + Self.headlineSizeIncrease)
-        let headlineLines = StepDiagram.lines(ofHeadline: headline) { line in
+        let headlineLines = Typography.lines(ofHeadline: headline) { line in
             Typography.width(line, size: headlineSize, isBold: true) <= Self.maxHeadlineWidth
         }
         paragraph(headlineLines.joined(separator: "\n"), size: headlineSize, Palette.headline, isBold: true)

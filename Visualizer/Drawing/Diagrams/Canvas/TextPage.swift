@@ -130,53 +130,44 @@ package struct TextPage: Hashable, Sendable {
 
     /// Makes `text` exactly `width` columns wide, by padding it with spaces or truncating it with an ellipsis.
     package static func fitted(_ text: String, _ width: Int) -> String {
-        let textWidth = displayWidth(text)
-        if textWidth <= width { return text + String(repeating: " ", count: width - textWidth) }
+        let shown = truncated(text, to: width)
+        return shown + String(repeating: " ", count: max(0, width - displayWidth(shown)))
+    }
 
-        // Leave one column for the ellipsis. If a wide character doesn't fit, there may be another left to pad.
-        var remainingColumns = width - 1
-        var truncated = ""
-        for character in text {
-            let characterWidth = displayWidth(String(character))
-            if characterWidth > remainingColumns { break }
-            truncated.append(character)
-            remainingColumns -= characterWidth
-        }
-        return truncated + "…" + String(repeating: " ", count: max(0, remainingColumns))
+    /// Shortens `text` to at most `width` columns by replacing its end with an ellipsis.
+    static func truncated(_ text: String, to width: Int) -> String {
+        displayWidth(text) <= width ? text : longestPrefix(of: text, width: width - 1) + "…"
     }
 
     /// Word-wraps `text` into lines of at most `width` columns. Always returns at least one line, which may be empty.
     package static func wrapped(_ text: String, width: Int) -> [String] {
-        var lines: [String] = []
-        var line = ""
-        for word in text.split(separator: " ", omittingEmptySubsequences: true) {
-            if !line.isEmpty, displayWidth(line) + 1 + displayWidth(word) > width {
-                lines.append(line)
-                line = ""
-            }
-            if !line.isEmpty { line += " " }
-            line += word
-
-            // A word that's wider than a whole line has to be split.
-            while displayWidth(line) > width, width > 1 {
-                let end = splitIndex(in: line, width: width)
-                lines.append(String(line[..<end]))
-                line = String(line[end...])
-            }
+        let words = text.split(separator: " ").map { String($0) }
+        let lines = Typography.fillLines(with: words, fragments: { pieces(of: $0, width: width) }) { line in
+            displayWidth(line) <= width
         }
-        if !line.isEmpty || lines.isEmpty { lines.append(line) }
-        return lines
+        return lines.isEmpty ? [""] : lines
     }
 
-    /// Returns the end of the longest prefix that fits in `width` columns. The prefix includes the first character even
-    /// if that doesn't fit, so wrapping always makes progress.
-    private static func splitIndex(in word: String, width: Int) -> String.Index {
-        var end = word.startIndex
+    /// Splits a word that's wider than a whole line.
+    private static func pieces(of word: String, width: Int) -> [String] {
+        var pieces: [String] = []
+        var rest = word[...]
+        while displayWidth(rest) > width, width > 1 {
+            // Take at least one character even if it doesn't fit, so that we always make progress.
+            let length = max(1, longestPrefix(of: rest, width: width).count)
+            pieces.append(String(rest.prefix(length)))
+            rest = rest.dropFirst(length)
+        }
+        return rest.isEmpty ? pieces : pieces + [String(rest)]
+    }
+
+    /// The longest prefix of `text` that fits in `width` columns.
+    private static func longestPrefix(of text: some StringProtocol, width: Int) -> String {
         var usedColumns = 0
-        repeat {
-            usedColumns += displayWidth(String(word[end]))
-            end = word.index(after: end)
-        } while end < word.endIndex && usedColumns + displayWidth(String(word[end])) <= width
-        return end
+        let prefix = text.prefix { character in
+            usedColumns += displayWidth(String(character))
+            return usedColumns <= width
+        }
+        return String(prefix)
     }
 }

@@ -121,6 +121,11 @@ package enum Typography {
     /// Text is never shortened to fewer characters than this, including the ellipsis.
     private static let minimumLength = 3
 
+    /// Shortens `text` to `limit` characters by replacing its end with an ellipsis.
+    static func truncated(_ text: String, limit: Int) -> String {
+        text.count > limit ? text.prefix(limit - 1) + "…" : text
+    }
+
     /// Shortens `text` to `limit` characters by replacing its middle with an ellipsis.
     package static func shortened(_ text: String, limit: Int) -> String {
         elidingMiddle(of: text.map(String.init), limit: limit)
@@ -161,7 +166,7 @@ package enum Typography {
         func widestLine(_ lines: [String]) -> Double { lines.map(measure).max() ?? 0 }
 
         let words = unbreakableWords(in: text)
-        var lines = wrappedGreedily(words, width: limit, measure: measure)
+        var lines = fillLines(with: words) { measure($0) <= limit }
         guard lines.count > 1 else { return lines }
 
         // A break between phrases reads best, so use the most even one if both halves fit.
@@ -172,7 +177,7 @@ package enum Typography {
         // as long as that doesn't add another line.
         var trialWidth = limit - balancingStep
         while trialWidth > minimumBalancedWidth {
-            let trialLines = wrappedGreedily(words, width: trialWidth, measure: measure)
+            let trialLines = fillLines(with: words) { measure($0) <= trialWidth }
             guard trialLines.count == lines.count else { break }
             lines = trialLines
             trialWidth -= balancingStep
@@ -209,19 +214,6 @@ package enum Typography {
         return splits
     }
 
-    /// Fills each line with as many words as fit before starting the next.
-    private static func wrappedGreedily(_ words: [String], width: Double, measure: (String) -> Double) -> [String] {
-        var lines: [String] = []
-        for word in words {
-            if let line = lines.last, measure("\(line) \(word)") <= width {
-                lines[lines.count - 1] += " " + word
-            } else {
-                lines.append(word)
-            }
-        }
-        return lines
-    }
-
     // MARK: - Numbers
 
     private static func hex(_ value: UInt32, digits: Int) -> String {
@@ -254,5 +246,16 @@ package enum Typography {
         if count == 1 { return "1 \(noun)" }
         if noun.hasSuffix("y"), !noun.hasSuffix("key") { return "\(count) \(noun.dropLast())ies" }
         return "\(count) \(noun)s"
+    }
+}
+
+extension [String] {
+    /// Joins the items as `a, b and c`. Items can include keys and member names, which are arbitrary text. If one
+    /// contains its own "and", an extra comma keeps the last item distinct.
+    package var asEnglishList: String {
+        guard count > 1, let last else { return joined() }
+        let hasNestedList = contains { $0.split(separator: " ").contains("and") }
+        let conjunction = hasNestedList ? ", and " : " and "
+        return dropLast().joined(separator: ", ") + conjunction + last
     }
 }

@@ -92,7 +92,7 @@ package struct CodeTour: Hashable, Sendable {
     }
 
     private static func phrase(forSteps numbers: [Int]) -> String {
-        (numbers.count == 1 ? "step " : "steps ") + CaptionFormatter.list(numbers.map { "\($0)" })
+        (numbers.count == 1 ? "step " : "steps ") + numbers.map { "\($0)" }.asEnglishList
     }
 }
 

@@ -151,7 +151,7 @@ struct ElectionFormatter {
         let tallies = talliesOfFailedTerm(in: episode)
         guard let term = tallies.first?.term else { return nil }
         let counts = tallies.map { "\(names[$0.candidate]) got \(Typography.pluralized($0.supporters.count, "vote"))" }
-        return "Nobody won term \(term): \(CaptionFormatter.list(counts))."
+        return "Nobody won term \(term): \(counts.asEnglishList)."
     }
 
     /// Says how long writes were unavailable. Nil if they weren't.

@@ -113,7 +113,7 @@ extension CaptionFormatter {
         guard sides.count == 2 else {
             return "The network split into \(sides.map(names.list).joined(separator: " | "))."
         }
-        return "The network partitioned \(Self.list(sides[0].map(nameWithRole))) from \(list(sides[1]))."
+        return "The network partitioned \(sides[0].map(nameWithRole).asEnglishList) from \(list(sides[1]))."
     }
 
     /// Says what kept a member from taking part, as in "n3 was isolated."

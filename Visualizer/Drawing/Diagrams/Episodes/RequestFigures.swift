@@ -230,7 +230,7 @@ extension EpisodeFigure {
         }
         if changes.count > records.count { records.append("\(changes.count - records.count) more") }
         let watchers = Typography.pluralized(write.path.watchNotifications.count, "watcher")
-        notes.append("The store added \(CaptionFormatter.list(records)) in memory, and notified \(watchers).")
+        notes.append("The store added \(records.asEnglishList) in memory, and notified \(watchers).")
     }
 
     // MARK: Reads

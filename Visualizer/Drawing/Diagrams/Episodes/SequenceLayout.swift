@@ -299,11 +299,10 @@ struct SequenceLayout {
             // The headline has the whole command, so we can drop its last words to make it fit.
             var words = client.command.split(separator: " ")
             while words.count > 1, words.joined(separator: " ").count > Self.labelLimit { words.removeLast() }
-            let label = CaptionFormatter.truncated(of: words.joined(separator: " "), limit: Self.labelLimit)
+            let label = Typography.truncated(words.joined(separator: " "), limit: Self.labelLimit)
             return MessageGroup(label: label, hub: Self.clientColumn, statuses: [column: .received])
         case .reply(let reply):
-            let label = CaptionFormatter.truncated(
-                of: reply.isFailure ? "error" : client.result, limit: Self.labelLimit)
+            let label = Typography.truncated(reply.isFailure ? "error" : client.result, limit: Self.labelLimit)
             return MessageGroup(
                 label: label, hub: column, statuses: [Self.clientColumn: .received], style: Palette.message.reply)
         default: return nil

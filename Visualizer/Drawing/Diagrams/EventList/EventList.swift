@@ -73,7 +73,7 @@ package struct EventList {
     var members: [MemberID] { excerpt.members }
     var history: CausalHistory { excerpt.history }
 
-    /// Minor events get their own lines with `--all`, or when the user asked about particular keys or a request.
+    /// Minor events get their own lines with `--all`, or when the user asked about particular keys.
     private var showsMinorEvents: Bool { excerpt.filter.showsAll || excerpt.selection != nil }
 
     /// Draws the list, with its text form `width` columns wide. Throws if no event matches the filter.

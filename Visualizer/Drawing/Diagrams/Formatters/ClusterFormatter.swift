@@ -20,7 +20,7 @@ extension RunCluster {
         return [beginning, loss, doubt, overlap].compactMap(\.self).joined(separator: " ")
     }
 
-    fileprivate var founders: String { CaptionFormatter.list(founderNames.map { Typography.printable($0) }) }
+    fileprivate var founders: String { founderNames.map { Typography.printable($0) }.asEnglishList }
 
     private var beginning: String? {
         let subject = number == 1 ? "The cluster" : "Cluster \(number)"
@@ -48,7 +48,7 @@ extension RunCluster {
     }
 
     private var restoration: String {
-        let revisions = CaptionFormatter.list(backupRevisions.map { "\($0)" })
+        let revisions = backupRevisions.map { "\($0)" }.asEnglishList
         if backupRevisions.isEmpty { return "restored from a backup" }
         if backupRevisions.count > 1 { return "restored from different backups, at revisions \(revisions)" }
         guard let bumpedRevision else { return "restored to revision \(revisions)" }
@@ -92,7 +92,7 @@ extension RunCluster {
 
     /// Formats numbers as "cluster 1" or "clusters 1 and 2".
     private static func list(_ numbers: [Int]) -> String {
-        (numbers.count == 1 ? "cluster " : "clusters ") + CaptionFormatter.list(numbers.map { "\($0)" })
+        (numbers.count == 1 ? "cluster " : "clusters ") + numbers.map { "\($0)" }.asEnglishList
     }
 }
 

@@ -238,7 +238,7 @@ extension MVCCFigure {
 
         // From a database, we may have read only some of a revision's changes, so we can't count them.
         let manyKeys = store.origins[revision] == nil ? "several keys" : "\(changes.count) keys"
-        let keys = changes.count > Self.maxListedKeys ? manyKeys : CaptionFormatter.list(changes.map { quoted($0.key) })
+        let keys = changes.count > Self.maxListedKeys ? manyKeys : changes.map { quoted($0.key) }.asEnglishList
         if let end = leaseEnd(at: revision) { return "lease \(end.lease.shortName) \(end.verb), which deleted \(keys)" }
 
         let tombstone = "That only adds a marker called a tombstone"

@@ -308,8 +308,8 @@ struct RevisionSlide {
 
         let smallerSize = max(smallFontSize, size - 1)
         var limit = text.count
-        while limit > 1, !fits(CaptionFormatter.truncated(of: text, limit: limit), smallerSize) { limit -= 1 }
-        let truncated = CaptionFormatter.truncated(of: text, limit: max(1, limit))
+        while limit > 1, !fits(Typography.truncated(text, limit: limit), smallerSize) { limit -= 1 }
+        let truncated = Typography.truncated(text, limit: max(1, limit))
         return RichText(truncated, size: smallerSize, color: color, isBold: isBold)
     }
 

@@ -91,7 +91,7 @@ struct RevisionText {
 
     /// Returns the lines for a text in each column, wrapped if necessary. There are none if the row is empty.
     private func row(_ label: String, _ texts: [String], _ color: TextColor, on blank: GridLine) -> [GridLine] {
-        let wrapped = texts.map { StepDiagram.lines($0) { TextPage.displayWidth($0) < columnWidth } }
+        let wrapped = texts.map { Typography.lines($0) { TextPage.displayWidth($0) < columnWidth } }
         let lineCount = max(label.isEmpty ? 0 : 1, wrapped.map(\.count).max() ?? 0)
         var lines = Array(repeating: blank, count: lineCount)
         if !label.isEmpty { lines[0].put(label, at: 0) }
@@ -127,8 +127,8 @@ struct RevisionText {
         let length = bar.columns.count * columnWidth - 1
         let isDeletion = bar.origin.isEmpty
 
-        var text = truncated(bar.text, to: length)
-        if bar.state == .compacted { text = isDeletion ? "(×)" : "(\(truncated(bar.text, to: length - 2)))" }
+        var text = TextPage.truncated(bar.text, to: length)
+        if bar.state == .compacted { text = isDeletion ? "(×)" : "(\(TextPage.truncated(bar.text, to: length - 2)))" }
         let color: TextColor =
             switch bar.state {
             case .latest: .success
@@ -143,14 +143,6 @@ struct RevisionText {
         for offset in stride(from: TextPage.displayWidth(text), to: length, by: 1) {
             line.put(offset == TextPage.displayWidth(text) ? " " : "─", at: start + offset, color)
         }
-    }
-
-    private func truncated(_ text: String, to length: Int) -> String {
-        var limit = length
-        while limit > 1, TextPage.displayWidth(CaptionFormatter.truncated(of: text, limit: limit)) > length {
-            limit -= 1
-        }
-        return CaptionFormatter.truncated(of: text, limit: limit)
     }
 
     // MARK: - Labels

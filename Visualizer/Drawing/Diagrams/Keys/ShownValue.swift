@@ -53,7 +53,7 @@ enum ShownValue: Equatable {
     /// The value as a sentence mentions it. Nil if we only have a placeholder.
     var phrase: String? {
         switch self {
-        case .text(let text, _): "`\(CaptionFormatter.truncated(of: text, limit: Self.maxLengthInSentence))`"
+        case .text(let text, _): "`\(Typography.truncated(text, limit: Self.maxLengthInSentence))`"
         case .empty: "empty"
         case .description, .hidden, .unknown: nil
         }

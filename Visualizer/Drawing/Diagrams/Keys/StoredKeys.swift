@@ -71,7 +71,7 @@ package struct StoredKeys {
             counts.append("\(Typography.pluralized(inLastRevision, "more key")) at revision \(last)")
         }
         if omitted > inLastRevision { counts.append(Typography.pluralized(omitted - inLastRevision, "other change")) }
-        return "Not shown: \(CaptionFormatter.list(counts))."
+        return "Not shown: \(counts.asEnglishList)."
     }
 
     /// Says how to see the changes before the ones in the table, if there can be any.

@@ -62,7 +62,7 @@ struct TracedKeys {
     private static func mostCompleteStore(for request: DiagramRequest) throws(DiagramError) -> KeyspaceHistory {
         let history = request.history
         let filter = request.filter
-        let cut = filter.window.map { history.cut(prefix: min($0.upperBound, history.count) + 1) } ?? history.finalCut
+        let cut = history.finalCut
         let keyspaces = history.state(at: cut).keyspaces
 
         let candidates = try filter.chosenMembers(request.names)
@@ -84,19 +84,15 @@ struct TracedKeys {
         guard filter.allows(key: record.written.key) else { return false }
         if let revisions = filter.revisions, !revisions.contains(record.written.main) { return false }
 
-        // The other criteria apply to the Raft log entry that made the change.
-        let entry = store.entries[record.written.main]
-        if let indexes = filter.indexes, !indexes.contains(entry?.index.rawValue ?? 0) { return false }
-        if let terms = filter.terms, !terms.contains(entry?.term.rawValue ?? 0) { return false }
-        guard let wantedRequest = filter.request else { return true }
-        guard let entry, let request = store.requests[entry.id] else { return false }
-        return wantedRequest == "\(request.rawValue)"
+        // A change has the term of the Raft log entry that made it.
+        guard let terms = filter.terms else { return true }
+        return terms.contains(store.entries[record.written.main]?.term.rawValue ?? 0)
     }
 
     /// The keys that the cluster inherited. Nil if it didn't, or if the filter asks for something else.
     private var startingPoint: MVCCFigure.StartingPoint? {
         guard let inheritance = store.inheritance, filter.revisions?.contains(inheritance.revision) != false,
-            filter.indexes == nil, filter.terms == nil, filter.request == nil
+            filter.terms == nil
         else { return nil }
 
         let values = keyspace.records.filter { $0.isInherited && filter.allows(key: $0.written.key) }
@@ -163,9 +159,9 @@ struct TracedKeys {
         if otherKeys > 0 { counts.append(Typography.pluralized(otherKeys, "other key")) }
 
         var notes: [String] = []
-        if !counts.isEmpty { notes.append("Not shown: \(CaptionFormatter.list(counts)).") }
+        if !counts.isEmpty { notes.append("Not shown: \(counts.asEnglishList).") }
         if filter.keys.isEmpty, keyspace.records.contains(where: { !filter.allows(key: $0.written.key) }) {
-            notes.append("Keys that start with \(CaptionFormatter.list(filter.hiddenKeys)) are left out.")
+            notes.append("Keys that start with \(filter.hiddenKeys.asEnglishList) are left out.")
         }
         return notes
     }

@@ -48,7 +48,7 @@ extension LogFigure {
         notes = []
         if columns.contains(nil) {
             notes.append("The logs have other entries that aren't drawn.")
-            hints.append("--indexes shows other entries.")
+            hints.append("--keys or --terms shows other entries.")
         }
         let omittedCount = changes.count - excerpt.stepLimit
         if omittedCount > 0 {
@@ -59,13 +59,11 @@ extension LogFigure {
 
     /// Returns the highest log indexes that the filter selects, at most `columnLimit` of them.
     private func selectedIndexes(_ excerpt: Excerpt, upTo last: LogIndex) -> [LogIndex] {
-        // A filter for keys or a request selects individual entries. Any other selects a range.
+        // A filter for keys selects individual entries. Any other shows the end of the log.
         if let selection = excerpt.selection { return selection.indexes.suffix(Int(columnLimit)) }
-        let requested = excerpt.filter.indexes
-        let high = max(1, min(last.rawValue, requested?.upperBound ?? .max))
-        let lowestThatFits = high - min(high, columnLimit) + 1
-        let low = max(lowestThatFits, requested?.lowerBound ?? 1)
-        return (min(low, high)...high).map { LogIndex(rawValue: $0) }
+        let high = max(1, last.rawValue)
+        let low = high - min(high, columnLimit) + 1
+        return (low...high).map { LogIndex(rawValue: $0) }
     }
 
     /// Builds the panels for one change. `cluster` has the logs right after it, and `attempts` are the messages that

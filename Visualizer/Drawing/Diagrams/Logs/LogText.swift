@@ -188,7 +188,7 @@ extension LogTable.Entry {
 
     /// Wraps the command, and cuts it off with an ellipsis after `limit` lines.
     fileprivate func commandLines(width: Int, limit: Int) -> [String] {
-        var lines = StepDiagram.lines(command) { TextPage.displayWidth($0) <= width }
+        var lines = Typography.lines(command) { TextPage.displayWidth($0) <= width }
         if lines.count > limit {
             lines.removeSubrange(limit...)
             lines[limit - 1] = lines[limit - 1].prefix(width - 1) + "…"

@@ -21,7 +21,7 @@ extension StoredLogFigure {
         case .unused: return "No \(hasCorruption ? "intact " : "")log goes beyond a new cluster's initial entries."
         case .ranked(newestCount: 0): return logs.count == 1 ? "This directory is corrupt." : "No directory is intact."
         case .ranked(let newestCount):
-            let names = CaptionFormatter.list(logs.filter(\.isNewest).map(\.name).sorted())
+            let names = logs.filter(\.isNewest).map(\.name).sorted().asEnglishList
             if logs.count == 1 { return "\(names)'s log ends at entry \(logs[0].log.last.index)." }
             if logs.count == newestCount {
                 return "\(logs.count == 2 ? "Both" : "All \(logs.count)") logs are the same."
@@ -35,11 +35,11 @@ extension StoredLogFigure {
     /// The headline's second sentence, if any log is ahead or has diverged.
     private var firstDivergence: String {
         let ahead = logs.filter(\.isAhead).map(\.name).sorted()
-        if !ahead.isEmpty { return " What's left of \(CaptionFormatter.list(ahead)) is newer." }
+        if !ahead.isEmpty { return " What's left of \(ahead.asEnglishList) is newer." }
 
         let names = logs.filter { $0.firstConflict != nil }.map(\.name).sorted()
         guard !names.isEmpty else { return "" }
-        return " \(CaptionFormatter.list(names)) \(names.count == 1 ? "has" : "have") diverged from it."
+        return " \(names.asEnglishList) \(names.count == 1 ? "has" : "have") diverged from it."
     }
 
     var summary: [String] {

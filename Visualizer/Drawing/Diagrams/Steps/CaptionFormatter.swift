@@ -27,17 +27,8 @@ struct CaptionFormatter {
 
     // MARK: - Lists
 
-    /// Joins items as `a, b and c`. Items can include keys and member names, which are arbitrary text. If one contains
-    /// its own "and", an extra comma keeps the last item distinct.
-    static func list(_ items: [String]) -> String {
-        guard items.count > 1, let lastItem = items.last else { return items.joined() }
-        let hasNestedList = items.contains { $0.split(separator: " ").contains("and") }
-        let conjunction = hasNestedList ? ", and " : " and "
-        return items.dropLast().joined(separator: ", ") + conjunction + lastItem
-    }
-
     /// Lists members by name, in alphabetical order and without duplicates.
-    func list(_ members: [MemberID]) -> String { Self.list(Set(members).map { names[$0] }.sorted()) }
+    func list(_ members: [MemberID]) -> String { Set(members).map { names[$0] }.sorted().asEnglishList }
 
     /// Formats a count such as `2 of 3 members`.
     static func memberFraction(_ count: Int, of total: Int) -> String {
@@ -97,12 +88,7 @@ struct CaptionFormatter {
         if stored.valueBytes == 0 { return "(empty)" }
         let text = RequestFormatter.value(
             stored.value, fullSize: stored.valueBytes, limit: MaxLength.valueBeforeTruncation)
-        return truncated(of: text, limit: limit)
-    }
-
-    /// Cuts text down to `limit` characters, including the ellipsis.
-    static func truncated(of text: String, limit: Int) -> String {
-        text.count > limit ? text.prefix(limit - 1) + "…" : text
+        return Typography.truncated(text, limit: limit)
     }
 
     /// Formats a change to a key as a put or delete command.
@@ -113,7 +99,8 @@ struct CaptionFormatter {
 
     /// Formats a command that the user entered at a playground prompt.
     static func command(_ request: PromptRequest) -> String {
-        truncated(of: Typography.printable(request.arguments.joined(separator: " ")), limit: MaxLength.promptCommand)
+        Typography.truncated(
+            Typography.printable(request.arguments.joined(separator: " ")), limit: MaxLength.promptCommand)
     }
 
     /// Formats a request as the user entered it, or else reconstructs it from the trace. `arrival` is its event index.
@@ -132,7 +119,7 @@ struct CaptionFormatter {
     /// Returns a noun phrase for an error, quoting its message if we know it.
     static func error(_ message: String?) -> String {
         guard let message else { return "an error" }
-        return "the error `\(truncated(of: Typography.printable(message), limit: MaxLength.errorMessage))`"
+        return "the error `\(Typography.truncated(Typography.printable(message), limit: MaxLength.errorMessage))`"
     }
 
     // MARK: - Raft

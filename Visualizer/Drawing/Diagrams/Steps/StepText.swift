@@ -65,7 +65,7 @@ extension TextPage {
         if headline.isEmpty { return }
 
         let limit = self.width
-        let headlineLines = StepDiagram.lines(ofHeadline: headline) { Self.displayWidth($0) <= limit }
+        let headlineLines = Typography.lines(ofHeadline: headline) { Self.displayWidth($0) <= limit }
         for text in headlineLines { line(text, .bold) }
         if !summary.isEmpty { paragraph(summary.joined(separator: " ")) }
         line()
@@ -125,7 +125,7 @@ private struct StepGrid {
     /// Appends a row to the page, on as many lines as it needs.
     func add(_ row: StepDiagram.Row, stepNumber: Int? = nil, to page: inout TextPage) {
         let background = background(of: row)
-        let labelLines = StepDiagram.lines(row.label) { TextPage.displayWidth($0) < margin - Self.numberWidth }
+        let labelLines = Typography.lines(row.label) { TextPage.displayWidth($0) < margin - Self.numberWidth }
         var lines: [GridLine]
         if let messages = row.messages {
             lines = messageLines(messages, in: row, on: background)
@@ -184,7 +184,7 @@ private struct StepGrid {
 
         // Otherwise wrap it. A lone word gets a little extra, since touching a neighbor reads better than a split word.
         let extraForWord = isAlone ? Self.tileGap : 1
-        return StepDiagram.lines(tile.text) { line in
+        return Typography.lines(tile.text) { line in
             TextPage.displayWidth(line) < columnWidth + (line.contains(" ") ? 0 : extraForWord)
         }
     }

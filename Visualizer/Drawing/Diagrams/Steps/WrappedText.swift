@@ -6,7 +6,26 @@
 //
 // READ NEXT  StepMermaid.swift
 
-extension StepDiagram {
+extension Typography {
+    /// Fills each line with as many words as `fit` before starting the next. `fragments` divides a word into the pieces
+    /// between which a line may break. By default, words stay whole.
+    static func fillLines(
+        with words: [String], fragments: (String) -> [String] = { [$0] }, fit: (String) -> Bool
+    ) -> [String] {
+        var lines: [String] = []
+        for word in words {
+            for (index, fragment) in fragments(word).enumerated() {
+                let addition = index == 0 ? " " + fragment : fragment
+                if let line = lines.last, fit(line + addition) {
+                    lines[lines.count - 1] += addition
+                } else {
+                    lines.append(fragment)
+                }
+            }
+        }
+        return lines
+    }
+
     /// Wraps a headline. If it needs two lines, we prefer to break between sentences.
     static func lines(ofHeadline headline: String, fit: (String) -> Bool) -> [String] {
         if fit(headline) { return [headline] }
@@ -21,24 +40,11 @@ extension StepDiagram {
 
     /// Wraps text into lines that `fit`. It always breaks at a newline, and only splits words that fit on no line.
     static func lines(_ text: String, fit: (String) -> Bool) -> [String] {
-        var lines: [String] = []
-        for paragraph in text.split(separator: "\n") {
-            var line = ""
-            for word in paragraph.split(separator: " ") {
-                for (index, fragment) in fragments(of: String(word), fit: fit).enumerated() {
-                    let separator = index == 0 && !line.isEmpty ? " " : ""
-                    let extended = line + separator + fragment
-                    if line.isEmpty || fit(extended) {
-                        line = extended
-                    } else {
-                        lines.append(line)
-                        line = fragment
-                    }
-                }
-            }
-            lines.append(line)
+        text.split(separator: "\n").flatMap { paragraph in
+            let words = paragraph.split(separator: " ").map { String($0) }
+            let lines = fillLines(with: words, fragments: { fragments(of: $0, fit: fit) }, fit: fit)
+            return lines.isEmpty ? [""] : lines
         }
-        return lines
     }
 
     /// Splits an oversized word after each slash. Any part that still doesn't fit is split into single characters.
@@ -66,7 +72,7 @@ extension RichText {
     /// leave `margin` points free, while a single word may use the full width to avoid being split.
     init(wrapping text: String, width: Double, size: Double, _ color: Color, isBold: Bool = false, margin: Double = 0) {
         let quoted = String(text.map { $0 == "`" ? "\"" : $0 })
-        let lines = StepDiagram.lines(quoted) { line in
+        let lines = Typography.lines(quoted) { line in
             let limit = line.contains(" ") ? width - margin : width
             return Typography.width(line, size: size, isBold: isBold) <= limit
         }

@@ -93,7 +93,7 @@ extension TimelineSlide {
             }
             merged.names += change.names
             flags[match].sharedChange = merged
-            flags[match].text = "\(CaptionFormatter.list(merged.names.sorted())) \(merged.verb)"
+            flags[match].text = "\(merged.names.sorted().asEnglishList) \(merged.verb)"
             flags[match].episodeNumbers += note.episodeNumbers
         }
         return flags

@@ -104,7 +104,7 @@ extension MemberNames {
         let isolated = members.filter { member in
             phase.isIsolated(member) && links.contains { $0.one == member || $0.other == member }
         }
-        if !isolated.isEmpty { parts.append(CaptionFormatter.list(isolated.map { self[$0] }) + " isolated") }
+        if !isolated.isEmpty { parts.append(isolated.map { self[$0] }.asEnglishList + " isolated") }
 
         // If the remaining cuts split the cluster cleanly, name the sides. Otherwise list the links.
         let remainingLinks = links.filter { !isolated.contains($0.one) && !isolated.contains($0.other) }

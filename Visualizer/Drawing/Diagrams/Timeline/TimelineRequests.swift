@@ -119,16 +119,16 @@ extension Timeline {
         let isSuccessfulPut = request.outcome == .success && request.received?.method == .put
         var text = described.command + described.endpointSuffix
         if !isSuccessfulPut { text += ": " + described.result }
-        let fullLabel = CaptionFormatter.truncated(of: text, limit: RequestTextLimit.fullLabel)
+        let fullLabel = Typography.truncated(text, limit: RequestTextLimit.fullLabel)
 
         // The last label is empty, so that a crowded slide can still draw the bare bar.
         let labels: [String]
         if let missed = request.missedWrite {
             let write = CaptionFormatter.command(missed.change)
-            let warning = "stale, missed " + CaptionFormatter.truncated(of: write, limit: RequestTextLimit.missedWrite)
+            let warning = "stale, missed " + Typography.truncated(write, limit: RequestTextLimit.missedWrite)
             labels = ["\(fullLabel) (\(warning))", warning, "stale", ""]
         } else {
-            let shortLabel = CaptionFormatter.truncated(of: described.command, limit: RequestTextLimit.shortLabel)
+            let shortLabel = Typography.truncated(described.command, limit: RequestTextLimit.shortLabel)
             labels = [fullLabel, shortLabel, ""]
         }
         var bar = Bar(labels: labels, style: request.barStyle, color: request.barColor)
@@ -387,7 +387,7 @@ extension RunRequest {
         guard let message else { return arrival == nil ? "no trace of its arrival" : nil }
         let prefix = "etcdserver: "
         let reason = Typography.printable(message.dropFirst(message.hasPrefix(prefix) ? prefix.count : 0))
-        return CaptionFormatter.truncated(of: reason, limit: RequestTextLimit.failureReason)
+        return Typography.truncated(reason, limit: RequestTextLimit.failureReason)
     }
 
     /// Describes the outcome as the client saw it.

@@ -149,7 +149,7 @@ struct TimelineSlide {
         let lineWidth = Self.right - 30
         let fitsOneLine = Typography.width(timeline.title, size: titleSize.oneLine, isBold: true) < lineWidth
         let size = fitsOneLine ? titleSize.oneLine : titleSize.long
-        let lines = StepDiagram.lines(ofHeadline: timeline.title) {
+        let lines = Typography.lines(ofHeadline: timeline.title) {
             Typography.width($0, size: size, isBold: true) < lineWidth
         }
         addParagraph(lines.joined(separator: "\n"), size: size, Palette.headline, isBold: true)
@@ -277,7 +277,7 @@ struct TimelineSlide {
         var omissions: [String] = []
         if omittedCaptions > 0 { omissions.append(Typography.pluralized(omittedCaptions, "caption")) }
         if omittedKeys > 0 { omissions.append("the values of " + Typography.pluralized(omittedKeys, "key")) }
-        let omissionNote = omissions.isEmpty ? [] : ["Not shown: \(CaptionFormatter.list(omissions))."]
+        let omissionNote = omissions.isEmpty ? [] : ["Not shown: \(omissions.asEnglishList)."]
         addSmallPrint(omissionNote + timeline.footnotes, x: Self.margin)
     }
 

@@ -98,7 +98,7 @@ extension Timeline {
             if periods.isEmpty { continue }
             let subject = isFromLogs ? "No leader" : cause.label
             let times =
-                periods.count > Self.maxListedOutages ? "\(periods.count) times" : CaptionFormatter.list(periods)
+                periods.count > Self.maxListedOutages ? "\(periods.count) times" : periods.asEnglishList
             sentences.append("\(subject) \(times).")
         }
         if isFromLogs, !outages.isEmpty {

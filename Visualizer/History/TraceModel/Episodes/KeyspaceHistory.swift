@@ -48,7 +48,7 @@ package struct KeyspaceHistory {
     /// The log entry that wrote each revision.
     package private(set) var entries: [Revision: EntryApplied] = [:]
     /// The number of the request behind each log entry, keyed by the entry's ID. It's `.none` if no client asked.
-    package private(set) var requests: [UInt64: EventSequence] = [:]
+    private var requests: [UInt64: EventSequence] = [:]
     /// The reads on all members, oldest first.
     package private(set) var lookups: [Lookup] = []
     /// The watchers on all members.

@@ -1,13 +1,13 @@
-// Filter.swift: selecting a part of a history by terms, indexes, keys or requests.
+// Filter.swift: selecting a part of a history by terms, keys, members or time.
 //
-// A history is usually too long to draw in full, so the user can narrow it down: to certain terms (Raft's numbered
-// election periods), indexes in the Raft log, keys or client requests.
+// A history is usually too long to draw in full, so the user can narrow it down: for example to certain keys, or to
+// certain terms (Raft's numbered election periods).
 //
 // A filter selects a contiguous part of the causal order, from the first matching event to the last. The events in
 // between are included, because a message explains little without its context. Earlier events aren't drawn, but they're
 // still replayed so that the diagram starts from the correct state.
 //
-// Filters for keys and requests also select events within that part (Selection.swift), because thousands of other
+// A filter for keys also selects events within that part (Selection.swift), because thousands of other
 // writes may come between two writes of one key. Each diagram decides what to do with this selection. An election,
 // for example, still shows all roles, but only the selected writes.
 //
@@ -21,20 +21,14 @@ package import Trace
 package struct Filter: Hashable, Sendable {
     /// Only events about these terms.
     package var terms: ClosedRange<UInt64>?
-    /// Only events about these log indexes.
-    package var indexes: ClosedRange<UInt64>?
     /// Only keys that begin with one of these prefixes.
     package var keys: [String] = []
     /// Whether `keys` are whole keys rather than prefixes.
     package var hasWholeKeys = false
     /// Keys that begin with one of these prefixes are left out, unless `keys` selects them.
     package var hiddenKeys: [String] = []
-    /// Only the request with this number, which is the sequence number of its `request-received`.
-    package var request: String?
     /// Only these members, given by name or ID.
     package var members: [String] = []
-    /// Only these positions in `CausalHistory.order`.
-    package var window: ClosedRange<Int>?
     /// Only this range on a timeline's axis, in nanoseconds.
     package var time: ClosedRange<Int64>?
     /// Only the changes in these revisions, for the MVCC diagram.
@@ -49,18 +43,17 @@ package struct Filter: Hashable, Sendable {
 
 extension Filter {
     /// The positions in `CausalHistory.order` from the first matching event to the last, or an empty range if nothing
-    /// matches. `selection` has the events that match the keys and request, and is nil if those aren't restricted.
+    /// matches. `selection` has the events that match the keys, and is nil if those aren't restricted.
     package func range(in history: CausalHistory, of selection: Selection?) -> Range<Int> {
-        var range = 0..<history.count
-        if let window { range = range.clamped(to: Range(window.clamped(to: 0...history.count))) }
-        if terms == nil, indexes == nil, selection == nil { return range }
+        let range = 0..<history.count
+        if terms == nil, selection == nil { return range }
 
         var firstMatch: Int?
         var lastMatch = range.lowerBound
         for position in range {
             let event = Int(history.order[position])
             if let selection, !selection.isAbout(event) { continue }
-            guard matchesTermsAndIndexes(history.record(at: event).event) else { continue }
+            guard matchesTerms(history.record(at: event).event) else { continue }
             if firstMatch == nil { firstMatch = position }
             lastMatch = position
         }
@@ -68,11 +61,9 @@ extension Filter {
         return firstMatch..<(lastMatch + 1)
     }
 
-    private func matchesTermsAndIndexes(_ event: Event) -> Bool {
-        if let terms, !event.terms.contains(where: { terms.contains($0.rawValue) }) { return false }
-        guard let indexes else { return true }
-        guard let eventIndexes = event.indexes else { return false }
-        return eventIndexes.overlaps(indexes)
+    private func matchesTerms(_ event: Event) -> Bool {
+        guard let terms else { return true }
+        return event.terms.contains { terms.contains($0.rawValue) }
     }
 
     /// Whether a key starts with one of the prefixes in `keys`. If there are none, any key that isn't hidden passes.
@@ -93,9 +84,9 @@ extension Filter {
         return keys.contains { KeyRange(key, rangeEnd).overlaps(prefix: ByteSlice(utf8: $0)) }
     }
 
-    /// Whether a watcher covers any key that the filter explicitly asks for. A filter for one request selects none.
+    /// Whether a watcher covers any key that the filter explicitly asks for.
     func selects(_ watcher: WatcherCreated) -> Bool {
-        request == nil && !keys.isEmpty && allows(watcher.key, upTo: watcher.rangeEnd)
+        !keys.isEmpty && allows(watcher.key, upTo: watcher.rangeEnd)
     }
 }
 
@@ -126,22 +117,6 @@ extension Event {
         case .watcherCreated(let watcher): watcher.key
         default: nil
         }
-    }
-
-    /// The Raft log indexes that this event is about, for matching against `Filter.indexes`. Nil if there are none.
-    package var indexes: ClosedRange<UInt64>? {
-        let bounds: (first: LogIndex, last: LogIndex)? =
-            switch self {
-            case .entriesAppended(let event): (event.first, event.last)
-            case .commitAdvanced(let event): (event.commit, event.commit)
-            case .entryApplied(let event): (event.index, event.index)
-            case .requestProposed(let event): (event.index, event.index)
-            case .raftMessageSent(let event): event.message.indexBounds
-            case .raftMessageReceived(let event): event.message.indexBounds
-            default: nil
-            }
-        guard let bounds, bounds.first <= bounds.last else { return nil }
-        return bounds.first.rawValue...bounds.last.rawValue
     }
 }
 

@@ -10,14 +10,14 @@
 //
 // This is the last file in the module. The diagrams begin in Diagrams/Diagrams.swift.
 //
-// COST     One pass over the kinds of all events. Keys in the filter add a pass, as do indexes or terms, and so does the
+// COST     One pass over the kinds of all events. Keys in the filter add a pass, as do terms, and so does the
 //          first request that looks like a health check.
 
 package import Identifiers
 package import Trace
 
 extension CausalHistory {
-    /// The maximum number of requests returned. To draw an older one, the user names it in the filter.
+    /// The maximum number of requests returned. To draw an older one, the user gives its episode number.
     private static let requestLimit = 200
     private static let requestKinds = EventKinds(RequestReceived.kind, RequestProposed.kind, EntryApplied.kind)
 
@@ -28,12 +28,11 @@ extension CausalHistory {
         let keyMatches = filter.keys.isEmpty ? nil : Set(requests(matching: filter))
 
         // Health checks have to be asked for, unless somebody has written the key that they read.
-        let hidesHealthChecks = keyMatches == nil && filter.request == nil
+        let hidesHealthChecks = keyMatches == nil
         lazy var writtenKeys = Set((0..<count).compactMap { payload(RevisionWritten.self, at: $0)?.key })
 
         var matches: [Int] = []
         for position in order.indices.reversed() {
-            if let window = filter.window, !window.contains(position) { continue }
             let event = Int(order[position])
             guard let request = payload(RequestReceived.self, at: event), methods.contains(request.method) else {
                 continue
@@ -44,8 +43,7 @@ extension CausalHistory {
             guard isKeyAllowed else { continue }
             if hidesHealthChecks, request.looksLikeHealthCheck, !writtenKeys.contains(request.key) { continue }
             if let entryMatches, !entryMatches.contains(event) { continue }
-            let record = record(at: event)
-            guard filter.allowsRequest(numbered: record.sequence), members.contains(record.member) else { continue }
+            guard members.contains(member(at: event)) else { continue }
 
             matches.append(event)
             if matches.count == Self.requestLimit { break }
@@ -53,7 +51,7 @@ extension CausalHistory {
         return matches
     }
 
-    /// Returns the requests that match the filter's keys and request number.
+    /// Returns the requests that match the filter's keys.
     func requests(matching filter: Filter) -> [Int] {
         var matches: [Int] = []
         for lane in lanes {
@@ -64,7 +62,7 @@ extension CausalHistory {
             for event in lane.events where isAny(of: Self.requestKinds, event) {
                 let record = record(at: event)
                 switch record.event {
-                case .requestReceived(let request) where filter.allowsRequest(numbered: record.sequence):
+                case .requestReceived(let request):
                     if filter.allows(request.key, upTo: request.rangeEnd) {
                         matches.append(event)
                     } else if request.method == .txn {
@@ -83,26 +81,17 @@ extension CausalHistory {
         return matches
     }
 
-    /// Returns the requests whose log entries match the filter's indexes and terms, or nil if it restricts neither.
+    /// Returns the requests whose log entries match the filter's terms, or nil if it doesn't restrict them.
     private func requestsWithEntries(matching filter: Filter) -> Set<Int>? {
-        guard filter.indexes != nil || filter.terms != nil else { return nil }
+        guard let terms = filter.terms else { return nil }
         var matches: Set<Int> = []
         for (laneIndex, lane) in lanes.enumerated() {
             for event in lane.events {
                 guard let proposal = payload(RequestProposed.self, at: event) else { continue }
-                if let indexes = filter.indexes, !indexes.contains(proposal.index.rawValue) { continue }
-                if let terms = filter.terms, !terms.contains(proposal.term.rawValue) { continue }
+                guard terms.contains(proposal.term.rawValue) else { continue }
                 if let request = self.event(proposal.request, inLane: laneIndex) { matches.insert(request) }
             }
         }
         return matches
-    }
-}
-
-extension Filter {
-    /// Whether the user asked for this request number, or for none in particular.
-    fileprivate func allowsRequest(numbered sequence: EventSequence) -> Bool {
-        guard let request else { return true }
-        return request == String(sequence.rawValue)
     }
 }

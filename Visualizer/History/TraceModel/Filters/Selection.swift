@@ -1,4 +1,4 @@
-// Selection.swift: finding all the events that concern certain keys or one client request.
+// Selection.swift: finding all the events that concern certain keys.
 //
 // A user who filters by key wants to see how the writes to that key were replicated. But Raft treats a write as an
 // opaque log entry, identified by its index and term, so none of its events mention a key. We bridge that in two
@@ -17,7 +17,7 @@
 // A watcher's events are selected if it watches a selected key, and a notification if it reports a selected write.
 //
 // COST     Memory for one number per selected event. The second pass decodes every event once. Without a filter for
-//          keys or requests, nothing is computed.
+//          keys, nothing is computed.
 // READ NEXT  RequestSearch.swift
 
 package import Identifiers
@@ -37,9 +37,9 @@ package struct Selection: Sendable {
     /// The selected events, as indexes into the history.
     private var events: Set<Int> = []
 
-    /// Returns nil if the filter asks for neither keys nor a request.
+    /// Returns nil if the filter asks for no keys.
     package init?(_ filter: Filter, in history: CausalHistory) {
-        if filter.keys.isEmpty, filter.request == nil { return nil }
+        if filter.keys.isEmpty { return nil }
         self.filter = filter
         requests = Set(history.requests(matching: filter))
         for lane in history.lanes { findEntries(of: lane, in: history) }
@@ -72,7 +72,7 @@ package struct Selection: Sendable {
             case .entryApplied(let entry):
                 // Check the entry's keys too, since there may be no request to start from. The member that received it
                 // may have no trace, and an expiring lease deletes keys without any request.
-                let keys = filter.request == nil ? history.keys(of: history.appliedEntry(at: event)) : []
+                let keys = history.keys(of: history.appliedEntry(at: event))
                 guard forwardedProposalIDs.contains(entry.id) || keys.contains(where: filter.allows) else { continue }
                 termsByIndex[entry.index, default: []].insert(entry.term)
             default: break

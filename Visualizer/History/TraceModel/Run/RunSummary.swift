@@ -54,7 +54,7 @@ extension Episode {
     fileprivate static let catchUpWindow: Int64 = 3_000_000_000
 
     /// Creates an episode that starts at `event`.
-    init(_ kind: Kind, of members: [MemberID], at event: Int, until end: Int64, in history: CausalHistory) {
+    package init(_ kind: Kind, of members: [MemberID], at event: Int, until end: Int64, in history: CausalHistory) {
         let record = history.record(at: event)
         let start = kind == .election ? history.moment(of: event) : history.recordedMoment(of: event)
         self.init(kind: kind, members: members, start: start, end: end)

@@ -6,6 +6,7 @@
 //
 // READ NEXT  TraceChecks.swift
 
+import Diagrams
 import Evidence
 import KnownMessages
 

@@ -11,6 +11,7 @@
 //
 // READ NEXT  ClockDriftCheck.swift
 
+import Diagrams
 import Evidence
 import KnownMessages
 

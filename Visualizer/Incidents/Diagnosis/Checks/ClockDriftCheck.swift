@@ -6,6 +6,7 @@
 //
 // READ NEXT  QuotaChecks.swift
 
+import Diagrams
 import Evidence
 
 extension Diagnosis {

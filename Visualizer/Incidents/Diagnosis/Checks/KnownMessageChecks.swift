@@ -13,6 +13,7 @@
 //
 // READ NEXT  MembershipChecks.swift
 
+import Diagrams
 import Evidence
 import KnownMessages
 

@@ -13,6 +13,7 @@
 //
 // READ NEXT  ClusterStart.swift
 
+import Diagrams
 import Evidence
 import KnownMessages
 

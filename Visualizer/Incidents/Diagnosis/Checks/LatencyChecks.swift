@@ -15,6 +15,7 @@
 //
 // READ NEXT  BlockingOperationChecks.swift
 
+import Diagrams
 import Evidence
 
 /// A member's fsync latency histogram. All zeros if we have no metrics for it.
@@ -250,7 +251,7 @@ extension Diagnosis {
         if let first = lateHeartbeats.first {
             description =
                 "Starting at \(first.timeOfDay), \(member) sent its heartbeats late "
-                + "\(pluralized(lateHeartbeats.count, "time")), stalling for \(totalStall.asDuration) in total."
+                + "\(Typography.pluralized(lateHeartbeats.count, "time")), stalling for \(totalStall.asDuration) in total."
         } else {
             description = "Another process was hogging the CPU on \(member)."
         }

@@ -9,6 +9,7 @@
 //
 // READ NEXT  WatchAndLeaseChecks.swift
 
+import Diagrams
 import Evidence
 import KnownMessages
 

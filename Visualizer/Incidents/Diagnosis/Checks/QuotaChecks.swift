@@ -12,6 +12,7 @@
 //
 // READ NEXT  DivergenceChecks.swift
 
+import Diagrams
 import Evidence
 
 private enum SpaceCategory { case liveKeys, oldRevisions, freePages }
@@ -105,12 +106,13 @@ extension Diagnosis {
         let compaction = store.compactRevision > 0 ? "compacted at \(store.compactRevision)" : "never compacted"
         var citations = [store.cite("revision \(store.revision), \(compaction)")]
         for group in groups {
-            let revisions = pluralized(group.changes.count, "revision")
+            let revisions = Typography.pluralized(group.changes.count, "revision")
             citations.append(store.cite("\(group.bytes.asSize) in \(revisions) under \(group.prefix)"))
         }
         return SpaceUsage(
             largestCategory: largest,
-            explanation: "Of its \(store.databaseBytes.asSize), \(pluralized(liveKeys.count, "live key")) take up "
+            explanation:
+                "Of its \(store.databaseBytes.asSize), \(Typography.pluralized(liveKeys.count, "live key")) take up "
                 + "\(liveBytes.asSize). Defragmenting would free \(freeBytes.asSize), and compacting first would free "
                 + "another \(oldBytes.asSize).",
             citations: citations,

@@ -66,7 +66,7 @@ package struct DrawCommand {
     var hasInput: Bool { !sources.isEmpty || !endpoints.isEmpty || has(.tag) }
 
     /// Whether a filter has to search the whole run, so that an excerpt of a long trace would give the wrong answer.
-    package var searchesAllEvents: Bool { [.terms, .indexes, .window, .request].contains(where: has) }
+    package var searchesAllEvents: Bool { has(.terms) }
 
     /// Whether the command asks for the latest episode of some kind, which an outline of a long trace can find. The
     /// outline has no requests from the `load` command.
@@ -122,10 +122,7 @@ package struct DrawCommand {
                 Filter.timeRange(text), expected: "a range such as 10-20 or 07:51:40-07:52:00")
         case .members: filter.members += value.list
         case .keys: filter.keys += value.list.map { $0.hasSuffix("*") ? String($0.dropLast()) : $0 }
-        case .request: filter.request = text
         case .terms: filter.terms = try value.range()
-        case .indexes: filter.indexes = try value.range()
-        case .window: filter.window = try value.intRange()
         case .all: filter.showsAll = true
         default: break
         }
@@ -234,8 +231,8 @@ package struct DrawCommand {
         var request = DiagramRequest(history, filter: filter, title: title)
         request.isAtPrompt = true
 
-        // Hide the background traffic from the `load` command, unless the user asked for a specific request.
-        if filter.request == nil { request.filter.hiddenKeys = [LoadRequest.prefix] }
+        // Hide the background traffic from the `load` command.
+        request.filter.hiddenKeys = [LoadRequest.prefix]
 
         let kind: DiagramKind
         do { kind = try choose(in: &request, as: diagram ?? .timeline) } catch { throw PromptError(error.reason) }

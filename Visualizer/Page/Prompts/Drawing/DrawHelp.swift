@@ -131,7 +131,7 @@ extension DrawGrammar {
 
     private static let explainNotes = """
         A SOURCE is a log from etcd 3.3 to 3.7, saved metrics, terminal output, a trace, a data directory
-        or a snapshot. Two snapshots are compared. `-` reads pasted text; one line is enough.
+        or a snapshot. `-` reads pasted text; one line is enough.
 
         Exit codes: 0 healthy, 4 cause found, 5 inconclusive.
         """

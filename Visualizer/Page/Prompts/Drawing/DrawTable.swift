@@ -101,7 +101,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
     case output, format, width, color, title, figure, predict, redact
 
     // Which part of a trace to draw, and in how much detail.
-    case cluster, episode, lecture, details, code, time, members, keys, request, terms, indexes, window, all
+    case cluster, episode, lecture, details, code, time, members, keys, terms, all
 
     // Which changes to keys or Kubernetes objects to draw.
     case last, revisions, name, namespace, stale
@@ -117,7 +117,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
     /// The options that choose what a diagram of a trace shows.
     static let drawing: [Self] = [
         .time, .episode, .lecture, .details, .code, .figure, .title,
-        .members, .keys, .request, .terms, .indexes, .window, .all,
+        .members, .keys, .terms, .all,
     ]
 
     /// The options that go with `--endpoints`.
@@ -148,7 +148,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         switch self {
         case .time: kind == .timeline
         case .episode: kind != .mvcc
-        case .terms, .indexes: kind != .read
+        case .terms: kind != .read
         case .all: [.timeline, .election, .replication].contains(kind)
         default: true
         }
@@ -182,10 +182,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         case .time: ("FROM-TO", "zoom in: 10-20 (seconds) or 07:51:40-07:52:00 (logs)")
         case .members: ("MEMBER,...", "only these members")
         case .keys: ("PREFIX,...", "only these keys")
-        case .request: ("N", "only the request with this number")
         case .terms: ("A-B", "only the part of the run about these terms")
-        case .indexes: ("A-B", "only the part about these log indexes")
-        case .window: ("A-B", "only these positions in the merged history")
         case .all: (nil, "also show heartbeats and whatever else is normally hidden")
         case .last: (nil, "only the last command and what followed it")
         case .revisions: ("A-B|A-", "only these revisions")

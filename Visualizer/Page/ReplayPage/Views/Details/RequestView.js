@@ -54,7 +54,7 @@ export function requestView(pane) {
     if (!hasReply) content.push(note("These traces contain no response."));
   }
 
-  if (!request.hasAllSteps) content.push(omittedStepsNote(request, member));
+  if (!request.hasAllSteps) content.push(omittedStepsNote());
   const rows = revealedSteps.map((step) => stepRow(pane, step));
   content.push(element("div", { class: "rows" }, element("table", {}, rows)));
   return content;
@@ -72,16 +72,11 @@ function pinButton({ viewer, settings }, request) {
   return element("button", { "aria-pressed": isPinned, "data-name": "keep", title, onclick }, "keep");
 }
 
-/**
- * A busy replay only has the full path of some requests (RequestFacts.swift). This says how to draw one of the others.
- * @param {RequestFact} request
- * @param {string} member
- */
-function omittedStepsNote(request, member) {
-  const command = `visualizer ${request.diagramKind} --members ${member} --request ${request.number} --from TRACES`;
+/** A busy replay only has the full path of some requests (RequestFacts.swift). This says how to see the others. */
+function omittedStepsNote() {
   return note(
-    "This replay has too many requests to follow them all. To see this one, run: ",
-    element("code", {}, command),
+    "This replay has too many requests to follow them all. For one with fewer, run: ",
+    element("code", {}, "visualizer replay --keys KEY --from TRACES"),
   );
 }
 
